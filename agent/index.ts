@@ -36,3 +36,5 @@ export { NamesPart } from "./network/names/names.ts";
 export { Overlay } from "./network/overlay/overlay.ts";
 export { VirtualAddresses } from "./network/vip/vip.ts";
 export type { NetworkPart } from "./network/part.ts";
+export type * from "./engine/types.ts";
+export { type EngineEvent, EventBus } from "./engine/events.ts";
