@@ -38,3 +38,4 @@ export { VirtualAddresses } from "./network/vip/vip.ts";
 export type { NetworkPart } from "./network/part.ts";
 export type * from "./engine/types.ts";
 export { type EngineEvent, EventBus } from "./engine/events.ts";
+export type { Connections, Endpoint, EngineNetworks, NamedNetwork } from "./network/machine/types.ts";
