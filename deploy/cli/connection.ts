@@ -1,11 +1,13 @@
 // The connection to the daemon, in a file of its own so that help and version answers do not load the RPC library.
 
 import { SwarmError, isSwarmError } from "../../proto/base/errors.ts";
+import { rpcSocketOf } from "../../proto/base/socket-links.ts";
 import { ControlService } from "../../proto/gen/control.ts";
 import { LocalService } from "../../proto/gen/local.ts";
 import { createClient } from "../../proto/rpc/call.ts";
 import { unixChannel } from "../../proto/rpc/channel.ts";
 import type { Client } from "../../proto/rpc/methods.ts";
+import { cannotConnect } from "./context.ts";
 
 export interface Connection {
   readonly local: Client<typeof LocalService>;
@@ -14,7 +16,7 @@ export interface Connection {
 }
 
 export function openConnection(path: string): Connection {
-  const channel = unixChannel(path);
+  const channel = unixChannel(rpcSocketOf(path));
   return {
     local: naming(createClient(LocalService, channel), { path, peer: channel.peer }),
     control: naming(createClient(ControlService, channel), { path, peer: channel.peer }),
@@ -33,11 +35,7 @@ function naming<C extends object>(client: C, daemon: { readonly path: string; re
     const missing = error.code === "Unavailable" && error.message.startsWith(`Cannot connect to ${peer}:`);
     if (!missing)
       return new SwarmError(error.code, error.message, { cause: error, details: { ...error.details, from: "daemon" } });
-    const denied = error.message.includes("EACCES");
-    const advice = denied ? "permission denied: run it as root" : "Is the tsswarm daemon (tsswarmd) running?";
-    return new SwarmError("Unavailable", `Cannot connect to the tsswarm daemon at unix://${path}. ${advice}`, {
-      cause: error,
-    });
+    return cannotConnect(path, error);
   };
   const reworded = async function* (stream: AsyncIterable<unknown>): AsyncGenerator {
     try {

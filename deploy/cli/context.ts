@@ -7,13 +7,18 @@ import { plainText } from "../../proto/base/plain-text.ts";
 import type { ControlService } from "../../proto/gen/control.ts";
 import type { LocalService } from "../../proto/gen/local.ts";
 import type { Client } from "../../proto/rpc/methods.ts";
+import type { EngineClient } from "./engine/client.ts";
 
 export interface Context {
   /** This node's daemon; loads the RPC library on first use. */
   local(): Promise<Client<typeof LocalService>>;
   /** The cluster's API, through the same socket. */
   control(): Promise<Client<typeof ControlService>>;
+  /** Docker's HTTP API of the same daemon. */
+  engine(): Promise<EngineClient>;
   readonly signal: AbortSignal;
+  /** From now on signals go to `hear`, and no longer end the command. */
+  takeSignals(hear: (name: string) => void): void;
   readonly stdin: Readable & { readonly isTTY?: boolean; setRawMode?(raw: boolean): unknown };
   readonly stdout: Writable & { readonly isTTY?: boolean; readonly columns?: number; readonly rows?: number };
   readonly stderr: Writable & { readonly isTTY?: boolean };
@@ -39,6 +44,17 @@ export function socketPath(options: { readonly host: string | undefined; readonl
       `a daemon is reached by its socket on the same machine, not by ${scheme}:// (${host}): use unix:///PATH, or run the command there (ssh HOST tsswarm ...)`,
     );
   return host.replace(/^unix:\/\//, "");
+}
+
+export function cannotConnect(path: string, cause: unknown): SwarmError {
+  const isDenied = errorText(cause).includes("EACCES");
+  const advice = isDenied ? "permission denied: run it as root" : "Is the tsswarm daemon (tsswarmd) running?";
+  return new SwarmError("Unavailable", `Cannot connect to the tsswarm daemon at unix://${path}. ${advice}`, { cause });
+}
+
+/** Settles when the reader is ready for more. */
+export async function writeAll(target: Writable, data: Uint8Array | string): Promise<void> {
+  if (!target.write(data)) await new Promise((resolve) => target.once("drain", resolve));
 }
 
 export function print(context: Context, text: string): void {

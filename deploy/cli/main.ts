@@ -1,6 +1,7 @@
 // The command `tsswarm`. It loads only the noun that it is asked for, so that it answers at once; no code of the daemon is ever loaded.
 
 import { CommanderError } from "commander";
+import { childOf } from "../../proto/base/abort.ts";
 import { SwarmError, errorText, isSwarmError } from "../../proto/base/errors.ts";
 import type { Connection } from "./connection.ts";
 import { type Context, failureText, socketPath } from "./context.ts";
@@ -12,6 +13,7 @@ import { UsageError } from "./usage.ts";
 
 /** What shells call with the words that are being typed; not for people. */
 const COMPLETE = "__complete";
+const PASSED_ON = ["SIGINT", "SIGTERM", "SIGHUP", "SIGQUIT", "SIGUSR1", "SIGUSR2"] as const;
 
 /** The context of this process. The connection is made by the first verb that needs one. */
 function openContext(
@@ -23,10 +25,16 @@ function openContext(
     (connection ??= import("./connection.ts").then((module) =>
       module.openConnection(socketPath({ host, env: process.env })),
     ));
+  const calls = childOf(signal);
   const context: Context = {
     local: async () => (await connect()).local,
     control: async () => (await connect()).control,
+    engine: async () =>
+      (await import("./engine/open.ts")).openEngine(socketPath({ host, env: process.env }), calls.signal),
     signal,
+    takeSignals: (hear) => {
+      for (const name of PASSED_ON) process.on(name, () => hear(name)).removeListener(name, stop);
+    },
     stdin: process.stdin,
     stdout: process.stdout,
     stderr: process.stderr,
@@ -36,15 +44,16 @@ function openContext(
       process.exitCode = code;
     },
   };
-  // What failed to open was told by who asked for it.
-  return {
-    context,
-    close: () =>
-      void connection?.then(
-        (open) => open.close(),
-        () => undefined,
-      ),
+  const close = (): void => {
+    // Calls that nobody waits for any more would keep the command alive.
+    calls.abort(new SwarmError("Cancelled", "the command has ended"));
+    // What failed to open was told by who asked for it.
+    void connection?.then(
+      (open) => open.close(),
+      () => undefined,
+    );
   };
+  return { context, close };
 }
 
 function report(error: unknown): number {

@@ -3,6 +3,7 @@
 import { PassThrough, Readable } from "node:stream";
 import { readCommandLine } from "../../deploy/cli/command-line.ts";
 import { type Context, failureText } from "../../deploy/cli/context.ts";
+import { EngineClient } from "../../deploy/cli/engine/client.ts";
 import { NOUNS, createProgram } from "../../deploy/cli/program.ts";
 import type { ControlService } from "../../proto/gen/control.ts";
 import type { LocalService } from "../../proto/gen/local.ts";
@@ -19,6 +20,8 @@ export interface Stage {
   readonly local?: Partial<Client<typeof LocalService>>;
   /** Absent: nothing is to be asked of a manager. */
   readonly control?: Partial<Client<typeof ControlService>>;
+  /** Where Docker's API is served. Absent: nowhere. */
+  readonly engineSocket?: string;
   readonly input?: string;
   readonly env?: Readonly<Record<string, string>>;
   readonly now?: number;
@@ -37,7 +40,9 @@ export async function runCommand(words: readonly string[], stage: Stage = {}): P
       stage.control === undefined
         ? Promise.reject(new Error("nothing is asked of a manager"))
         : Promise.resolve(stage.control as Client<typeof ControlService>),
+    engine: () => Promise.resolve(new EngineClient(stage.engineSocket ?? "/dev/null", context.signal)),
     signal: new AbortController().signal,
+    takeSignals: () => undefined,
     stdin: stage.stdin ?? Readable.from([stage.input ?? ""]),
     stdout: stage.stdout ?? stdout,
     stderr,

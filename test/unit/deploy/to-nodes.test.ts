@@ -35,6 +35,8 @@ async function push(options: {
   const context: Context = {
     local: () => Promise.resolve(local as unknown as Client<typeof LocalService>),
     control: () => Promise.resolve(control as unknown as Client<typeof ControlService>),
+    engine: () => Promise.reject(new Error("nothing is asked of Docker's API")),
+    takeSignals: () => undefined,
     signal: new AbortController().signal,
     stdin: Readable.from([""]),
     stdout: Object.assign(stdout, { isTTY }),

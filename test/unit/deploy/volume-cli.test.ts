@@ -45,6 +45,8 @@ async function run(words: readonly string[], input = ""): Promise<Said> {
   const context: Context = {
     local: () => Promise.resolve(Object.fromEntries(calls) as Client<typeof LocalService>),
     control: () => Promise.reject(new Error("volumes are the node's own")),
+    engine: () => Promise.reject(new Error("nothing is asked of Docker's API")),
+    takeSignals: () => undefined,
     signal,
     stdin: Readable.from([input]),
     stdout,

@@ -1,0 +1,22 @@
+// Finds the HTTP API of the daemon that -H or TSSWARM_HOST names.
+
+import { accessSync } from "node:fs";
+import { SwarmError } from "../../../proto/base/errors.ts";
+import { apiSocketOf } from "../../../proto/base/socket-links.ts";
+import { cannotConnect } from "../context.ts";
+import { EngineClient } from "./client.ts";
+
+/** Throws Unavailable. */
+export function openEngine(socket: string, signal: AbortSignal): EngineClient {
+  const path = apiSocketOf(socket);
+  if (path !== undefined) return new EngineClient(path, signal);
+  try {
+    accessSync(socket);
+  } catch (error) {
+    throw cannotConnect(socket, error);
+  }
+  throw new SwarmError(
+    "Unavailable",
+    `unix://${socket} is no socket of a tsswarm daemon that runs containers of its own: that takes version 0.2.0 or later`,
+  );
+}
