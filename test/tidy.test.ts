@@ -173,9 +173,16 @@ const LAYERS: readonly Layer[] = [
     packages: /^(node:|commander)/,
   },
   {
+    name: "deploy/engine-api",
+    files: /^deploy\/engine-api\//,
+    may: /^(proto\/|(agent|native)\/index\.ts$|deploy\/(version|docker\/|credentials\/|node\/(machine|options)\.ts$))/,
+    packages: /^node:/,
+    forbidden: [CLOCK, RANDOM],
+  },
+  {
     name: "deploy/node",
     files: /^deploy\/node\//,
-    may: /^(proto\/|(manager|agent|native)\/index\.ts$|deploy\/(version|credentials\/))/,
+    may: /^(proto\/|(manager|agent|native)\/index\.ts$|deploy\/(version|credentials\/|engine-api\/))/,
     packages: /^(node:|commander)/,
   },
   { name: "deploy", files: /^deploy\//, may: /^(proto|deploy|native)\//, packages: ANY },

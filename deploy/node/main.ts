@@ -1,6 +1,8 @@
 // The daemon `tsswarmd`: claims its folder and socket, opens the machine, serves the local socket, and ends in order on TERM.
 
+import { once } from "node:events";
 import { chmod } from "node:fs/promises";
+import { dirname, join } from "node:path";
 import { CommanderError } from "commander";
 import { sendNotice } from "../../native/index.ts";
 import { aborted } from "../../proto/base/abort.ts";
@@ -8,9 +10,12 @@ import { systemClock } from "../../proto/base/clock.ts";
 import { errorText, isSwarmError } from "../../proto/base/errors.ts";
 import { createLogger } from "../../proto/base/log.ts";
 import { systemRandom } from "../../proto/base/random.ts";
+import { linkSockets } from "../../proto/base/socket-links.ts";
 import { ControlService } from "../../proto/gen/control.ts";
 import { LocalService } from "../../proto/gen/local.ts";
 import { RpcServer, localCaller } from "../../proto/rpc/serve.ts";
+import { createApiServer } from "../engine-api/http/server.ts";
+import { ROUTES } from "../engine-api/routes.ts";
 import { VERSION } from "../version.ts";
 import { claimSocket, claimStateDir } from "./claim.ts";
 import { controlDoor, localAccess, localDoor } from "./door.ts";
@@ -56,9 +61,17 @@ async function serve(options: DaemonOptions): Promise<void> {
   });
   const tending = machine.images.run(stopping.signal);
   await node.start(stopping.signal);
+  const local = localDoor(node);
+  const control = controlDoor(node);
+  const api = join(dirname(options.socket), "docker.sock");
+  await claimSocket(api);
+  const backend = { ...surroundings, local, control, machine, role: () => node.role() };
+  await once(createApiServer(ROUTES, backend).listen(api), "listening");
+  await chmod(api, 0o600);
+  linkSockets({ rpc: options.socket, api });
   const server = new RpcServer({ logger: logger.child("rpc"), callerOf: localCaller });
-  server.add(LocalService, localDoor(node), localAccess(LocalService));
-  server.add(ControlService, controlDoor(node), localAccess(ControlService));
+  server.add(LocalService, local, localAccess(LocalService));
+  server.add(ControlService, control, localAccess(ControlService));
   await server.listenUnix(options.socket);
   await chmod(options.socket, 0o600);
   logger.info("ready", { socket: options.socket });

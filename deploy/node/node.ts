@@ -137,6 +137,11 @@ export class SwarmNode {
     return this.manager().control;
   }
 
+  role(): "none" | "worker" | "manager" {
+    if (this.#membership === undefined) return "none";
+    return this.#membership.manager === undefined ? "worker" : "manager";
+  }
+
   /** Throws FailedPrecondition on a node that is no manager. */
   manager(): GroupManager {
     const manager = this.#membership?.manager;

@@ -1,0 +1,59 @@
+// The query of a request, read as Docker reads it. Unknown keys are ignored: some clients repeat their whole body there.
+
+import { SwarmError } from "../../../proto/base/errors.ts";
+import type { Filter } from "../../../proto/gen/control.ts";
+import { Fields } from "../../docker/fields.ts";
+import { parseJson } from "./body.ts";
+
+const FALSE = new Set(["", "0", "no", "false", "none"]);
+
+export class Query {
+  readonly #values: URLSearchParams;
+
+  constructor(text: string) {
+    this.#values = new URLSearchParams(text);
+  }
+
+  /** Empty where it is absent. */
+  string(key: string): string {
+    return this.#values.get(key) ?? "";
+  }
+
+  strings(key: string): string[] {
+    return this.#values.getAll(key);
+  }
+
+  boolean(key: string, absent = false): boolean {
+    return this.#values.has(key) ? !FALSE.has(this.string(key).trim().toLowerCase()) : absent;
+  }
+
+  integer(key: string): number | undefined {
+    return this.#number(key, /^[+-]?\d{1,15}$/, "a whole number");
+  }
+
+  /** Unix time; 0 where it is absent. */
+  timeMs(key: string): number {
+    return 1_000 * (this.#number(key, /^-?\d{1,12}(\.\d+)?$/, "seconds since 1970") ?? 0);
+  }
+
+  /** How many of the last lines of a log; undefined: all. */
+  tail(): number | undefined {
+    return /^\d{1,9}$/.test(this.string("tail")) ? Number(this.string("tail")) : undefined;
+  }
+
+  /** For `compileFilters`, from `{"name":["a"]}` or `{"name":{"a":true}}`. Each label is a filter of its own, as all of them must hold. */
+  filters(): Filter[] {
+    const given = Fields.of(parseJson(this.string("filters"), "filters"), "filters");
+    return Object.keys(given.json).flatMap((key) => {
+      const values = Array.isArray(given.value(key)) ? given.strings(key) : Object.keys(given.object(key).json);
+      return key.endsWith("label") ? values.map((value) => ({ key, values: [value] })) : [{ key, values }];
+    });
+  }
+
+  #number(key: string, form: RegExp, wanted: string): number | undefined {
+    const text = this.string(key);
+    if (text === "") return undefined;
+    if (form.test(text)) return Number(text);
+    throw new SwarmError("InvalidArgument", `invalid ${key} "${text.slice(0, 80)}": it must be ${wanted}`);
+  }
+}

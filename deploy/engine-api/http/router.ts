@@ -1,0 +1,60 @@
+// From a request's method and URL to its route, and the version of the API that it asks for.
+
+import type { Route, Routes } from "../route.ts";
+import { HttpError } from "./errors.ts";
+import { Query } from "./query.ts";
+import type { ApiRequest } from "./request.ts";
+
+const OLDEST = 24;
+const NEWEST = 51;
+export const API_VERSIONS: { readonly oldest: string; readonly newest: string } = {
+  oldest: `1.${OLDEST}`,
+  newest: `1.${NEWEST}`,
+};
+
+export interface Routed extends Pick<ApiRequest, "version" | "ref" | "query"> {
+  readonly route: Route;
+}
+
+/** Throws HttpError. */
+export type Router = (target: { readonly method?: string | undefined; readonly url?: string | undefined }) => Routed;
+
+export function createRouter(routes: Routes): Router {
+  const exact = new Map(Object.entries(routes).filter(([key]) => !key.includes("{ref}")));
+  const patterns = Object.entries(routes)
+    .filter(([key]) => !exact.has(key))
+    .sort(([a], [b]) => b.length - a.length)
+    .map(([key, route]) => ({ form: new RegExp(`^${key.replace("{ref}", "(.+)")}$`), route }));
+  return ({ method = "", url = "" }) => {
+    const [, asked, path = "", search = ""] = /^(?:https?:\/\/[^/]*)?(?:\/v([\d.]+))?([^?]*)(.*)$/s.exec(url) ?? [];
+    const common = { version: versionOf(asked), query: new Query(search) };
+    const target = `${method} ${decoded(path)}`;
+    const plain = exact.get(target.replace(/\/$/, ""));
+    if (plain !== undefined) return { ...common, route: plain, ref: "" };
+    for (const { form, route } of patterns) {
+      const ref = form.exec(target)?.[1];
+      if (ref !== undefined) return { ...common, route, ref };
+    }
+    throw new HttpError(404, "page not found");
+  };
+}
+
+function versionOf(asked: string | undefined): number {
+  if (asked === undefined) return NEWEST;
+  const [major = 0, minor = 0] = asked.split(".").map(Number);
+  if (major === 1 && minor >= OLDEST && minor <= NEWEST) return minor;
+  throw new HttpError(
+    400,
+    major > 1 || (major === 1 && minor > NEWEST)
+      ? `client version ${asked} is too new. Maximum supported API version is ${API_VERSIONS.newest}`
+      : `client version ${asked} is too old. Minimum supported API version is ${API_VERSIONS.oldest}, please upgrade your client to a newer version`,
+  );
+}
+
+function decoded(path: string): string {
+  try {
+    return decodeURIComponent(path);
+  } catch (error) {
+    throw new HttpError(400, "invalid path: a % in it must begin the escape of a character", { cause: error });
+  }
+}
