@@ -9,6 +9,8 @@ import { Notice } from "../proto/base/notice.ts";
 import type { Random } from "../proto/base/random.ts";
 import { newId } from "../proto/model/ids.ts";
 import { AllocatePass } from "./allocator/allocate.ts";
+import { FileRollPass } from "./files/roll.ts";
+import { FileSweepPass } from "./files/sweep.ts";
 import { DrainPass } from "./orchestrator/drain.ts";
 import { EnforcePass } from "./orchestrator/enforce.ts";
 import { GlobalPass } from "./orchestrator/global.ts";
@@ -28,6 +30,7 @@ import type { Store } from "./store/store.ts";
 /** Everything the leader does, in order. `draw` gives numbers from [0, 1), for jitter; absent: none. */
 export function leaderPasses(newTaskId: NewId, draw: () => number = () => 0): readonly Pass[] {
   return [
+    new FileRollPass(newTaskId),
     new JobPass(newTaskId),
     new GlobalPass(newTaskId),
     new ReplicatedPass(newTaskId),
@@ -41,6 +44,7 @@ export function leaderPasses(newTaskId: NewId, draw: () => number = () => 0): re
     new SchedulePass(),
     new PrunePass(),
     new ReapPass(),
+    new FileSweepPass(),
   ];
 }
 

@@ -43,6 +43,8 @@ export const CONTROL_READS: readonly (keyof ClusterControl)[] = [
   "listTasks",
   "getTask",
   "listRegistryLogins",
+  "listFiles",
+  "getFile",
   "why",
   "planService",
   "watch",

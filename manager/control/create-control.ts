@@ -6,6 +6,8 @@ import { capsules } from "./capsules.ts";
 import { type ClusterDeps, getCluster, updateCluster } from "./cluster.ts";
 import { NetworkDoctor } from "./doctor.ts";
 import { type TaskStreams, exec } from "./exec.ts";
+import { getFile, listFiles } from "./files/read.ts";
+import { createFile, removeFile, setFile, updateFile } from "./files/write.ts";
 import { logs } from "./logs.ts";
 import { createNetwork, getNetwork, listNetworks, pruneNetworks, removeNetwork } from "./networks.ts";
 import { type NodeDeps, getNode, listNodes, removeNode, updateNode } from "./nodes.ts";
@@ -82,6 +84,13 @@ export function createControl(deps: ControlDeps): ClusterControl {
     listRegistryLogins: (request, context) =>
       unhurried(listRegistryLogins(store.view(), request, context.caller), { clock, signal: context.signal }),
     removeRegistryLogin: ({ ref }) => removeRegistryLogin(deps, ref),
+
+    createFile: (request) => createFile(deps, request),
+    listFiles: paged((request) => listFiles(store.view(), request)),
+    getFile: answering((request) => getFile(store.view(), request)),
+    updateFile: (request) => updateFile(deps, request),
+    setFile: (request, context) => setFile(deps, request, context),
+    removeFile: (request) => removeFile(deps, request),
 
     watch: (request, context) => watch(store, request, context),
     logs: (request, context) => logs(deps, request, context),

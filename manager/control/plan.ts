@@ -18,6 +18,7 @@ import { TaskState, wantsToRun } from "../../proto/model/task-state.ts";
 import type { CallContext } from "../../proto/rpc/caller.ts";
 import type { Store } from "../store/store.ts";
 import { slotKey } from "../store/slot-name.ts";
+import { withFileVersions } from "./files/references.ts";
 import { checkHostSysctls } from "./host-sysctls.ts";
 import { withKeptDigest } from "./service-image.ts";
 import { checkConflicts, withNetworkIds, withNetworkNames } from "./service-networks.ts";
@@ -40,7 +41,8 @@ export async function planService(
 ): Promise<PlanServiceResponse> {
   const view = deps.store.view();
   const before = request.id === "" ? undefined : findService(view, request.id);
-  const spec = withNetworkIds(view, withKeptDigest(checkedSpec(request), { before: before?.spec, isResolved: true }));
+  const asked = withFileVersions(view, checkedSpec(request), before?.spec);
+  const spec = withNetworkIds(view, withKeptDigest(asked, { before: before?.spec, isResolved: true }));
   if (before === undefined && view.services.byName(spec.name).some(({ pendingDelete }) => !pendingDelete))
     throw new SwarmError(
       "AlreadyExists",

@@ -25,6 +25,7 @@ import type { Store } from "../store/store.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { authorOf } from "./author.ts";
 import { type FilterTable, compileFilters, hasLabel, oneOf } from "../../proto/model/filters.ts";
+import { withFileVersions } from "./files/references.ts";
 import { checkHostSysctls } from "./host-sysctls.ts";
 import type { MemberFacts } from "./members.ts";
 import { pagesOf } from "../../proto/rpc/pages.ts";
@@ -55,7 +56,7 @@ export async function createService(
   await deps.store.update((tx) => {
     const spec = withKnownDigest(
       tx,
-      withNetworkIds(tx, withKeptDigest(asked, { before: undefined, isResolved: true })),
+      withNetworkIds(tx, withKeptDigest(withFileVersions(tx, asked), { before: undefined, isResolved: true })),
     );
     if (tx.services.byName(spec.name).some(isLive))
       throw new SwarmError(

@@ -13,6 +13,7 @@ import { addRevision, revisionsOf } from "../store/revisions.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { authorOf } from "./author.ts";
 import { equalValues } from "./equal.ts";
+import { withFileVersions, withKeptFiles } from "./files/references.ts";
 import { checkHostSysctls } from "./host-sysctls.ts";
 import { type ServiceDeps, checkedSpec, findService, warningsOf } from "./services.ts";
 import { withKeptDigest, withKnownDigest } from "./service-image.ts";
@@ -50,7 +51,9 @@ export async function updateService(
       asked === undefined
         ? wayBack(tx, service, request)
         : forward(withKeptDigest(asked, { before: service.spec, isResolved: request.imageResolved === true }));
-    const spec = withKnownDigest(tx, withNetworkIds(tx, change.spec));
+    const meant =
+      change.isRollback || request.knowsFiles === true ? change.spec : withKeptFiles(change.spec, service.spec);
+    const spec = withKnownDigest(tx, withNetworkIds(tx, withFileVersions(tx, meant, service.spec)));
     checkKept(service, spec, request);
     checkConflicts(tx, id, spec);
     if (!change.isRollback) checkHostSysctls(tx, spec, service.spec);

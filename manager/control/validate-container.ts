@@ -12,6 +12,7 @@ import { signalNumber } from "../../proto/base/signals.ts";
 import { ULIMIT_NAMES } from "../../proto/model/ulimit.ts";
 import type { ContainerSpec, Ulimit } from "../../proto/gen/specs.ts";
 import { type Field, checkForm, checkList, checkNumber, checkText, checkUnique, invalid, refused } from "./validate.ts";
+import { validateReferences } from "./files/validate.ts";
 import { checkHealth } from "./validate-health.ts";
 import { checkMounts } from "./validate-mounts.ts";
 import { checkLabels } from "./validate-names.ts";
@@ -53,6 +54,7 @@ export function checkContainer({ path, value: spec }: Field<ContainerSpec>): voi
     if (group.value === "") throw invalid(group, "a group is a name or a number");
   });
   checkMounts(at("mounts", "mounts"));
+  validateReferences({ path, value: spec });
   checkLog(at("logDriver", "log_driver"), spec);
   if (spec.stopSignal !== "" && signalNumber(spec.stopSignal) === undefined)
     throw invalid(at("stopSignal", "stop_signal"), "it must be a signal, such as SIGTERM, TERM or 15");

@@ -1,9 +1,21 @@
 // Every kind of stored object, described in one place: tables, transactions, log, snapshots, events, what new leaders are shown and what
 // those who watch see follow from it. A kind that control.proto has and this file has not does not compile.
 
-import { Cluster, Network, Node, RegistryCredential, Revision, Service, Task } from "../../proto/gen/objects.ts";
+import {
+  Cluster,
+  FileVersion,
+  Network,
+  Node,
+  RegistryCredential,
+  Revision,
+  Service,
+  StoredFile,
+  Task,
+} from "../../proto/gen/objects.ts";
 import {
   type WholeCluster,
+  type WholeFile,
+  type WholeFileVersion,
   type WholeNetwork,
   type WholeNode,
   type WholeRegistryCredential,
@@ -11,6 +23,8 @@ import {
   type WholeService,
   type WholeTask,
   wholeCluster,
+  wholeFile,
+  wholeFileVersion,
   wholeNetwork,
   wholeNode,
   wholeRegistryCredential,
@@ -32,6 +46,9 @@ interface Types {
       readonly byName: string;
     };
   };
+  readonly secret: FileType;
+  readonly config: FileType;
+  readonly fileVersion: { readonly object: WholeFileVersion; readonly lookups: { readonly byFile: string } };
   readonly service: {
     readonly object: WholeService;
     readonly lookups: {
@@ -59,6 +76,23 @@ interface Types {
   };
 }
 
+interface FileType {
+  readonly object: WholeFile;
+  readonly lookups: {
+    /** One at most, whatever the case of its letters. */
+    readonly byName: string;
+  };
+}
+
+const FILE = {
+  message: StoredFile,
+  whole: wholeFile,
+  lookups: {
+    byName: { ...by(({ spec }: WholeFile) => spec.name.toLowerCase()), keyAsked: (name: string) => name.toLowerCase() },
+  },
+  secrets: {},
+};
+
 export type Kind = KindName;
 export type Objects = { readonly [K in Kind]: Types[K]["object"] };
 export type Lookups = { readonly [K in Kind]: Types[K]["lookups"] };
@@ -77,6 +111,14 @@ export const KINDS: { readonly [K in Kind]: KindDescriptor<K, Objects[K], Lookup
   },
   node: { message: Node, whole: wholeNode, lookups: {}, secrets: {} },
   network: { message: Network, whole: wholeNetwork, lookups: { byName: by(({ spec }) => spec.name) }, secrets: {} },
+  secret: FILE,
+  config: FILE,
+  fileVersion: {
+    message: FileVersion,
+    whole: wholeFileVersion,
+    lookups: { byFile: by(({ fileId }) => fileId) },
+    secrets: { data: "shown to nobody" },
+  },
   service: {
     message: Service,
     whole: wholeService,

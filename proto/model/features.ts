@@ -47,8 +47,16 @@ const NEARLY_FULL: Feature = {
   otherwise: "leave out",
 };
 
+const FILES: Feature = {
+  level: 2,
+  what: "a secret or a config",
+  fields: ["Secret", "Config", "FileVersion", "TaskSpec.container.secrets", "TaskSpec.container.configs"],
+  otherwise: "refuse",
+  onNodes: true,
+};
+
 /** One that is asked for by name (`tx.allows`, `tx.require`) is a constant of its own, and stands here too. */
-export const FEATURES: readonly Feature[] = [IMAGE_DIGEST, REGISTRY_LOGINS, NEARLY_FULL];
+export const FEATURES: readonly Feature[] = [IMAGE_DIGEST, REGISTRY_LOGINS, FILES, NEARLY_FULL];
 
 /** Where specs are in the stored objects, by kind. */
 const PLACES: Readonly<Record<string, readonly (readonly string[])[]>> = {

@@ -3,6 +3,7 @@
 
 import {
   Cluster,
+  type FileVersion,
   Meta,
   Network,
   Node,
@@ -12,6 +13,7 @@ import {
   Revision,
   RootCa,
   Service,
+  type StoredFile,
   Task,
   TaskStatus,
 } from "../gen/objects.ts";
@@ -20,6 +22,7 @@ import {
   ContainerSpec,
   DisconnectPolicy,
   EndpointSpec,
+  FileSpec,
   NetworkSpec,
   NodeSpec,
   Placement,
@@ -47,6 +50,8 @@ export type WholeRevision = Omit<Whole<Revision, "meta">, "spec"> & { readonly s
 export type WholeNode = Whole<Node, "meta" | "spec" | "description" | "status">;
 export type WholeNetwork = Whole<Network, "meta" | "spec">;
 export type WholeRegistryCredential = Whole<RegistryCredential, "meta" | "spec">;
+export type WholeFile = Whole<StoredFile, "meta" | "spec">;
+export type WholeFileVersion = Whole<FileVersion, "meta">;
 export type WholeCluster = Whole<Cluster, "meta" | "spec" | "rootCa">;
 
 export function wholeTaskSpec(spec: TaskSpec | undefined): WholeTaskSpec {
@@ -110,6 +115,15 @@ export function wholeNetwork(network: Network): WholeNetwork {
 
 export function wholeRegistryCredential(credential: RegistryCredential): WholeRegistryCredential {
   return { ...credential, meta: credential.meta ?? Meta.create(), spec: credential.spec ?? RegistryLogin.create() };
+}
+
+export function wholeFile(file: StoredFile): WholeFile {
+  return { ...file, meta: file.meta ?? Meta.create(), spec: file.spec ?? FileSpec.create() };
+}
+
+/** With a copy of the bytes: decoded ones are a view of the message, and would keep a whole snapshot in memory. */
+export function wholeFileVersion(version: FileVersion): WholeFileVersion {
+  return { ...version, meta: version.meta ?? Meta.create(), data: new Uint8Array(version.data) };
 }
 
 export function wholeCluster(cluster: Cluster): WholeCluster {

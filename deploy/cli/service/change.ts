@@ -17,7 +17,7 @@ export async function changeService(context: Context, ref: string, change: Chang
     const service = wholeService(await control.getService({ ref }, { signal }));
     const { id, meta } = service;
     return control.updateService(
-      { ...UpdateServiceRequest.create({ id, version: meta.version }), ...change(service) },
+      { ...UpdateServiceRequest.create({ id, version: meta.version, knowsFiles: true }), ...change(service) },
       { signal },
     );
   });

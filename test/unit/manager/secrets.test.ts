@@ -9,7 +9,8 @@ import { KINDS, KIND_NAMES, type Kind } from "../../../manager/store/kinds.ts";
 import type { Writes } from "../../../manager/store/tx.ts";
 import { seededRandom } from "../../../proto/base/random.ts";
 import { SteerUpdateRequest_Action } from "../../../proto/gen/control.ts";
-import { ClusterSpec, NetworkSpec, NodeSpec, RegistryLogin } from "../../../proto/gen/specs.ts";
+import { FileKind } from "../../../proto/gen/files.ts";
+import { ClusterSpec, FileSpec, NetworkSpec, NodeSpec, RegistryLogin } from "../../../proto/gen/specs.ts";
 import type { Caller } from "../../../proto/rpc/caller.ts";
 import { memoryStore, webSpec } from "../../support/cluster-state.ts";
 import { ManualClock } from "../../support/manual-clock.ts";
@@ -46,6 +47,8 @@ function secretive(kind: Kind): { readonly id: string } {
   ) as typeof whole;
 }
 
+const CONTENT = Buffer.from("secret-fileVersion-data");
+
 /** One request for each call, about the object whose id is its kind. */
 const REQUESTS: { readonly [Call in keyof ClusterControl]: Parameters<ClusterControl[Call]>[0] } = {
   getCluster: {},
@@ -74,6 +77,12 @@ const REQUESTS: { readonly [Call in keyof ClusterControl]: Parameters<ClusterCon
   setRegistryLogin: { login: RegistryLogin.create({ registry: "docker.io", username: "u", password: "p" }) },
   listRegistryLogins: { filters: [] },
   removeRegistryLogin: { ref: "docker.io" },
+  createFile: { kind: FileKind.SECRET, spec: FileSpec.create({ name: "db" }), data: CONTENT },
+  listFiles: { kind: FileKind.SECRET, filters: [], withData: true },
+  getFile: { kind: FileKind.SECRET, ref: "secret" },
+  updateFile: { kind: FileKind.SECRET, ref: "db", version: 1, spec: FileSpec.create(), data: CONTENT },
+  setFile: { kind: FileKind.SECRET, ref: "db", data: CONTENT },
+  removeFile: { kind: FileKind.SECRET, ref: "db" },
   capsules: { task: "", service: "", nodeRef: "", withLog: false },
   rebalance: { refs: [], maxMoves: 1, dryRun: true },
   planService: { id: "", spec: webSpec() },

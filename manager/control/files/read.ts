@@ -1,0 +1,45 @@
+// Listing and inspecting secrets and configs. A config's content is given out; a secret's never.
+
+import type { ListFilesRequest } from "../../../proto/gen/control.ts";
+import { FileDetails, type FileRequest, type ListFilesResponse } from "../../../proto/gen/files.ts";
+import { type FilterTable, compileFilters, hasLabel } from "../../../proto/model/filters.ts";
+import type { WholeFile } from "../../../proto/model/objects.ts";
+import { pagesOf } from "../../../proto/rpc/pages.ts";
+import type { ReadTx } from "../../store/tx.ts";
+import { compareText } from "../text.ts";
+import { currentVersion, findFile } from "./stored.ts";
+import { servicesWith, versionsIn } from "./use.ts";
+import { nounOf } from "./validate.ts";
+
+const NOTHING = new Uint8Array(0);
+
+export function* listFiles(view: ReadTx, { kind, filters, withData }: ListFilesRequest): Generator<ListFilesResponse> {
+  const files = view[`${nounOf(kind)}s`]
+    .all()
+    .filter(compileFilters(filters, FILTERS))
+    .sort((a, b) => compareText(a.spec.name, b.spec.name))
+    .map((file): FileDetails => ({ file, data: withData ? shownData(view, file) : NOTHING, versions: [] }));
+  for (const page of pagesOf(files, FileDetails)) yield { files: page };
+}
+
+export function getFile(view: ReadTx, { kind, ref }: FileRequest): FileDetails {
+  const file = findFile(view, nounOf(kind), ref);
+  const users = servicesWith(view, file.id);
+  const versions = view.fileVersions.byFile(file.id).map(({ number, meta }) => ({
+    number,
+    createdAtMs: meta.createdAtMs,
+    services: users.filter(({ spec }) => versionsIn(spec.task, file.id).includes(number)).map(({ spec }) => spec.name),
+  }));
+  return { file, data: shownData(view, file), versions: versions.sort((a, b) => a.number - b.number) };
+}
+
+function shownData(view: ReadTx, file: WholeFile): Uint8Array {
+  return view.configs.get(file.id) === undefined ? NOTHING : (currentVersion(view, file)?.data ?? NOTHING);
+}
+
+const FILTERS: FilterTable<WholeFile> = {
+  id: (value) => (file) => file.id.startsWith(value),
+  label: (value) => (file) => hasLabel(file.spec.labels, value),
+  name: (value) => (file) => file.spec.name.toLowerCase().startsWith(value.toLowerCase()),
+  names: (value) => (file) => file.spec.name.toLowerCase() === value.toLowerCase(),
+};

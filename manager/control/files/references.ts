@@ -1,0 +1,54 @@
+// The secrets and configs of a service's spec as they are stored: each with id, name, version, target, owner and mode. The version
+// is part of what tasks are made of, so another one is an update like any other, and a rollback brings back the one before.
+
+import type { FileReference } from "../../../proto/gen/specs.ts";
+import { FILE_MODE, type FileNoun, referencesOf, versionId } from "../../../proto/model/files.ts";
+import type { WholeServiceSpec } from "../../../proto/model/objects.ts";
+import type { ReadTx } from "../../store/tx.ts";
+import { refused } from "../validate.ts";
+import { versionsIn } from "./use.ts";
+
+/** A reference without a version gets the one that `before` has, else the current one. Throws InvalidArgument for what is not there. */
+export function withFileVersions(view: ReadTx, spec: WholeServiceSpec, before?: WholeServiceSpec): WholeServiceSpec {
+  return mapReferences(spec, (asked, noun) => {
+    const files = view[`${noun}s`];
+    const path = `task.container.${noun}s`;
+    const file = asked.id === "" ? files.byName(asked.name)[0] : files.get(asked.id);
+    if (file === undefined) throw refused(path, `${noun} not found: ${asked.name}`);
+    const {
+      id,
+      spec: { name },
+    } = file;
+    if (name.toLowerCase() !== asked.name.toLowerCase())
+      throw refused(path, `${noun} not found: ${asked.name}; the ID ${id} is that of ${name}`);
+    const version = asked.version || (versionsIn(before?.task, id)[0] ?? file.current);
+    if (view.fileVersions.get(versionId({ id, version })) === undefined)
+      throw refused(path, `${noun} ${name} has no version ${version}; its current one is ${file.current}`);
+    const { target, uid, gid, mode = FILE_MODE } = asked;
+    return { id, name, version, target: target || asked.name, uid: uid || "0", gid: gid || "0", mode };
+  });
+}
+
+/** What a client means that knows of no secrets and configs, and so has dropped them. */
+export function withKeptFiles(asked: WholeServiceSpec, before: WholeServiceSpec): WholeServiceSpec {
+  return referencesOf(asked.task.container).length > 0 ? asked : withFiles(asked, before.task.container);
+}
+
+export function mapReferences(
+  spec: WholeServiceSpec,
+  change: (reference: FileReference, noun: FileNoun) => FileReference,
+): WholeServiceSpec {
+  const { container } = spec.task;
+  if (referencesOf(container).length === 0) return spec;
+  return withFiles(spec, {
+    secrets: container.secrets.map((reference) => change(reference, "secret")),
+    configs: container.configs.map((reference) => change(reference, "config")),
+  });
+}
+
+function withFiles(
+  spec: WholeServiceSpec,
+  { secrets, configs }: Readonly<Record<`${FileNoun}s`, readonly FileReference[]>>,
+): WholeServiceSpec {
+  return { ...spec, task: { ...spec.task, container: { ...spec.task.container, secrets, configs } } };
+}

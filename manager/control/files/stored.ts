@@ -1,0 +1,101 @@
+// Secrets and configs in a transaction: making one, giving it another version, removing it. No service is touched here. One content
+// can fill most of a transaction: who writes several asks `tx.fits` first.
+
+import { SwarmError } from "../../../proto/base/errors.ts";
+import { FileVersion, StoredFile } from "../../../proto/gen/objects.ts";
+import type { FileSpec } from "../../../proto/gen/specs.ts";
+import { type FileNoun, versionId } from "../../../proto/model/files.ts";
+import { type WholeFile, type WholeFileVersion, wholeFile, wholeFileVersion } from "../../../proto/model/objects.ts";
+import type { ReadTx, WriteTx } from "../../store/tx.ts";
+import { resolve } from "../resolve.ts";
+import { usersOf } from "./use.ts";
+
+export interface FileContent {
+  readonly spec: FileSpec;
+  readonly data: Uint8Array;
+}
+
+/** Of all versions together: every manager holds them in memory, and in each snapshot. */
+const TOTAL_MIB_MAX = 256;
+
+export function findFile(view: ReadTx, noun: FileNoun, ref: string): WholeFile {
+  const files = view[`${noun}s`];
+  return resolve(ref, { noun, byId: (id) => files.get(id), byName: files.byName, all: () => files.all() });
+}
+
+export function currentVersion(view: ReadTx, { id, current }: WholeFile): WholeFileVersion | undefined {
+  return view.fileVersions.get(versionId({ id, version: current }));
+}
+
+/** Whether tasks would get the same as they get of its current version. Labels do not count. */
+export function holds(view: ReadTx, file: WholeFile, { spec, data }: FileContent): boolean {
+  const version = currentVersion(view, file);
+  return version?.templateDriver === spec.templateDriver && Buffer.compare(version.data, data) === 0;
+}
+
+/** With its version 1. Throws AlreadyExists. */
+export function addFile(
+  tx: WriteTx,
+  noun: FileNoun,
+  { id, ...content }: FileContent & { readonly id: string },
+): WholeFile {
+  const { spec } = content;
+  if (tx[`${noun}s`].byName(spec.name).length > 0)
+    throw new SwarmError("AlreadyExists", `${noun} ${spec.name} already exists`);
+  const file = wholeFile(StoredFile.create({ id, spec, current: 1, newest: 1 }));
+  tx[`${noun}s`].create(file);
+  writeCurrent(tx, file, content.data);
+  return file;
+}
+
+/** Makes the content the current version, and the spec the file's. Services stay with the version that they have. */
+export function addVersion(
+  tx: WriteTx,
+  noun: FileNoun,
+  { id, spec, data }: FileContent & { readonly id: string },
+): WholeFile {
+  const before = findFile(tx, noun, id);
+  const file = { ...before, spec, current: before.newest + 1, newest: before.newest + 1, toUpdate: [] };
+  tx[`${noun}s`].update(file);
+  writeCurrent(tx, file, data);
+  return file;
+}
+
+/** Makes a version that is still kept the current one again. Throws FailedPrecondition when it is gone. */
+export function returnTo(
+  tx: WriteTx,
+  noun: FileNoun,
+  wanted: { readonly id: string; readonly version: number },
+): WholeFile {
+  const before = findFile(tx, noun, wanted.id);
+  const version = tx.fileVersions.get(versionId(wanted));
+  if (version === undefined)
+    throw new SwarmError("FailedPrecondition", `${noun} ${before.spec.name} has no version ${wanted.version} any more`);
+  const spec = { ...before.spec, templateDriver: version.templateDriver };
+  const file = { ...before, spec, current: version.number, toUpdate: [] };
+  tx[`${noun}s`].update(file);
+  return file;
+}
+
+/** Its versions follow by the leader's pass. Throws InvalidArgument, as Docker does, while it is in use. */
+export function dropFile(tx: WriteTx, noun: FileNoun, { id, spec }: WholeFile): void {
+  const users = usersOf(tx, id);
+  if (users.length > 0)
+    throw new SwarmError(
+      "InvalidArgument",
+      `${noun} '${spec.name}' is in use by the following service${users.length > 1 ? "s" : ""}: ${users.join(", ")}`,
+    );
+  tx[`${noun}s`].remove(id);
+}
+
+function writeCurrent(tx: WriteTx, { id: fileId, current, spec }: WholeFile, data: Uint8Array): void {
+  const total = tx.fileVersions.all().reduce((sum, version) => sum + version.data.length, data.length);
+  if (total > TOTAL_MIB_MAX * 1_048_576)
+    throw new SwarmError(
+      "ResourceExhausted",
+      `the cluster keeps ${TOTAL_MIB_MAX} MiB of secrets and configs at most: remove some to make room for ${spec.name}`,
+    );
+  const id = versionId({ id: fileId, version: current });
+  const { templateDriver } = spec;
+  tx.fileVersions.create(wholeFileVersion(FileVersion.create({ id, fileId, number: current, data, templateDriver })));
+}

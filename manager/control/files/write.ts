@@ -1,0 +1,86 @@
+// The calls that change secrets and configs.
+
+import type { RemoveResponse } from "../../../proto/gen/control.ts";
+import type {
+  CreateFileRequest,
+  FileRequest,
+  SetFileRequest,
+  SetFileResponse,
+  UpdateFileRequest,
+} from "../../../proto/gen/files.ts";
+import type { StoredFile } from "../../../proto/gen/objects.ts";
+import { FileSpec } from "../../../proto/gen/specs.ts";
+import { newId } from "../../../proto/model/ids.ts";
+import type { CallContext } from "../../../proto/rpc/caller.ts";
+import { authorOf } from "../author.ts";
+import type { ServiceDeps } from "../services.ts";
+import { refused } from "../validate.ts";
+import { checkVersion } from "../versions.ts";
+import { addFile, addVersion, dropFile, findFile, holds } from "./stored.ts";
+import { servicesWith, versionsIn } from "./use.ts";
+import { checkFileLabels, nounOf, validateFile } from "./validate.ts";
+
+export async function createFile(
+  { random, store }: ServiceDeps,
+  { kind, spec = FileSpec.create(), data }: CreateFileRequest,
+): Promise<StoredFile> {
+  const noun = nounOf(kind);
+  validateFile(noun, { spec, data });
+  const id = newId(random);
+  await store.update((tx) => addFile(tx, noun, { id, spec, data }));
+  return findFile(store.view(), noun, id);
+}
+
+/** Docker's update: of the labels alone. Throws OutOfSequence for a stale version. */
+export async function updateFile(
+  { store }: ServiceDeps,
+  { kind, ref, version, spec = FileSpec.create(), data }: UpdateFileRequest,
+): Promise<StoredFile> {
+  const noun = nounOf(kind);
+  checkFileLabels(spec.labels);
+  const id = await store.update((tx) => {
+    const file = findFile(tx, noun, ref);
+    const { name } = file.spec;
+    if (spec.name !== name || (data.length > 0 && !holds(tx, file, { spec: file.spec, data })))
+      throw refused("spec", `only updates to Labels are allowed; 'tsswarm ${noun} set ${name}' changes the content`);
+    checkVersion({ found: file.meta.version, asked: version });
+    tx[`${noun}s`].update({ ...file, spec: { ...file.spec, labels: spec.labels } });
+    return file.id;
+  });
+  return findFile(store.view(), noun, id);
+}
+
+/**
+ * Notes with the new version which services are to get it: there may be more than a transaction holds, and the leader's pass updates
+ * them, whoever leads by then. The same content again makes no version, but is brought to services that have another.
+ */
+export async function setFile(
+  { members, store }: ServiceDeps,
+  { kind, ref, data }: SetFileRequest,
+  context: CallContext,
+): Promise<SetFileResponse> {
+  const noun = nounOf(kind);
+  const { id, ...outcome } = await store.update((tx) => {
+    const before = findFile(tx, noun, ref);
+    const content = { id: before.id, spec: before.spec, data };
+    validateFile(noun, content);
+    const unchanged = holds(tx, before, content);
+    const file = unchanged ? before : addVersion(tx, noun, content);
+    const serviceIds = servicesWith(tx, file.id)
+      .filter(({ spec }) => versionsIn(spec.task, file.id).some((version) => version !== file.current))
+      .map((service) => service.id);
+    if (serviceIds.length > 0)
+      tx[`${noun}s`].update({ ...file, toUpdate: serviceIds, author: authorOf(tx, context, members()) });
+    return { id: file.id, unchanged, serviceIds };
+  });
+  return { ...outcome, file: findFile(store.view(), noun, id) };
+}
+
+export async function removeFile({ store }: ServiceDeps, { kind, ref }: FileRequest): Promise<RemoveResponse> {
+  const noun = nounOf(kind);
+  return store.update((tx) => {
+    const file = findFile(tx, noun, ref);
+    dropFile(tx, noun, file);
+    return { id: file.id };
+  });
+}

@@ -1,0 +1,64 @@
+// The pass that forgets contents of secrets and configs: all of one that is removed, and versions that are not the current one, that no
+// service has or can go back to, and that no task still has to end with.
+
+import type { UnixMs } from "../../proto/base/clock.ts";
+import { referencesOf } from "../../proto/model/files.ts";
+import type { WholeFileVersion, WholeTaskSpec } from "../../proto/model/objects.ts";
+import { isEnded } from "../../proto/model/task-state.ts";
+import { versionsIn } from "../control/files/use.ts";
+import { type Pass, type StepResult, visit } from "../pass.ts";
+import type { StoreEvent } from "../store/events.ts";
+import type { ReadTx, WriteTx } from "../store/tx.ts";
+
+export class FileSweepPass implements Pass {
+  readonly name = "sweep files";
+  /** Ids of secrets and configs. */
+  readonly #dirty = new Set<string>();
+
+  observe(event: StoreEvent): void {
+    if (event.kind === "secret" || event.kind === "config") this.#dirty.add(event.object.id);
+    else if (event.kind === "fileVersion") this.#dirty.add(event.object.fileId);
+    for (const spec of givenUp(event)) for (const { id } of referencesOf(spec.container)) this.#dirty.add(id);
+  }
+
+  run(tx: WriteTx, now: UnixMs, limit: number): UnixMs | null {
+    return visit(tx, this.#dirty, (id) => sweep(tx, id, limit)) ? null : now;
+  }
+}
+
+/** Specs that may hold no version any more after this change. */
+function givenUp(event: StoreEvent): readonly WholeTaskSpec[] {
+  const isRemoved = event.action === "remove";
+  if (event.kind === "task") return isRemoved || isEnded(event.object.status.state) ? [event.object.spec] : [];
+  if (event.kind === "revision") return isRemoved ? [event.object.spec.task] : [];
+  if (event.kind !== "service") return [];
+  const { spec, previousSpec = spec } = event.old ?? event.object;
+  return [spec.task, previousSpec.task];
+}
+
+function sweep(tx: WriteTx, fileId: string, limit: number): StepResult {
+  const file = tx.secrets.get(fileId) ?? tx.configs.get(fileId);
+  const unneeded = new Map<number, WholeFileVersion>(
+    tx.fileVersions.byFile(fileId).map((version) => [version.number, version]),
+  );
+  let looks = 0;
+  if (file !== undefined) unneeded.delete(file.current);
+  if (file !== undefined && unneeded.size > 0)
+    for (const spec of keptSpecs(tx)) {
+      looks += 1;
+      for (const number of versionsIn(spec, fileId)) unneeded.delete(number);
+      if (unneeded.size === 0) break;
+    }
+  for (const { id } of unneeded.values()) {
+    if (!tx.fits(limit, [{ id }])) return "full";
+    tx.fileVersions.remove(id);
+  }
+  return looks;
+}
+
+/** Tasks last: they are many, and seldom have a version that their service's history has not. */
+function* keptSpecs(view: ReadTx): Generator<WholeTaskSpec | undefined> {
+  for (const { spec, previousSpec } of view.services.all()) yield* [spec.task, previousSpec?.task];
+  for (const { spec } of view.revisions.all()) yield spec.task;
+  for (const { spec, status } of view.tasks.all()) if (!isEnded(status.state)) yield spec;
+}

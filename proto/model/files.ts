@@ -1,0 +1,29 @@
+// Secrets and configs ("files"), as all programs see them: their two kinds, their sizes, and where a container finds them.
+
+import { FileKind } from "../gen/files.ts";
+import type { ContainerSpec, FileReference } from "../gen/specs.ts";
+
+export type FileNoun = "secret" | "config";
+
+export const FILE_NOUNS: readonly FileNoun[] = ["secret", "config"];
+export const FILE_KINDS: Readonly<Record<FileNoun, FileKind>> = { secret: FileKind.SECRET, config: FileKind.CONFIG };
+export const FILE_BYTES_MAX: Readonly<Record<FileNoun, number>> = { secret: 512_000, config: 1_024_000 };
+export const FILE_MODE = 0o444;
+
+export function versionId({ id, version }: Pick<FileReference, "id" | "version">): string {
+  return `${id}.${version}`;
+}
+
+export function referencesOf({ secrets, configs }: ContainerSpec): readonly FileReference[] {
+  return configs.length === 0 ? secrets : [...secrets, ...configs];
+}
+
+/** In the container; absolute, without "." and "..". */
+export function targetPath(noun: FileNoun, { name, target }: FileReference): string {
+  const steps = noun === "secret" && !target.startsWith("/") ? ["run", "secrets"] : [];
+  for (const step of (target || name).split("/")) {
+    if (step === "..") steps.pop();
+    else if (step !== "" && step !== ".") steps.push(step);
+  }
+  return `/${steps.join("/")}`;
+}
