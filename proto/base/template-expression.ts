@@ -7,6 +7,10 @@ export type Expression =
   /** "$name.Path"; "$" is what the whole template was given. */
   | { readonly kind: "variable"; readonly name: string; readonly path: readonly string[] }
   | { readonly kind: "literal"; readonly value: string | number | boolean | null }
+  /** "(index .Ports 0).HostPort" */
+  | { readonly kind: "group"; readonly inner: Expression; readonly path: readonly string[] }
+  /** '.Label "name"': a field that is a function. */
+  | { readonly kind: "method"; readonly path: readonly string[]; readonly args: readonly Expression[] }
   | { readonly kind: "call"; readonly name: string; readonly args: readonly Expression[] };
 
 /** What an expression can read. */
@@ -80,7 +84,7 @@ function joined(list: readonly unknown[], separator: string): string {
 
 /** Parses one pipeline: `json .Spec`, `.Labels | json`, `index .Labels "a"`. Throws InvalidArgument. */
 export function parseExpression(text: string): Expression {
-  const tokens = text.match(/"(?:\\.|[^"\\])*"|`[^`]*`|\||\(|\)|[^\s()|"`]+/g) ?? [];
+  const tokens = text.match(/"(?:\\.|[^"\\])*"|`[^`]*`|\||\(|\)(?:\.[A-Za-z_]\w*)*|[^\s()|"`]+/g) ?? [];
   const state = { tokens, position: 0 };
   const expression = parsePipe(state);
   if (state.position < tokens.length) throw invalid(`unexpected "${tokens[state.position] ?? ""}" in "${text}"`);
@@ -103,24 +107,30 @@ function parsePipe(state: State): Expression {
   return left;
 }
 
+/** The one field of Docker's that takes an argument. */
+const METHOD = "Label";
+
 function parseCall(state: State): Expression {
   const first = parseOperand(state);
-  if (first.kind !== "call") return first;
+  if (first.kind !== "call" && (first.kind !== "field" || first.path.at(-1) !== METHOD)) return first;
   const args: Expression[] = [];
   for (;;) {
     const token = state.tokens[state.position];
-    if (token === undefined || token === "|" || token === ")") return { ...first, args };
+    if (token === undefined || token === "|" || token.startsWith(")")) break;
     args.push(parseOperand(state));
   }
+  if (first.kind === "call") return { ...first, args };
+  return args.length === 0 ? first : { kind: "method", path: first.path, args };
 }
 
 function parseOperand(state: State): Expression {
   const token = state.tokens[state.position++];
-  if (token === undefined || token === "|" || token === ")") throw invalid("a value is missing");
+  if (token === undefined || token === "|" || token.startsWith(")")) throw invalid("a value is missing");
   if (token === "(") {
     const inner = parsePipe(state);
-    if (state.tokens[state.position++] !== ")") throw invalid("a ) is missing");
-    return inner;
+    const [end, ...path] = (state.tokens[state.position++] ?? "").split(".");
+    if (end !== ")") throw invalid("a ) is missing");
+    return { kind: "group", inner, path };
   }
   if (token.startsWith('"')) return { kind: "literal", value: JSON.parse(token) as string };
   if (token.startsWith("`")) return { kind: "literal", value: token.slice(1, -1) };
@@ -149,6 +159,10 @@ export function fieldsOf(expression: Expression, variables: readonly string[]): 
       // What it was made of is known, and below that only what it holds.
       if (variables.includes(expression.name)) return [];
       throw invalid(`undefined variable "${expression.name}"`);
+    case "group":
+      return fieldsOf(expression.inner, variables);
+    case "method":
+      return [expression.path, ...expression.args.flatMap((arg) => fieldsOf(arg, variables))];
     case "call":
       return expression.args.flatMap((arg) => fieldsOf(arg, variables));
   }
@@ -163,6 +177,17 @@ export function evaluate(expression: Expression, scope: Scope): unknown {
       return expression.path.reduce(field, scope.dot);
     case "variable":
       return expression.path.reduce(field, scope.variables.get(expression.name));
+    case "group":
+      return expression.path.reduce(field, evaluate(expression.inner, scope));
+    case "method": {
+      const method = expression.path.reduce(field, scope.dot);
+      if (typeof method !== "function") throw invalid(`.${expression.path.join(".")} takes no arguments`);
+      return Reflect.apply(
+        method,
+        undefined,
+        expression.args.map((arg) => show(evaluate(arg, scope))),
+      );
+    }
     case "call": {
       const fn = FUNCTIONS[expression.name];
       if (fn === undefined) throw invalid(`function "${expression.name}" is not defined`);
@@ -193,6 +218,7 @@ function member(value: unknown, key: string): unknown {
 /** How Go prints a value: text bare, lists and maps in their own notation. A field that is not there is an empty one. */
 export function show(value: unknown): string {
   if (value === undefined) return "";
+  if (typeof value === "function") throw invalid(`.${METHOD} needs the name of a label`);
   if (value === null) return "<no value>";
   if (Array.isArray(value)) return `[${value.map(show).join(" ")}]`;
   if (typeof value === "object") {
