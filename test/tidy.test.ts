@@ -161,9 +161,15 @@ const LAYERS: readonly Layer[] = [
     packages: /^node:/,
   },
   {
+    name: "deploy/cli/container/copy",
+    files: /^deploy\/cli\/container\/copy\//,
+    may: /^(proto\/|native\/index\.ts$|deploy\/cli\/)/,
+    packages: /^(commander|node:)/,
+  },
+  {
     name: "deploy/cli",
     files: /^deploy\/cli\//,
-    may: /^(proto\/|deploy\/(lab|doctor|demo-image|version|docker|credentials)\b)/,
+    may: /^(proto\/|deploy\/(cli|lab|doctor|demo-image|version|docker|credentials)\b)/,
     packages: /^(commander|node:)/,
   },
   {

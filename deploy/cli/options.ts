@@ -96,6 +96,14 @@ export function envFile(path: string, shell: Readonly<Record<string, string | un
   });
 }
 
+/** Of --env-file and --env together; of two with one name the later counts. */
+export function variablesOf(
+  flags: { readonly env?: readonly string[]; readonly envFile?: readonly string[] },
+  shell: Readonly<Record<string, string | undefined>>,
+): readonly string[] {
+  return [...(flags.envFile ?? []).flatMap((path) => envFile(path, shell)), ...envOf(flags.env, shell)];
+}
+
 /** A flag that is on or off, and that may be set back: `--tty=false` of a service that has one. */
 export function addSwitch(command: Command, option: { readonly flag: string; readonly help: string }): Command {
   const long = /--([a-z-]+)/.exec(option.flag)?.[1] ?? "";

@@ -79,9 +79,15 @@ export const NOUNS: readonly Noun[] = [
     load: async () => (await import("./registry/search.ts")).addSearch,
   },
   {
-    name: "exec",
-    description: "Execute a command in a running task, wherever it runs",
-    load: async () => (await import("./exec/exec.ts")).addExec,
+    name: "container",
+    group: MANAGEMENT,
+    description: "Manage this node's containers",
+    load: async () => (await import("./container/container.ts")).loadContainer(),
+  },
+  {
+    name: "inspect",
+    description: "Display detailed information on objects of any kind",
+    load: async () => (await import("./container/inspect.ts")).addInspect,
   },
   {
     name: "why",

@@ -1,5 +1,6 @@
 // Verbs that people type without their noun, as with docker: `tsswarm pull` is `tsswarm image pull`.
 
+import { CONTAINER_VERBS } from "./container/verbs.ts";
 import type { Noun } from "./program.ts";
 
 export interface ShortForm extends Noun {
@@ -8,6 +9,13 @@ export interface ShortForm extends Noun {
 }
 
 export const SHORT_FORMS: readonly ShortForm[] = [
+  ...CONTAINER_VERBS,
+  {
+    name: "events",
+    is: ["system events"],
+    description: "Show what happens, and what has happened",
+    load: async () => (await import("./system/events.ts")).addEvents,
+  },
   {
     name: "history",
     is: ["image history"],

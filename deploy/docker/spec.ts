@@ -214,7 +214,7 @@ function containerJson(container: ContainerSpec): Json {
   });
 }
 
-function mountJson(mount: Mount): Json {
+export function mountJson(mount: Mount): Json {
   return compact({
     Type: MOUNT_TYPES[mount.type] ?? "bind",
     Source: mount.source,

@@ -8,6 +8,7 @@ import { NOUNS, createProgram } from "../../deploy/cli/program.ts";
 import type { ControlService } from "../../proto/gen/control.ts";
 import type { LocalService } from "../../proto/gen/local.ts";
 import type { Client } from "../../proto/rpc/methods.ts";
+import { type ScriptedApi, serveScript } from "./scripted-api.ts";
 
 export interface Ran {
   readonly out: string;
@@ -20,8 +21,8 @@ export interface Stage {
   readonly local?: Partial<Client<typeof LocalService>>;
   /** Absent: nothing is to be asked of a manager. */
   readonly control?: Partial<Client<typeof ControlService>>;
-  /** Where Docker's API is served. Absent: nowhere. */
-  readonly engineSocket?: string;
+  /** Answers calls of Docker's API. Absent: nobody does. */
+  readonly engine?: ScriptedApi;
   readonly input?: string;
   readonly env?: Readonly<Record<string, string>>;
   readonly now?: number;
@@ -34,13 +35,14 @@ export interface Stage {
 export async function runCommand(words: readonly string[], stage: Stage = {}): Promise<Ran> {
   const [stdout, stderr] = [new PassThrough(), new PassThrough()];
   let code = 0;
+  const api = stage.engine && (await serveScript(stage.engine));
   const context: Context = {
     local: () => Promise.resolve((stage.local ?? {}) as Client<typeof LocalService>),
     control: () =>
       stage.control === undefined
         ? Promise.reject(new Error("nothing is asked of a manager"))
         : Promise.resolve(stage.control as Client<typeof ControlService>),
-    engine: () => Promise.resolve(new EngineClient(stage.engineSocket ?? "/dev/null", context.signal)),
+    engine: () => Promise.resolve(new EngineClient(api?.path ?? "/dev/null", context.signal)),
     signal: new AbortController().signal,
     takeSignals: () => undefined,
     stdin: stage.stdin ?? Readable.from([stage.input ?? ""]),
@@ -60,6 +62,7 @@ export async function runCommand(words: readonly string[], stage: Stage = {}): P
     stderr.write(`${failureText(error)}\n`);
     code = 1;
   }
+  api?.close();
   const text = (stream: PassThrough): string => (stream.read() as Buffer | null)?.toString() ?? "";
   return { out: text(stdout), err: text(stderr), code };
 }

@@ -1,8 +1,10 @@
 // Names of what there is now, for a line that is being typed: asked of the daemon of this machine, and nothing where it does not answer
 // at once.
 
+import { abortable } from "../../../proto/base/abort.ts";
 import { taskName } from "../../../proto/model/task-name.ts";
 import { gather } from "../../../proto/rpc/pages.ts";
+import type { Listed } from "../container/ps.ts";
 import type { Context } from "../context.ts";
 
 /** Somebody waits with a finger on the key. */
@@ -14,6 +16,10 @@ type Ask = (context: Context, signal: AbortSignal) => Promise<readonly (string |
 const ALL = { filters: [] };
 
 const KINDS: Readonly<Record<string, Ask>> = {
+  container: async (context, signal) => {
+    const listing = (await context.engine()).call<readonly Listed[]>("GET /containers/json", { query: { all: true } });
+    return (await abortable(listing, signal)).map(({ Names }) => Names[0]?.slice(1));
+  },
   service: async (context, signal) => {
     const { services } = await gather((await context.control()).listServices(ALL, { signal }));
     return services.map(({ service }) => service?.spec?.name);

@@ -16,7 +16,13 @@ export interface ListOptions {
 export type Columns = readonly (readonly [heading: string, field: string, cell?: (row: Row) => string])[];
 
 export function formatList(
-  list: { readonly rows: readonly Row[]; readonly columns: Columns; readonly id: string },
+  list: {
+    readonly rows: readonly Row[];
+    readonly columns: Columns;
+    readonly id: string;
+    /** Of each row, for {{.Label "name"}}. */
+    readonly labels?: readonly Readonly<Record<string, string>>[];
+  },
   options: ListOptions,
 ): string {
   const { rows, columns } = list;
@@ -30,19 +36,31 @@ export function formatList(
     ]);
   const asTable = format.startsWith("table ");
   const template = compileTemplate(asTable ? format.slice("table ".length) : format);
-  checkFields(template.fields, rows[0]);
-  const lines = rows.map((row) => template(row));
+  const { labels } = list;
+  const subjects = rows.map((row, at) =>
+    labels === undefined ? row : { ...row, Label: (name: string) => labels[at]?.[name] },
+  );
+  checkFields(template.fields, subjects[0]);
+  const lines = subjects.map((row) => template(row));
   if (!asTable) return lines.map((line) => `${line}\n`).join("");
   const headings = Object.fromEntries(columns.map(([heading, field]) => [field, heading]));
   const all =
     rows.length > 0
       ? Object.fromEntries(Object.keys(rows[0] ?? {}).map((key) => [key, headings[key] ?? key.toUpperCase()]))
       : headings;
-  return table([template(all), ...lines].map((line) => line.split("\t")));
+  return table([template({ ...all, Label: labelHeading }), ...lines].map((line) => line.split("\t")));
+}
+
+/** "NODE ID" of "com.example.node-id". */
+function labelHeading(name: string): string {
+  return name
+    .slice(name.lastIndexOf(".") + 1)
+    .replace(/[-_]/g, " ")
+    .toUpperCase();
 }
 
 /** All rows have all fields: another name is a mistake. Throws InvalidArgument. */
-function checkFields(fields: Template["fields"], row: Row | undefined): void {
+function checkFields(fields: Template["fields"], row: object | undefined): void {
   const wrong = fields.find(([name]) => name !== undefined && row !== undefined && !Object.hasOwn(row, name));
   if (wrong === undefined) return;
   const known = Object.keys(row ?? {}).map((name) => `.${name}`);

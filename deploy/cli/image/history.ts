@@ -4,6 +4,7 @@ import type { Command } from "commander";
 import { humanDuration, printDecimalBytes } from "../../../proto/base/units.ts";
 import type { ImageStep } from "../../../proto/gen/local.ts";
 import type { Context } from "../context.ts";
+import { ellipsis } from "../format/ellipsis.ts";
 import { type Columns, type Row, formatList } from "../format/list.ts";
 import { FORMAT_HELP, addAbsentFlags, addSwitch } from "../options.ts";
 import { ONE_PLATFORM } from "./platform.ts";
@@ -47,15 +48,14 @@ function rowOf(
   { comment, createdAtMs, createdBy, imageId, sizeBytes }: ImageStep,
   view: { readonly now: number; readonly isHuman: boolean; readonly truncate: boolean },
 ): Row {
-  const by = Array.from(createdBy.replaceAll("\t", " "));
-  const isLong = view.truncate && by.length > CREATED_BY_MAX;
+  const by = createdBy.replaceAll("\t", " ");
   const createdAt = new Date(createdAtMs).toISOString().replace(/\.\d+Z$/, "Z");
   const since = createdAtMs <= EPOCH_MS ? "" : `${humanDuration(view.now - createdAtMs)} ago`;
   return {
     ID: imageId === "" ? "<missing>" : view.truncate ? imageId.replace(/^sha256:/, "").slice(0, 12) : imageId,
     CreatedAt: createdAt,
     CreatedSince: view.isHuman ? since : createdAt,
-    CreatedBy: isLong ? `${by.slice(0, CREATED_BY_MAX - 1).join("")}…` : by.join(""),
+    CreatedBy: view.truncate ? ellipsis(by, CREATED_BY_MAX) : by,
     Size: view.isHuman ? printDecimalBytes(sizeBytes) : String(sizeBytes),
     Comment: comment,
   };

@@ -1,7 +1,8 @@
 // `tsswarm image pull`.
 
 import type { Command } from "commander";
-import type { Context } from "../context.ts";
+import { fullReference } from "../../../proto/model/image-reference.ts";
+import { type Context, print } from "../context.ts";
 import { readableBy } from "../options.ts";
 import { storedLogin } from "../registry/stored-login.ts";
 import { checkPlatform } from "./platform.ts";
@@ -16,13 +17,22 @@ export function addPull(command: Command, context: Context): void {
     .option("-q, --quiet", "Suppress verbose output")
     .action(async (text: string, options: TransferOptions) => {
       const name = namedImage(context, text, options);
-      const login = await storedLogin(context, name.domain);
-      const local = await context.local();
-      const { allTags = false, quiet = false } = options;
-      // The system alone says nothing: there is no other here.
-      const platform = options.platform === "linux" ? "" : (options.platform ?? "");
-      const steps = local.pullImage({ reference: text, login, allTags, platform }, { signal: context.signal });
-      await showTransfer(context, steps, { isQuiet: quiet, name });
+      await pullImage(context, { text, domain: name.domain }, options);
+      print(context, fullReference(name));
     });
   addContentTrust(command);
+}
+
+export async function pullImage(
+  context: Context,
+  { text, domain }: { readonly text: string; readonly domain: string },
+  options: TransferOptions,
+): Promise<void> {
+  const login = await storedLogin(context, domain);
+  const local = await context.local();
+  const { allTags = false, quiet = false } = options;
+  // The system alone says nothing: there is no other here.
+  const platform = options.platform === "linux" ? "" : (options.platform ?? "");
+  const steps = local.pullImage({ reference: text, login, allTags, platform }, { signal: context.signal });
+  await showTransfer(context, steps, { isQuiet: quiet, name: undefined });
 }

@@ -5,6 +5,7 @@ import type { FoundRepository } from "../../../proto/gen/local.ts";
 import { type FilterTable, compileFilters, oneOf } from "../../../proto/model/filters.ts";
 import { registryOf } from "../../credentials/registry-name.ts";
 import type { Context } from "../context.ts";
+import { ellipsis } from "../format/ellipsis.ts";
 import { type Columns, type Row, formatList } from "../format/list.ts";
 import { FORMAT_HELP, collectFilter, filtersOf, readableBy, wholeNumber } from "../options.ts";
 import { storedLogin } from "./stored-login.ts";
@@ -61,12 +62,11 @@ async function search(context: Context, term: string, options: SearchOptions): P
 }
 
 function rowOf({ description, isOfficial, name, stars: count }: FoundRepository, options: SearchOptions): Row {
-  const letters = Array.from(description.replace(/[\r\n]/g, " "));
-  const isLong = options.trunc && letters.length > DESCRIPTION_MAX;
+  const line = description.replace(/[\r\n]/g, " ");
   const official = isOfficial ? "[OK]" : "";
   return {
     Name: name,
-    Description: isLong ? `${letters.slice(0, DESCRIPTION_MAX - 1).join("")}…` : letters.join(""),
+    Description: options.trunc ? ellipsis(line, DESCRIPTION_MAX) : line,
     StarCount: String(count),
     IsOfficial: options.format === "json" ? String(isOfficial) : official,
   };

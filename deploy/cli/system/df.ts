@@ -5,6 +5,7 @@ import { SwarmError } from "../../../proto/base/errors.ts";
 import { humanDuration, printDecimalBytes } from "../../../proto/base/units.ts";
 import type { ContainerUsage, ImageUsage, VolumeUsage } from "../../../proto/gen/local.ts";
 import type { Context } from "../context.ts";
+import { ellipsis } from "../format/ellipsis.ts";
 import { type Columns, type Row, formatList } from "../format/list.ts";
 import { imageRows } from "../image/ls.ts";
 import { FORMAT_HELP } from "../options.ts";
@@ -161,7 +162,7 @@ function containerRow(container: ContainerUsage, now: number): Row {
   return {
     ID: container.id.slice(0, 12),
     Image: container.image,
-    Command: `"${command.length > COMMAND_MAX ? `${command.slice(0, COMMAND_MAX - 1)}…` : command}"`,
+    Command: `"${ellipsis(command, COMMAND_MAX)}"`,
     LocalVolumes: String(container.volumes),
     Size: printDecimalBytes(container.sizeBytes, 4),
     RunningFor: `${humanDuration(now - container.createdAtMs)} ago`,

@@ -4,6 +4,7 @@ import type { Command } from "commander";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { printDecimalBytes } from "../../../proto/base/units.ts";
 import { confirmed } from "../confirm.ts";
+import { pruneContainers } from "../container/prune.ts";
 import { type Context, print } from "../context.ts";
 import { pruneImages } from "../image/prune.ts";
 import { pruneNetworks } from "../network/prune.ts";
@@ -33,6 +34,7 @@ async function prune(context: Context, options: PruneOptions): Promise<void> {
     throw new SwarmError("InvalidArgument", 'The "until" filter is not supported with "--volumes"');
   const { isManager } = await (await context.local()).info({}, { signal: context.signal });
   const what = [
+    "all stopped containers",
     ...(isManager ? ["all networks not used by at least one service"] : []),
     ...(volumes ? ["all anonymous volumes not used by at least one container"] : []),
     all ? "all images without at least one container associated to them" : "all dangling images",
@@ -40,8 +42,9 @@ async function prune(context: Context, options: PruneOptions): Promise<void> {
   const warning = `WARNING! This will remove:\n${what.map((each) => `  - ${each}\n`).join("")}`;
   if (options.force !== true && !(await confirmed(context, warning))) return;
   const filters = filter === undefined ? {} : { filter };
+  const containerBytes = await pruneContainers(context, filter);
   if (isManager) await pruneNetworks(context, { ...filters, force: true });
   const volumeBytes = volumes ? await removeUnusedVolumes(context, filters) : 0;
   const imageBytes = await pruneImages(context, { ...filters, all });
-  print(context, `Total reclaimed space: ${printDecimalBytes(volumeBytes + imageBytes, 4)}`);
+  print(context, `Total reclaimed space: ${printDecimalBytes(containerBytes + volumeBytes + imageBytes, 4)}`);
 }

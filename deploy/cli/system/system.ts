@@ -4,12 +4,14 @@ import type { Command } from "commander";
 import { printBytes } from "../../../proto/base/units.ts";
 import { type Context, print } from "../context.ts";
 import { addDf } from "./df.ts";
+import { addEvents } from "./events.ts";
 import { addSystemPrune } from "./prune.ts";
 import { pipeBackup, readBackup, writeBackup } from "./backup-file.ts";
 
 export function addSystem(command: Command, context: Context): void {
   const { signal } = context;
   addDf(command.command("df"), context);
+  addEvents(command.command("events"), context);
   addSystemPrune(command.command("prune"), context);
 
   command

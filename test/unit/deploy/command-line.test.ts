@@ -78,8 +78,8 @@ test("what cannot be read is refused in docker's words and with its exit status"
     ["service diff a 1 2 3", "tsswarm: 'tsswarm service diff' accepts at most 3 arguments", 1],
   ];
   for (const [words, message, status] of cases) assert.deepEqual(refused(...words.split(" ")), [message, status]);
-  assert.throws(() => read("ps", "-a"), {
-    message: /tsswarm ps\nTasks of services run here: see `tsswarm service ls`/,
+  assert.throws(() => read("compose", "up"), {
+    message: /tsswarm compose\n.*`tsswarm /,
   });
   assert.throws(() => read("service", "create"), {
     message:

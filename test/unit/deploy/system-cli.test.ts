@@ -95,12 +95,16 @@ test("a worker prunes what is its own, and says so before", async () => {
       return Promise.resolve({ untagged: [], deleted: ["sha256:1"], reclaimedBytes: 500 });
     },
   };
-  const { err, out } = await runCommand(["system", "prune", "--volumes"], { local, input: "y\n" });
+  const engine: Stage["engine"] = () => ({ ContainersDeleted: ["c1"], SpaceReclaimed: 1_000 });
+  const { err, out } = await runCommand(["system", "prune", "--volumes"], { local, engine, input: "y\n" });
   assert.match(
     err,
-    /^WARNING! This will remove:\n {2}- all anonymous volumes not used by at least one container\n {2}- all dangling images\n/,
+    /^WARNING! This will remove:\n {2}- all stopped containers\n {2}- all anonymous volumes not used by at least one container\n {2}- all dangling images\n/,
   );
-  assert.equal(out, "Deleted Volumes:\nold\n\nDeleted Images:\ndeleted: sha256:1\n\nTotal reclaimed space: 1.5kB\n");
+  assert.equal(
+    out,
+    "Deleted Containers:\nc1\n\nDeleted Volumes:\nold\n\nDeleted Images:\ndeleted: sha256:1\n\nTotal reclaimed space: 2.5kB\n",
+  );
   assert.equal(asked.length, 2);
   const refused = await runCommand(["system", "prune", "-f", "--volumes", "--filter", "until=1h"], { local });
   assert.match(refused.err, /The "until" filter is not supported with "--volumes"/);

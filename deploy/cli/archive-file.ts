@@ -1,0 +1,71 @@
+// Writes an archive into a file that is there when it is whole, or to a program that reads it.
+
+import { randomBytes } from "node:crypto";
+import { open, rename, rm, stat } from "node:fs/promises";
+import { basename, dirname, join } from "node:path";
+import { SwarmError, errorText } from "../../proto/base/errors.ts";
+import { type Context, writeAll } from "./context.ts";
+
+interface Output {
+  /** Empty: the standard output. */
+  readonly path: string;
+  /** For errors: "save image". */
+  readonly doing: string;
+}
+
+export async function saveArchive(
+  { stdout }: Context,
+  output: Output,
+  pieces: AsyncIterable<Uint8Array>,
+): Promise<void> {
+  if (output.path !== "") return writeArchive(output, pieces);
+  if (stdout.isTTY === true)
+    throw new SwarmError("InvalidArgument", "cowardly refusing to save to a terminal. Use the -o flag or redirect");
+  for await (const chunk of pieces) await writeAll(stdout, chunk);
+}
+
+async function writeArchive(output: Output, pieces: AsyncIterable<Uint8Array>): Promise<void> {
+  const { path } = output;
+  const isInPlace = await mustBeWritable(output);
+  const draft = isInPlace ? path : join(dirname(path), `.${basename(path)}.${randomBytes(6).toString("hex")}`);
+  try {
+    const file = await open(draft, "w", 0o600).catch((error: unknown) => {
+      throw notWritable(output, error);
+    });
+    try {
+      for await (const chunk of pieces)
+        await file.writeFile(chunk).catch((error: unknown) => {
+          throw notWritable(output, error);
+        });
+    } finally {
+      await file.close();
+    }
+    if (!isInPlace) await rename(draft, path);
+  } finally {
+    if (!isInPlace) await rm(draft, { force: true });
+  }
+}
+
+/** Whether it is a device or a pipe, which is written to as it is. Throws InvalidArgument for what no file can be at. */
+async function mustBeWritable({ doing, path }: Output): Promise<boolean> {
+  const folder = dirname(path);
+  const isFolder = await stat(folder).then(
+    (found) => found.isDirectory(),
+    () => false,
+  );
+  if (!isFolder)
+    throw new SwarmError(
+      "InvalidArgument",
+      `failed to ${doing}: invalid output path: directory "${folder}" does not exist`,
+    );
+  const found = await stat(path).catch(() => undefined);
+  if (found?.isDirectory() === true)
+    throw new SwarmError("InvalidArgument", `failed to ${doing}: invalid output path: "${path}" is a directory`);
+  return found !== undefined && !found.isFile();
+}
+
+function notWritable({ doing, path }: Output, error: unknown): SwarmError {
+  return new SwarmError("InvalidArgument", `failed to ${doing}: cannot write ${path}: ${errorText(error)}`, {
+    cause: error,
+  });
+}

@@ -1,0 +1,18 @@
+// `tsswarm container`: all verbs of this machine's containers under their noun.
+
+import type { AddVerbs } from "../program.ts";
+import { addContainerInspect } from "./inspect.ts";
+import { addPrune } from "./prune.ts";
+import { CONTAINER_VERBS } from "./verbs.ts";
+
+export async function loadContainer(): Promise<AddVerbs> {
+  const verbs = await Promise.all(CONTAINER_VERBS.map(async (verb) => ({ ...verb, add: await verb.load() })));
+  return (command, context) => {
+    for (const { add, description, is } of verbs) {
+      const [name = "", ...aliases] = is.map((path) => path.slice("container ".length));
+      add(command.command(name).aliases(aliases).description(description), context);
+    }
+    addContainerInspect(command.command("inspect").description("Display detailed information on containers"), context);
+    addPrune(command.command("prune").description("Remove all stopped containers"), context);
+  };
+}

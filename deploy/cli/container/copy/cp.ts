@@ -1,0 +1,133 @@
+// `tsswarm cp`: files between a container and this machine, or a tar archive on the standard streams.
+
+import { existsSync, lstatSync, mkdirSync, realpathSync } from "node:fs";
+import { basename, dirname, resolve } from "node:path";
+import type { Command } from "commander";
+import { SwarmError, isSwarmError } from "../../../../proto/base/errors.ts";
+import { printDecimalBytes } from "../../../../proto/base/units.ts";
+import { type Context, warn, writeAll } from "../../context.ts";
+import { containerPath } from "../../engine/query.ts";
+import { detailsOf } from "../details.ts";
+import { invalid } from "../flags/field.ts";
+import { pack } from "./pack.ts";
+import { type Side, namesFolder, targetOf } from "./target.ts";
+
+interface CopyFlags {
+  readonly archive?: boolean;
+  readonly followLink?: boolean;
+  readonly quiet?: boolean;
+}
+
+interface Copy extends CopyFlags {
+  readonly container: string;
+  readonly inside: string;
+  readonly outside: string;
+  readonly counted: (archive: AsyncIterable<Uint8Array>) => AsyncIterable<Uint8Array>;
+}
+
+/** A path of this machine with a colon in it begins with "/" or ".". */
+const IN_CONTAINER = /^([^./:][^:]*):(.*)$/s;
+/** Of Go's file modes, as the API has them. */
+const FOLDER_BIT = 2 ** 31;
+
+export function addCp(command: Command, context: Context): void {
+  command
+    .argument("<SRC>", "CONTAINER:PATH, a path of this machine, or - for a tar archive on STDIN")
+    .argument("<DEST>", "CONTAINER:PATH, a path of this machine, or - for a tar archive on STDOUT")
+    .option("-a, --archive", "Keep owners and groups")
+    .option("-L, --follow-link", "Copy what SRC leads to where it is a symbolic link")
+    .option("-q, --quiet", "Do not say how much was copied")
+    .action(async (from: string, to: string, flags: CopyFlags) => {
+      const [source, target] = [IN_CONTAINER.exec(from), IN_CONTAINER.exec(to)];
+      if (source !== null && target !== null) throw invalid("copying between containers is not supported");
+      const [, container, inside = ""] = source ?? target ?? [];
+      if (container === undefined) throw invalid("must specify at least one container source");
+      if ([from, to, inside].includes("")) throw invalid("source and destination cannot be empty");
+      await detailsOf(context, container);
+      let sizeBytes = 0;
+      const counted: Copy["counted"] = async function* (archive) {
+        for await (const piece of archive) {
+          sizeBytes += piece.length;
+          yield piece;
+        }
+      };
+      const copy = { ...flags, container, inside, counted, outside: source === null ? from : to };
+      await (source === null ? copyIn : copyOut)(context, copy);
+      if (flags.quiet !== true && to !== "-" && context.stdout.isTTY === true)
+        warn(context, `Successfully copied ${printDecimalBytes(sizeBytes)} to ${to}`);
+    });
+}
+
+async function copyOut(context: Context, copy: Copy): Promise<void> {
+  const { container, inside, outside } = copy;
+  const from = await innerSide(context, copy, copy.followLink ?? namesFolder(inside));
+  if (from.kind === "absent")
+    throw new SwarmError("NotFound", `Could not find the file ${inside} in container ${container}`);
+  const engine = await context.engine();
+  const read = (path: string): Promise<AsyncIterable<Buffer>> =>
+    engine.stream(`GET ${containerPath(container)}/archive`, { query: { path } });
+  if (outside === "-") {
+    for await (const piece of await read(copy.followLink === true ? from.path : inside))
+      await writeAll(context.stdout, piece);
+    return;
+  }
+  const to = outerSide(outside, true);
+  if (to.kind === "other" && !isReplaceable(to.path))
+    throw invalid(`invalid output path: "${outside}" must be a directory or a regular file`);
+  const path = targetOf({ from, to });
+  if (!existsSync(dirname(path))) throw invalid(`invalid output path: directory "${dirname(path)}" does not exist`);
+  const hasTop = from.path !== "/";
+  if (!hasTop) mkdirSync(path, { recursive: true });
+  // It brings the native module along, which no other verb waits for.
+  const { unpack } = await import("./unpack.ts");
+  await unpack(copy.counted(await read(from.path)), { path, hasTop, keepsOwners: copy.archive === true });
+}
+
+async function copyIn(context: Context, copy: Copy): Promise<void> {
+  const { container, inside, outside } = copy;
+  const to = await innerSide(context, copy, true);
+  const engine = await context.engine();
+  const put = (path: string, archive: AsyncIterable<Uint8Array>): Promise<void> => {
+    const query = { path, noOverwriteDirNonDir: true, copyUIDGID: copy.archive };
+    return engine.call(`PUT ${containerPath(container)}/archive`, { query, archive: copy.counted(archive) });
+  };
+  if (outside === "-") {
+    if (to.kind !== "folder") throw invalid(`destination "${container}:${inside}" must be a directory`);
+    return put(to.path, context.stdin);
+  }
+  const from = outerSide(outside, copy.followLink ?? namesFolder(outside));
+  if (from.kind === "absent") throw new SwarmError("NotFound", `${from.path}: no such file or directory`);
+  const path = targetOf({ from, to });
+  if (to.kind === "folder" && path === to.path) return put(path, pack({ path: from.path, name: "" }));
+  return put(dirname(path), pack({ path: from.path, name: basename(path) }));
+}
+
+/** Not /dev/null and its like. */
+function isReplaceable(path: string): boolean {
+  return lstatSync(path).isFile();
+}
+
+function outerSide(typed: string, follows: boolean): Side {
+  const named = resolve(typed);
+  const path = follows && existsSync(named) ? realpathSync(named) : named;
+  const found = lstatSync(path, { throwIfNoEntry: false });
+  if (found === undefined) return { typed, path, kind: "absent" };
+  return { typed, path, kind: found.isDirectory() ? "folder" : "other" };
+}
+
+async function innerSide(context: Context, copy: Copy, follows: boolean): Promise<Side> {
+  const [typed, path] = [copy.inside, resolve("/", copy.inside)];
+  const call = { query: { path }, name: "x-docker-container-path-stat" };
+  try {
+    const header = await (await context.engine()).header(`HEAD ${containerPath(copy.container)}/archive`, call);
+    const { mode, linkTarget } = JSON.parse(Buffer.from(header, "base64").toString()) as {
+      mode: number;
+      linkTarget: string;
+    };
+    if (!follows || linkTarget === "") return { typed, path, kind: mode >= FOLDER_BIT ? "folder" : "other" };
+    return { ...(await innerSide(context, { ...copy, inside: resolve(dirname(path), linkTarget) }, false)), typed };
+  } catch (error) {
+    if (isSwarmError(error, "NotFound")) return { typed, path, kind: "absent" };
+    throw error;
+  }
+}

@@ -1,0 +1,67 @@
+// A file or a folder of this machine as a tar stream. Links are not followed; names are byte strings, so that every name survives.
+
+import { type Stats, createReadStream } from "node:fs";
+import { lstat, readdir, readlink } from "node:fs/promises";
+import { SwarmError, errorText } from "../../../../proto/base/errors.ts";
+import { TAR_END, memberHeader } from "../../../../proto/base/tar-blocks.ts";
+
+const BLOCK = 512;
+
+interface Member {
+  readonly path: string;
+  /** In the archive. Empty: only what the folder holds. */
+  readonly name: string;
+}
+
+export function byteString(text: string): string {
+  return Buffer.from(text).toString("latin1");
+}
+
+export async function* pack({ path, name }: Member): AsyncGenerator<Uint8Array> {
+  try {
+    yield* blocksOf({ path: byteString(path), name: byteString(name) }, new Map());
+  } catch (error) {
+    throw new SwarmError("FailedPrecondition", `cannot copy ${path}: ${errorText(error)}`, { cause: error });
+  }
+  yield TAR_END;
+}
+
+/** `linked`: the first names of files that have several. Sockets and devices are left out. */
+async function* blocksOf({ path, name }: Member, linked: Map<string, string>): AsyncGenerator<Uint8Array> {
+  const file = Buffer.from(path, "latin1");
+  const found = await lstat(file);
+  const { uid, gid } = found;
+  const header = {
+    path: name,
+    size: 0,
+    mode: found.mode & 0o7777,
+    uid,
+    gid,
+    mtimeS: Math.floor(found.mtimeMs / 1_000),
+  };
+  const inode = `${found.dev}:${found.ino}`;
+  const first = linked.get(inode);
+  if (found.isDirectory()) {
+    const prefix = name === "" ? "" : `${name}/`;
+    if (name !== "") yield memberHeader({ ...header, path: prefix, type: "5" });
+    for (const child of await readdir(file, "latin1"))
+      yield* blocksOf({ path: `${path}/${child}`, name: prefix + child }, linked);
+  } else if (found.isSymbolicLink()) {
+    yield memberHeader({ ...header, type: "2", linkPath: await readlink(file, "latin1") });
+  } else if (found.isFIFO()) {
+    yield memberHeader({ ...header, type: "6" });
+  } else if (first !== undefined) {
+    yield memberHeader({ ...header, type: "1", linkPath: first });
+  } else if (found.isFile()) {
+    if (found.nlink > 1) linked.set(inode, name);
+    yield memberHeader({ ...header, size: found.size });
+    if (found.size > 0) yield* contentOf(file, found);
+  }
+}
+
+async function* contentOf(file: Buffer, { size }: Stats): AsyncGenerator<Uint8Array> {
+  const content = createReadStream(file, { end: size - 1 });
+  yield* content as AsyncIterable<Buffer>;
+  if (content.bytesRead < size) throw new Error(`${file.toString()} became shorter while it was read`);
+  yield Buffer.alloc((BLOCK - (size % BLOCK)) % BLOCK);
+}

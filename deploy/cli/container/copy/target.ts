@@ -1,0 +1,30 @@
+// Where a copy lands, by the rules of `docker cp`; they are the same in both directions. Pure.
+
+import { basename, join } from "node:path";
+import { SwarmError } from "../../../../proto/base/errors.ts";
+
+export interface Side {
+  /** As it was typed: an end of "/" or "/." has a meaning. */
+  readonly typed: string;
+  /** Absolute, and behind its link where that is followed. */
+  readonly path: string;
+  readonly kind: "folder" | "other" | "absent";
+}
+
+/** "dir/" and "dir/." are the folder that a link of this name leads to. */
+export function namesFolder(typed: string): boolean {
+  return /(^|\/)\.{0,2}$/.test(typed);
+}
+
+/** The path that the source has afterwards. Throws InvalidArgument. */
+export function targetOf({ from, to }: Readonly<Record<"from" | "to", Side>>): string {
+  const notFolder = [from, to].find(({ kind, typed }) => kind === "other" && namesFolder(typed));
+  if (notFolder !== undefined) throw new SwarmError("InvalidArgument", `${notFolder.typed}: not a directory`);
+  if (to.kind === "folder")
+    return /^\.{0,2}$/.test(basename(from.typed)) ? to.path : join(to.path, basename(from.typed));
+  if (to.kind === "other" && from.kind === "folder")
+    throw new SwarmError("InvalidArgument", `cannot copy a directory to a file: ${to.typed}`);
+  if (from.kind === "other" && namesFolder(to.typed))
+    throw new SwarmError("InvalidArgument", `no such directory: ${to.typed}`);
+  return to.path;
+}

@@ -1,0 +1,113 @@
+// Writes what a container's archive holds to this machine. The container chose the names: each must lie in a real folder that the archive
+// itself has listed, so no ".." and no link leads anywhere else.
+
+import * as fs from "node:fs";
+import { dirname } from "node:path";
+import { type TarEntry, TarReader, type TarSink } from "../../../../native/index.ts";
+import { SwarmError } from "../../../../proto/base/errors.ts";
+import { byteString } from "./pack.ts";
+
+export interface Destination {
+  /** Absolute: what the archive's top becomes. */
+  readonly path: string;
+  /** Its names begin with that of what was asked for; those of a container's root do not. */
+  readonly hasTop: boolean;
+  readonly keepsOwners: boolean;
+}
+
+export async function unpack(archive: AsyncIterable<Uint8Array>, destination: Destination): Promise<void> {
+  const files = new Files(destination);
+  const reader = new TarReader(files);
+  try {
+    for await (const piece of archive) reader.push(piece);
+    reader.finish();
+  } finally {
+    files.close();
+  }
+}
+
+class Files implements TarSink {
+  readonly #destination: Destination;
+  readonly #top: string;
+  readonly #folders = new Set<string>();
+  /** They get their modes and times last, for they are written to until then. */
+  readonly #made: (readonly [Buffer, TarEntry])[] = [];
+  /** A file takes its place when it is whole: a copy that breaks off leaves the old one. */
+  #open: { readonly fd: number; readonly draft: Buffer; readonly file: Buffer; readonly entry: TarEntry } | undefined;
+
+  constructor(destination: Destination) {
+    this.#destination = destination;
+    this.#top = byteString(destination.path);
+    if (!destination.hasTop) this.#folders.add(this.#top);
+  }
+
+  entry(entry: TarEntry): void {
+    const path = this.#placeOf(entry.path);
+    const file = bytes(path);
+    const old = fs.lstatSync(file, { throwIfNoEntry: false });
+    if (old !== undefined && old.isDirectory() !== (entry.kind === "directory")) {
+      const [is, comes] = old.isDirectory() ? ["directory", "non-directory"] : ["non-directory", "directory"];
+      throw new SwarmError("FailedPrecondition", `cannot overwrite ${is} "${file.toString()}" with ${comes}`);
+    }
+    if (entry.kind === "directory") {
+      this.#folders.add(path);
+      if (old !== undefined) return;
+      fs.mkdirSync(file, 0o700);
+      this.#made.push([file, entry]);
+    } else if (entry.kind === "file") {
+      const draft = bytes(`${dirname(path)}/.tsswarm-${crypto.randomUUID()}`);
+      this.#open = { fd: fs.openSync(draft, "wx", 0o600), draft, file, entry };
+    } else if (entry.kind === "hardlink") {
+      if (old !== undefined) fs.unlinkSync(file);
+      fs.linkSync(bytes(this.#placeOf(entry.linkPath)), file);
+    } else if (entry.kind === "symlink") {
+      if (old !== undefined) fs.unlinkSync(file);
+      fs.symlinkSync(bytes(entry.linkPath), file);
+      this.#describe(file, entry);
+    }
+  }
+
+  data(piece: Uint8Array, position: number): void {
+    if (this.#open === undefined) return;
+    for (let at = 0; at < piece.length;) at += fs.writeSync(this.#open.fd, piece, at, piece.length - at, position + at);
+  }
+
+  end(): void {
+    if (this.#open === undefined) return;
+    const { draft, entry, fd, file } = this.#open;
+    if (entry.sparse) fs.ftruncateSync(fd, entry.sizeBytes);
+    this.#describe(draft, entry);
+    fs.renameSync(draft, file);
+    fs.closeSync(fd);
+    this.#open = undefined;
+  }
+
+  close(): void {
+    if (this.#open !== undefined) {
+      fs.closeSync(this.#open.fd);
+      fs.unlinkSync(this.#open.draft);
+    }
+    for (const [folder, entry] of this.#made.toReversed()) this.#describe(folder, entry);
+  }
+
+  #placeOf(name: string): string {
+    const steps = name.split("/").filter((step) => step !== "" && step !== ".");
+    const path = [this.#top, ...steps.slice(this.#destination.hasTop ? 1 : 0)].join("/");
+    const isInside = path === this.#top || this.#folders.has(path.slice(0, path.lastIndexOf("/")));
+    if (isInside && !steps.includes("..")) return path;
+    throw new SwarmError("InvalidArgument", `"${bytes(name).toString()}" lies outside of what is copied`);
+  }
+
+  /** A program that becomes the copier's does not keep the right to run as its owner. */
+  #describe(file: Buffer, { gid, kind, mode, mtimeNs, uid }: TarEntry): void {
+    const { keepsOwners } = this.#destination;
+    if (keepsOwners) fs.lchownSync(file, uid, gid);
+    if (kind !== "symlink") fs.chmodSync(file, keepsOwners ? mode : mode & 0o1777);
+    const time = new Date(Number(mtimeNs / 1_000_000n));
+    fs.lutimesSync(file, time, time);
+  }
+}
+
+function bytes(path: string): Buffer {
+  return Buffer.from(path, "latin1");
+}

@@ -1,0 +1,62 @@
+// `tsswarm create`: a container that does not run yet, of an image that is pulled where it is missing.
+
+import { rm, writeFile } from "node:fs/promises";
+import type { Command } from "commander";
+import { SwarmError, errorText, isSwarmError } from "../../../proto/base/errors.ts";
+import { type Context, print, warn } from "../context.ts";
+import { pullImage } from "../image/pull.ts";
+import { namedImage } from "../image/transfer.ts";
+import { type CreateFlags, type Wanted, addCreateFlags, createRequest } from "./flags/request.ts";
+
+export function addCreate(command: Command, context: Context): void {
+  addCreateFlags(command).action(async (image: string, words: readonly string[], flags: CreateFlags) =>
+    print(context, await createContainer(context, { image, words, flags })),
+  );
+}
+
+/** Answers its id. */
+export async function createContainer(context: Context, wanted: Wanted): Promise<string> {
+  const { cidfile = "" } = wanted.flags;
+  if (cidfile === "") return create(context, wanted);
+  await writeFile(cidfile, "", { flag: "wx" }).catch((error: unknown) => {
+    throw new SwarmError(
+      "InvalidArgument",
+      (error as NodeJS.ErrnoException).code === "EEXIST"
+        ? `container ID file found, make sure the other container isn't running or delete ${cidfile}`
+        : `failed to create the container ID file: ${errorText(error)}`,
+    );
+  });
+  try {
+    const id = await create(context, wanted);
+    await writeFile(cidfile, id);
+    return id;
+  } catch (error) {
+    await rm(cidfile, { force: true });
+    throw error;
+  }
+}
+
+async function create(context: Context, wanted: Wanted): Promise<string> {
+  const { flags, image } = wanted;
+  const call = { query: { name: flags.name, platform: flags.platform }, body: createRequest(context, wanted) };
+  const engine = await context.engine();
+  const ask = (): Promise<{ Id: string; Warnings: readonly string[] | null }> =>
+    engine.call("POST /containers/create", call);
+  if (flags.pull === "always") await pull(context, wanted);
+  const { Id, Warnings } = await ask().catch(async (error: unknown) => {
+    if (flags.pull !== "missing" || !isSwarmError(error, "NotFound") || !/no such image/i.test(error.message))
+      throw error;
+    const name = /[:@][^/]*$/.test(image) ? image : `${image}:latest`;
+    if (flags.quiet !== true) warn(context, `Unable to find image '${name}' locally`);
+    await pull(context, wanted);
+    return ask();
+  });
+  for (const warning of Warnings ?? []) warn(context, `WARNING: ${warning}`);
+  return Id;
+}
+
+/** The standard output is the container's, so progress goes to the other. */
+async function pull(context: Context, { flags, image }: Wanted): Promise<void> {
+  const { domain } = namedImage(context, image, { ...flags, quiet: true });
+  await pullImage({ ...context, stdout: context.stderr }, { text: image, domain }, flags);
+}

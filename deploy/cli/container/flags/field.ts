@@ -1,0 +1,65 @@
+// Flags that each become one field of a request to Docker's API, and the readers of their values.
+
+import { type Command, Option } from "commander";
+import { SwarmError } from "../../../../proto/base/errors.ts";
+import { parseBytes, parseDuration } from "../../../../proto/base/units.ts";
+import { collect, labelsOf, readableBy, wholeNumber } from "../../options.ts";
+
+/** Reads what was typed. Throws InvalidArgument. */
+export type Reader = ((text: string) => unknown) | { readonly many: (texts: readonly string[]) => unknown };
+
+/** Without a reader, the text or the switch is taken as it is. */
+export type FieldFlag = readonly [flag: string, field: string, help: string, read?: Reader];
+
+export function addFieldFlags(command: Command, flags: readonly FieldFlag[]): Command {
+  for (const [flag, , help, read] of flags) {
+    if (read === undefined) command.option(flag, help);
+    else if ("many" in read)
+      command.option(
+        flag,
+        help,
+        collectIf((text) => read.many([text])),
+      );
+    else command.option(flag, help, readableBy(read));
+  }
+  return command;
+}
+
+/** `collect`, of what `read` can read. */
+export function collectIf(read: (text: string) => unknown): typeof collect {
+  return (text, previous) => collect(readableBy(read)(text), previous);
+}
+
+/** Of those flags that were given. */
+export function fieldsOf(flags: readonly FieldFlag[], given: object): Readonly<Record<string, unknown>> {
+  const entries = flags.flatMap(([flag, field, , read]): [string, unknown][] => {
+    const value: unknown = Reflect.get(given, new Option(flag).attributeName());
+    if (value === undefined) return [];
+    if (read === undefined) return [[field, value]];
+    return [[field, "many" in read ? read.many(value as string[]) : read(value as string)]];
+  });
+  return Object.fromEntries(entries);
+}
+
+export const TEXTS: Reader = { many: (texts) => texts };
+export const PAIRS: Reader = { many: labelsOf };
+
+export function each(read: (text: string) => unknown): Reader {
+  return { many: (texts) => texts.map(read) };
+}
+
+export function integer(min: number, max: number = 2 ** 31 - 1): (text: string) => number {
+  return (text) => wholeNumber(text, { flag: "this flag", min, max });
+}
+
+export function bytesOrUnlimited(text: string): number {
+  return text === "-1" ? -1 : parseBytes(text);
+}
+
+export function nanoseconds(text: string): number {
+  return Math.round(parseDuration(text) * 1_000_000);
+}
+
+export function invalid(reason: string): SwarmError {
+  return new SwarmError("InvalidArgument", reason);
+}

@@ -1,0 +1,31 @@
+// The flags that `update` shares with `run` and `create`: limits, and when a container starts again.
+
+import { parseBytes, parseCpus } from "../../../../proto/base/units.ts";
+import { type FieldFlag, bytesOrUnlimited, integer, invalid } from "./field.ts";
+
+export const LIMIT_FLAGS: readonly FieldFlag[] = [
+  ["--blkio-weight <uint16>", "BlkioWeight", "Relative weight of block IO (10 to 1000)", integer(0, 1_000)],
+  ["--cpu-period <int>", "CpuPeriod", "Length of a CPU period, in microseconds", integer(0)],
+  ["--cpu-quota <int>", "CpuQuota", "CPU time in each period, in microseconds", integer(-1)],
+  ["-c, --cpu-shares <int>", "CpuShares", "CPU shares (relative weight)", integer(0)],
+  ["--cpus <decimal>", "NanoCpus", "Number of CPUs", parseCpus],
+  ["--cpuset-cpus <string>", "CpusetCpus", "CPUs that it may run on (0-3, 0,1)"],
+  ["--cpuset-mems <string>", "CpusetMems", "Memory nodes that it may use (0-3, 0,1)"],
+  ["-m, --memory <bytes>", "Memory", "Memory limit", parseBytes],
+  ["--memory-reservation <bytes>", "MemoryReservation", "Memory soft limit", parseBytes],
+  ["--memory-swap <bytes>", "MemorySwap", "Limit of memory plus swap (-1 for unlimited swap)", bytesOrUnlimited],
+  ["--pids-limit <int>", "PidsLimit", "Most processes and threads (-1 for unlimited)", integer(-1)],
+  [
+    "--restart <string>",
+    "RestartPolicy",
+    "When to start it again: no, always, unless-stopped, on-failure[:N]",
+    restartPolicy,
+  ],
+];
+
+function restartPolicy(text: string): object {
+  if (!/^(|no|always|unless-stopped|on-failure(:\d{1,9})?)$/.test(text))
+    throw invalid("it must be no, always, unless-stopped, on-failure or on-failure:RETRIES");
+  const [name, retries = 0] = text.split(":");
+  return { Name: name, MaximumRetryCount: Number(retries) };
+}

@@ -1,0 +1,40 @@
+// -v, --mount, --tmpfs and --device as Docker's API takes them. Relative paths of the machine are made absolute here, where they mean something.
+
+import { resolve } from "node:path";
+import { Mount_Type } from "../../../../proto/gen/specs.ts";
+import { type Json, mountJson } from "../../../docker/spec.ts";
+import { parseMount } from "../../service/parse-mount.ts";
+import { invalid } from "./field.ts";
+
+const ACCESS = /^[rwm]{1,3}$/;
+
+/** A path alone is a volume without a name; all else is for the daemon to read. */
+export function volumes(texts: readonly string[]): { readonly anonymous: object; readonly binds: readonly string[] } {
+  return {
+    anonymous: Object.fromEntries(texts.filter((text) => !text.includes(":")).map((path) => [path, {}])),
+    binds: texts.filter((text) => text.includes(":")).map((text) => text.replace(/^[^:]*/, absolute)),
+  };
+}
+
+export function mount(text: string): Json {
+  const read = parseMount(text);
+  return mountJson(read.type === Mount_Type.BIND ? { ...read, source: absolute(read.source) } : read);
+}
+
+/** PATH[:OPTIONS] each. */
+export function tmpfs(texts: readonly string[]): object {
+  return Object.fromEntries(texts.map((text) => text.split(":")).map(([path = "", ...rest]) => [path, rest.join(":")]));
+}
+
+export function device(text: string): object {
+  const [source = "", ...rest] = text.split(":");
+  const access = ACCESS.test(rest.at(-1) ?? "") ? rest.pop() : "rwm";
+  const [target = source, ...surplus] = rest;
+  if (!source.startsWith("/") || !target.startsWith("/") || surplus.length > 0)
+    throw invalid("it must be /HOST/PATH[:/CONTAINER/PATH][:rwm]");
+  return { PathOnHost: source, PathInContainer: target, CgroupPermissions: access };
+}
+
+function absolute(source: string): string {
+  return source.startsWith(".") ? resolve(source) : source;
+}

@@ -1,0 +1,72 @@
+// `tsswarm container inspect`, and `tsswarm inspect`, which tries every kind of object in Docker's order.
+
+import { type Command, Option } from "commander";
+import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
+import type { Json } from "../../docker/spec.ts";
+import type { Context } from "../context.ts";
+import { inspectObjects } from "../inspect.ts";
+import { FORMAT_HELP } from "../options.ts";
+
+const OF_MACHINE = ["container", "image", "network", "volume"];
+const OF_CLUSTER = ["service", "task", "node", "secret", "config"];
+
+interface InspectFlags {
+  readonly format?: string;
+  readonly size?: boolean;
+  readonly type?: string;
+}
+
+export function addContainerInspect(command: Command, context: Context): void {
+  addFlags(command)
+    .argument("<container...>")
+    .action((refs: readonly string[], flags: InspectFlags) => inspect(context, refs, { ...flags, type: "container" }));
+}
+
+export function addInspect(command: Command, context: Context): void {
+  addFlags(command)
+    .argument("<NAME|ID...>")
+    .addOption(
+      new Option("--type <string>", "Only inspect objects of this type").choices([...OF_MACHINE, ...OF_CLUSTER]),
+    )
+    .action((refs: readonly string[], flags: InspectFlags) => inspect(context, refs, flags));
+}
+
+function addFlags(command: Command): Command {
+  return command
+    .option("-f, --format <string>", FORMAT_HELP)
+    .option("-s, --size", "Display total file sizes of containers");
+}
+
+function inspect(context: Context, refs: readonly string[], flags: InspectFlags): Promise<void> {
+  const get = (ref: string): Promise<Described> => find(context, ref, flags);
+  return inspectObjects(context, { refs, format: flags.format, pretty: undefined, get, json: withGoName });
+}
+
+type Described = Readonly<Record<string, Json>>;
+
+async function find(context: Context, ref: string, { size, type }: InspectFlags): Promise<Described> {
+  const engine = await context.engine();
+  const name = ref.replace(/^\//, "").split("/").map(encodeURIComponent).join("/");
+  if (name === "") throw new SwarmError("InvalidArgument", "invalid name or ID: value is empty");
+  for await (const kind of type === undefined ? kindsHere(context) : [type]) {
+    const end = kind === "container" || kind === "image" ? "/json" : "";
+    try {
+      return await engine.call<Described>(`GET /${kind}s/${name}${end}`, { query: { size, insertDefaults: true } });
+    } catch (error) {
+      // What no image can be called may be the name of something else.
+      const isAbsent = isSwarmError(error, "NotFound") || (kind === "image" && isSwarmError(error, "InvalidArgument"));
+      if (type !== undefined || !isAbsent) throw error;
+    }
+  }
+  throw new SwarmError("NotFound", `No such object: ${ref}`);
+}
+
+async function* kindsHere(context: Context): AsyncGenerator<string> {
+  yield* OF_MACHINE;
+  if ((await (await context.engine()).header("HEAD /_ping", { name: "swarm" })) === "active/manager") yield* OF_CLUSTER;
+}
+
+/** Docker's templates know `.Id` as `.ID` too; JSON does not show it. */
+function withGoName(object: Described): Json {
+  return "Id" in object ? Object.defineProperty({ ...object }, "ID", { value: object["Id"] }) : object;
+}

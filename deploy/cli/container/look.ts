@@ -1,0 +1,55 @@
+// The verbs that look into one container: logs, top and diff.
+
+import type { Command } from "commander";
+import { plainLine } from "../../../proto/base/plain-text.ts";
+import { type Context, print } from "../context.ts";
+import { showOutput } from "../engine/output.ts";
+import { type Period, containerPath, periodQuery } from "../engine/query.ts";
+import { table } from "../format/table.ts";
+import { readableBy } from "../options.ts";
+import { detailsOf } from "./details.ts";
+import { integer } from "./flags/field.ts";
+
+export function addLogs(command: Command, context: Context): void {
+  command
+    .argument("<container>")
+    .option("--details", "Show extra details provided to logs")
+    .option("-f, --follow", "Follow log output")
+    .option("--since <string>", "Show logs since a time (2026-01-02T13:23:37Z) or so long ago (42m)")
+    .option(
+      "-n, --tail <string>",
+      "Number of lines to show from the end",
+      readableBy((text) => text === "all" || integer(-1)(text)),
+      "all",
+    )
+    .option("-t, --timestamps", "Show timestamps")
+    .option("--until <string>", "Show logs before a time or so long ago")
+    .action(async (ref: string, flags: Period) => {
+      const query = { ...flags, ...periodQuery(flags, context.now()), stdout: true, stderr: true };
+      const { Config, Id } = await detailsOf(context, ref);
+      const logs = await (await context.engine()).stream(`GET ${containerPath(Id)}/logs`, { query });
+      await showOutput(context, logs, { tty: Config.Tty });
+    });
+}
+
+export function addTop(command: Command, context: Context): void {
+  command
+    .argument("<container>")
+    .argument("[arg...]", "options of ps")
+    .action(async (ref: string, words: readonly string[]) => {
+      const engine = await context.engine();
+      const query = { ps_args: words.join(" ") };
+      const top = await engine.call<{ Titles: string[]; Processes: string[][] }>(`GET ${containerPath(ref)}/top`, {
+        query,
+      });
+      context.stdout.write(table([top.Titles, ...top.Processes]));
+    });
+}
+
+export function addDiff(command: Command, context: Context): void {
+  command.argument("<container>").action(async (ref: string) => {
+    const engine = await context.engine();
+    const changes = await engine.call<{ Kind: number; Path: string }[] | null>(`GET ${containerPath(ref)}/changes`);
+    for (const { Kind, Path } of changes ?? []) print(context, `${"CAD".charAt(Kind)} ${plainLine(Path)}`);
+  });
+}

@@ -1,0 +1,56 @@
+// A container's ports as `tsswarm port` and `tsswarm ps` show them.
+
+import type { Command } from "commander";
+import { SwarmError } from "../../../proto/base/errors.ts";
+import { type Context, print } from "../context.ts";
+import { detailsOf } from "./details.ts";
+
+export interface ListedPort {
+  readonly IP?: string;
+  readonly PrivatePort: number;
+  readonly PublicPort?: number;
+  readonly Type: string;
+}
+
+export function addPort(command: Command, context: Context): void {
+  command
+    .argument("<container>")
+    .argument("[PRIVATE_PORT[/PROTO]]")
+    .action(async (ref: string, asked: string | undefined) => {
+      const { NetworkSettings } = await detailsOf(context, ref);
+      const lines = Object.entries(NetworkSettings.Ports ?? {})
+        .filter(([port]) => asked === undefined || port === asked || port === `${asked}/tcp`)
+        .sort(([a], [b]) => Number.parseInt(a, 10) - Number.parseInt(b, 10))
+        .flatMap(([port, bindings]) =>
+          (bindings ?? []).map(
+            ({ HostIp, HostPort }) => `${asked === undefined ? `${port} -> ` : ""}${host(HostIp)}:${HostPort}`,
+          ),
+        );
+      if (asked !== undefined && lines.length === 0)
+        throw new SwarmError("NotFound", `no public port '${asked}' published for ${ref}`);
+      for (const line of lines) print(context, line);
+    });
+}
+
+/** Neighbours that keep their numbers are joined: "80-81/tcp, 0.0.0.0:8443->443/tcp". */
+export function portsText(ports: readonly ListedPort[]): string {
+  const ranges: { readonly ip: string; readonly type: string; readonly first: number; last: number }[] = [];
+  const moved: string[] = [];
+  for (const { IP: ip = "", PrivatePort, PublicPort, Type: type } of ports.toSorted(
+    (a, b) => a.PrivatePort - b.PrivatePort,
+  )) {
+    const before = ranges.findLast((range) => range.ip === ip && range.type === type);
+    if (ip !== "" && PublicPort !== PrivatePort) moved.push(`${host(ip)}:${PublicPort ?? 0}->${PrivatePort}/${type}`);
+    else if (before?.last === PrivatePort - 1) before.last = PrivatePort;
+    else ranges.push({ ip, type, first: PrivatePort, last: PrivatePort });
+  }
+  const kept = ranges.map(({ first, ip, last, type }) => {
+    const span = first === last ? String(first) : `${first}-${last}`;
+    return `${ip === "" ? "" : `${host(ip)}:${span}->`}${span}/${type}`;
+  });
+  return [...kept, ...moved].join(", ");
+}
+
+function host(ip: string): string {
+  return ip.includes(":") ? `[${ip}]` : ip;
+}

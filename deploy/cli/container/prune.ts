@@ -1,0 +1,31 @@
+// Removing the containers that do not run, for `container prune` and `system prune`.
+
+import type { Command } from "commander";
+import { printDecimalBytes } from "../../../proto/base/units.ts";
+import { confirmed } from "../confirm.ts";
+import { type Context, print } from "../context.ts";
+import { filtersQuery } from "../engine/query.ts";
+import { collectFilter } from "../options.ts";
+
+export function addPrune(command: Command, context: Context): void {
+  command
+    .option("--filter <filter>", "Provide filter values (label, label!, until)", collectFilter)
+    .option("-f, --force", "Do not prompt for confirmation")
+    .action(async ({ filter, force }: { filter?: readonly string[]; force?: boolean }) => {
+      if (force !== true && !(await confirmed(context, "WARNING! This will remove all stopped containers."))) return;
+      print(context, `Total reclaimed space: ${printDecimalBytes(await pruneContainers(context, filter), 4)}`);
+    });
+}
+
+/** Names each, and answers how many bytes came free. */
+export async function pruneContainers(context: Context, filter: readonly string[] | undefined): Promise<number> {
+  const engine = await context.engine();
+  const query = { filters: filtersQuery(filter) };
+  const pruned = await engine.call<{ ContainersDeleted: string[] | null; SpaceReclaimed: number }>(
+    "POST /containers/prune",
+    { query },
+  );
+  const ids = pruned.ContainersDeleted ?? [];
+  if (ids.length > 0) print(context, `Deleted Containers:\n${ids.join("\n")}\n\n`);
+  return pruned.SpaceReclaimed;
+}

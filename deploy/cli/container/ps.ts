@@ -1,0 +1,91 @@
+// `tsswarm ps`: the containers of this machine, those of tasks among them.
+
+import type { Command } from "commander";
+import { humanDuration, printDecimalBytes } from "../../../proto/base/units.ts";
+import type { Context } from "../context.ts";
+import { filtersQuery } from "../engine/query.ts";
+import { ellipsis } from "../format/ellipsis.ts";
+import { labelTexts } from "../format/labels.ts";
+import { type Columns, type ListOptions, type Row, formatList } from "../format/list.ts";
+import { FORMAT_HELP, collectFilter } from "../options.ts";
+import { integer } from "./flags/field.ts";
+import { type ListedPort, portsText } from "./port.ts";
+
+export interface Listed {
+  readonly Id: string;
+  readonly Names: readonly string[];
+  readonly Image: string;
+  readonly Command: string;
+  readonly Created: number;
+  readonly State: string;
+  readonly Status: string;
+  readonly Ports: readonly ListedPort[];
+  readonly Labels: Readonly<Record<string, string>>;
+  readonly Mounts: readonly { readonly Name?: string; readonly Source: string; readonly Driver?: string }[];
+  readonly NetworkSettings: { readonly Networks: object };
+  readonly SizeRw?: number;
+  readonly SizeRootFs?: number;
+}
+
+interface PsFlags extends ListOptions {
+  readonly all?: boolean;
+  readonly filter?: readonly string[];
+  readonly last?: number;
+  readonly latest?: boolean;
+  readonly size?: boolean;
+  readonly trunc: boolean;
+}
+
+const COLUMNS: Columns = [
+  ["CONTAINER ID", "ID"],
+  ["IMAGE", "Image"],
+  ["COMMAND", "Command"],
+  ["CREATED", "RunningFor"],
+  ["STATUS", "Status"],
+  ["PORTS", "Ports"],
+  ["NAMES", "Names"],
+];
+
+export function addPs(command: Command, context: Context): void {
+  command
+    .option("-a, --all", "Show all containers, not only those that run")
+    .option("-f, --filter <filter>", "Filter output based on conditions provided", collectFilter)
+    .option("--format <string>", FORMAT_HELP)
+    .option("-n, --last <int>", "Show the n containers that were created last", integer(-1))
+    .option("-l, --latest", "Show the container that was created last")
+    .option("--no-trunc", "Don't truncate output")
+    .option("-q, --quiet", "Only display container IDs")
+    .option("-s, --size", "Display total file sizes")
+    .action(async (flags: PsFlags) => {
+      const size = flags.size ?? flags.format?.includes(".Size");
+      const limit = flags.last ?? (flags.latest === true ? 1 : undefined);
+      const query = { all: flags.all, limit, size, filters: filtersQuery(flags.filter) };
+      const listed = await (await context.engine()).call<readonly Listed[]>("GET /containers/json", { query });
+      const rows = listed.map((container) => rowOf(container, { nowMs: context.now(), trunc: flags.trunc }));
+      const columns: Columns = size === true ? [...COLUMNS, ["SIZE", "Size"]] : COLUMNS;
+      context.stdout.write(formatList({ rows, columns, id: "ID", labels: listed.map(({ Labels }) => Labels) }, flags));
+    });
+}
+
+function rowOf(container: Listed, { nowMs, trunc }: { readonly nowMs: number; readonly trunc: boolean }): Row {
+  const { Created, Id, Image, Mounts, SizeRootFs = 0, SizeRw = 0 } = container;
+  const cut = (text: string, width: number): string => (trunc ? ellipsis(text, width) : text);
+  return {
+    Command: JSON.stringify(cut(container.Command, 20)),
+    CreatedAt: `${new Date(Created * 1_000).toISOString().slice(0, 19).replace("T", " ")} +0000 UTC`,
+    ID: trunc ? Id.slice(0, 12) : Id,
+    Image: trunc
+      ? Image.replace(/^sha256:(.{12}).*/, "$1").replace(/^docker\.io\/(library\/)?|@sha256:.*/g, "")
+      : Image,
+    Labels: labelTexts(container.Labels).join(","),
+    LocalVolumes: String(Mounts.filter(({ Driver }) => Driver === "local").length),
+    Mounts: Mounts.map(({ Name, Source }) => cut(Name ?? Source, 15)).join(","),
+    Names: container.Names.map((name) => name.slice(1)).join(","),
+    Networks: Object.keys(container.NetworkSettings.Networks).join(","),
+    Ports: portsText(container.Ports),
+    RunningFor: `${humanDuration(nowMs - Created * 1_000)} ago`,
+    Size: `${printDecimalBytes(SizeRw)}${SizeRootFs > 0 ? ` (virtual ${printDecimalBytes(SizeRootFs)})` : ""}`,
+    State: container.State,
+    Status: container.Status,
+  };
+}

@@ -1,0 +1,66 @@
+// `tsswarm run` and `tsswarm start`.
+
+import type { Command } from "commander";
+import { SwarmError, errorText, isSwarmError } from "../../../proto/base/errors.ts";
+import { type Context, failureText, print, warn } from "../context.ts";
+import { containerPath } from "../engine/query.ts";
+import { checkTerminal } from "../terminal.ts";
+import { type AttachFlags, addAttachFlags, addDetachKeys, attachmentTo, attend } from "./attach.ts";
+import { createContainer } from "./create.ts";
+import { detailsOf } from "./details.ts";
+import { type CreateFlags, type Wanted, addCreateFlags, streamsOf } from "./flags/request.ts";
+import { tellEach } from "./lifecycle.ts";
+
+export function addRun(command: Command, context: Context): void {
+  addAttachFlags(addCreateFlags(command))
+    .option("-d, --detach", "Run container in background and print container ID")
+    .action(async (image: string, words: readonly string[], flags: CreateFlags & AttachFlags) => {
+      checkTerminal(context, { tty: flags.tty === true, stdin: streamsOf(flags).stdin });
+      try {
+        await run(context, { image, words, flags });
+      } catch (error) {
+        if (!isSwarmError(error) || error.code === "Cancelled") throw error;
+        warn(context, `tsswarm: ${failureText(error)}\n\nRun 'tsswarm run --help' for more information`);
+        context.exit(failureStatus(errorText(error)));
+      }
+    });
+}
+
+async function run(context: Context, wanted: Wanted & { readonly flags: AttachFlags }): Promise<void> {
+  const { flags } = wanted;
+  const streams = streamsOf(flags);
+  const id = await createContainer(context, wanted);
+  if (!streams.stdout && !streams.stderr) print(context, id);
+  if (flags.detach === true) await (await context.engine()).call(`POST ${containerPath(id)}/start`);
+  else
+    await attend(context, {
+      ...flags,
+      id,
+      streams,
+      tty: flags.tty === true,
+      autoRemove: flags.rm === true,
+      starts: true,
+    });
+}
+
+/** The API tells by its words alone that the program is missing (127) or cannot be run (126). */
+function failureStatus(message: string): number {
+  if (!message.includes("exec")) return 125;
+  if (/executable file not found|no such file or directory/.test(message)) return 127;
+  return /permission denied|is a directory/.test(message) ? 126 : 125;
+}
+
+export function addStart(command: Command, context: Context): void {
+  addDetachKeys(command)
+    .argument("<container...>")
+    .option("-a, --attach", "Attach STDOUT/STDERR and forward signals")
+    .option("-i, --interactive", "Attach container's STDIN")
+    .action(async (refs: readonly string[], flags: AttachFlags & { attach?: boolean; interactive?: boolean }) => {
+      const stdin = flags.interactive === true;
+      if (flags.attach !== true && !stdin) return tellEach(context, refs, { verb: "start", inTurn: true });
+      if (refs.length > 1)
+        throw new SwarmError("InvalidArgument", "you cannot start and attach multiple containers at once");
+      const details = await detailsOf(context, refs[0] ?? "");
+      return attend(context, { ...flags, ...attachmentTo(details, { stdin }), starts: true });
+    });
+}

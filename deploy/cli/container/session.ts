@@ -1,0 +1,64 @@
+// Joins this command's streams and terminal to a container or an exec, until its output ends or the person detaches.
+
+import type { Duplex } from "node:stream";
+import { DetachKeys } from "../../docker/detach-keys.ts";
+import type { Context } from "../context.ts";
+import { showOutput } from "../engine/output.ts";
+import { makeRaw, releaseInput, terminalSize } from "../terminal.ts";
+
+export interface Session {
+  readonly connection: Duplex;
+  /** Of the container or the exec. */
+  readonly path: `/${string}`;
+  readonly tty: boolean;
+  readonly stdin: boolean;
+  readonly detachKeys: string | undefined;
+}
+
+export async function hold(context: Context, session: Session): Promise<"ended" | "detached"> {
+  const { connection, path, stdin, tty } = session;
+  const engine = await context.engine();
+  const resize = (): void => {
+    const { columns, rows } = terminalSize(context);
+    // A program that has just ended has no size.
+    engine.call(`POST ${path}/resize`, { query: { h: rows, w: columns } }).catch(() => undefined);
+  };
+  if (tty && context.stdout.isTTY === true) {
+    context.stdout.on("resize", resize);
+    resize();
+  }
+  const detached = new Promise<"detached">((resolve) => {
+    if (stdin) feed(context, session, () => resolve("detached"));
+  });
+  try {
+    return (await Promise.race([showOutput(context, untilClosed(connection), session), detached])) ?? "ended";
+  } finally {
+    context.stdout.removeListener("resize", resize);
+    if (stdin) releaseInput(context);
+    connection.destroy();
+  }
+}
+
+function feed(context: Context, { connection, detachKeys, tty }: Session, detach: () => void): void {
+  if (!tty) {
+    context.stdin.pipe(connection);
+    return;
+  }
+  makeRaw(context);
+  const keys = DetachKeys.of(detachKeys ?? "");
+  context.stdin.on("data", (typed: Buffer) => {
+    const { passed, isDetached } = keys.take(typed);
+    connection.write(passed);
+    if (isDetached) detach();
+  });
+}
+
+/** A program that ends without having read all its input resets the connection; how it ended is asked afterwards. */
+async function* untilClosed(connection: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
+  try {
+    yield* connection;
+  } catch (error) {
+    if (!["ECONNRESET", "EPIPE", "ERR_STREAM_PREMATURE_CLOSE"].includes((error as NodeJS.ErrnoException).code ?? ""))
+      throw error;
+  }
+}

@@ -1,0 +1,51 @@
+// The verbs of `tsswarm container` that are commands by themselves too, each with the way to load it.
+
+import type { ShortForm } from "../short-forms.ts";
+
+/** `names`: under `container`, with blanks between them; the first is the command by itself. */
+function verb(names: string, description: string, load: ShortForm["load"]): ShortForm {
+  const all = names.split(" ");
+  return { name: all[0] ?? "", is: all.map((name) => `container ${name}`), description, load };
+}
+
+export const CONTAINER_VERBS: readonly ShortForm[] = [
+  verb(
+    "attach",
+    "Attach the standard streams to a running container",
+    async () => (await import("./attach.ts")).addAttach,
+  ),
+  verb("commit", "Create an image from a container's changes", async () => (await import("./keep.ts")).addCommit),
+  verb("cp", "Copy files between a container and this machine", async () => (await import("./copy/cp.ts")).addCp),
+  verb("create", "Create a container", async () => (await import("./create.ts")).addCreate),
+  verb("diff", "List the files that a container has changed", async () => (await import("./look.ts")).addDiff),
+  verb(
+    "exec",
+    "Execute a command in a container, or in a task wherever it runs",
+    async () => (await import("../exec/exec.ts")).addExec,
+  ),
+  verb("export", "Export a container's files as a tar archive", async () => (await import("./keep.ts")).addExport),
+  verb("kill", "Kill one or more running containers", async () => (await import("./lifecycle.ts")).addKill),
+  verb("logs", "Fetch the logs of a container", async () => (await import("./look.ts")).addLogs),
+  verb("pause", "Pause all processes of one or more containers", async () => (await import("./lifecycle.ts")).addPause),
+  verb("port", "List the published ports of a container", async () => (await import("./port.ts")).addPort),
+  { ...verb("ls list ps", "List containers", async () => (await import("./ps.ts")).addPs), name: "ps" },
+  verb("rename", "Rename a container", async () => (await import("./lifecycle.ts")).addRename),
+  verb("restart", "Restart one or more containers", async () => (await import("./lifecycle.ts")).addStop),
+  verb("rm remove", "Remove one or more containers", async () => (await import("./lifecycle.ts")).addRm),
+  verb("run", "Create and run a container on this machine", async () => (await import("./run.ts")).addRun),
+  verb("start", "Start one or more stopped containers", async () => (await import("./run.ts")).addStart),
+  verb("stats", "Show live what containers use", async () => (await import("./stats.ts")).addStats),
+  verb("stop", "Stop one or more running containers", async () => (await import("./lifecycle.ts")).addStop),
+  verb("top", "List the processes of a container", async () => (await import("./look.ts")).addTop),
+  verb("unpause", "Let one or more paused containers go on", async () => (await import("./lifecycle.ts")).addPause),
+  verb(
+    "update",
+    "Change limits and restart policy of one or more containers",
+    async () => (await import("./lifecycle.ts")).addUpdate,
+  ),
+  verb(
+    "wait",
+    "Wait until containers stop, and print their exit codes",
+    async () => (await import("./lifecycle.ts")).addWait,
+  ),
+];

@@ -1,0 +1,36 @@
+// A container's output on its way to this command's: bytes as they are from a terminal, else in frames that say whose they are.
+
+import { SwarmError } from "../../../proto/base/errors.ts";
+import { type Context, writeAll } from "../context.ts";
+
+const HEADER_BYTES = 8;
+const STDOUT = 1;
+
+export async function showOutput(
+  context: Pick<Context, "stdout" | "stderr">,
+  pieces: AsyncIterable<Buffer>,
+  { tty }: { readonly tty: boolean },
+): Promise<void> {
+  if (tty) for await (const piece of pieces) await writeAll(context.stdout, piece);
+  else
+    for await (const [stream, data] of unframed(pieces))
+      await writeAll(stream === STDOUT ? context.stdout : context.stderr, data);
+}
+
+/** Hands on what has come of a frame without waiting for its end. */
+async function* unframed(pieces: AsyncIterable<Buffer>): AsyncGenerator<readonly [stream: number, data: Buffer]> {
+  let rest: Buffer = Buffer.alloc(0);
+  let [stream, missing] = [STDOUT, 0];
+  for await (const piece of pieces) {
+    rest = rest.length === 0 ? piece : Buffer.concat([rest, piece]);
+    while (rest.length >= (missing > 0 ? 1 : HEADER_BYTES)) {
+      if (missing === 0)
+        [stream, missing, rest] = [rest.readUInt8(0), rest.readUInt32BE(4), rest.subarray(HEADER_BYTES)];
+      const data = rest.subarray(0, missing);
+      [missing, rest] = [missing - data.length, rest.subarray(data.length)];
+      yield [stream, data];
+    }
+  }
+  if (missing > 0 || rest.length > 0)
+    throw new SwarmError("Unavailable", "the connection to the daemon was lost in the midst of the output");
+}

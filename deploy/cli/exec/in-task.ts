@@ -1,0 +1,110 @@
+// A command in a running task, on whichever node it runs: through a manager.
+
+import type { ExecOpen, StreamFrame } from "../../../proto/gen/streams.ts";
+import { SwarmError } from "../../../proto/base/errors.ts";
+import { Queue } from "../../../proto/base/queue.ts";
+import { type Context, warn, writeAll } from "../context.ts";
+import { variablesOf } from "../options.ts";
+import { makeRaw, releaseInput, terminalSize } from "../terminal.ts";
+import type { ExecRequest } from "./request.ts";
+
+/** Largest piece of input in one frame. */
+const CHUNK_BYTES = 32_768;
+/** Frames of input that wait for the connection before the terminal is held back. */
+const FRAMES_MAX = 64;
+/** What shells use for "no such command" and "not executable". */
+const EXIT_STATUS: Readonly<Record<string, number>> = { NotFound: 127, PermissionDenied: 126 };
+
+export async function execInTask(context: Context, request: ExecRequest): Promise<void> {
+  const { flags } = request;
+  const tty = flags.tty === true;
+  const interactive = flags.interactive === true;
+  if (flags.detach === true || flags.privileged === true || flags.detachKeys !== undefined)
+    throw new SwarmError(
+      "InvalidArgument",
+      "--detach, --detach-keys and --privileged are for containers: on the task's node, `tsswarm ps` names its container",
+    );
+  const control = await context.control();
+  const exec: ExecOpen = {
+    args: request.argv,
+    env: variablesOf(flags, context.env),
+    dir: flags.workdir ?? "",
+    user: flags.user ?? "",
+    tty,
+    stdin: interactive,
+    size: tty ? terminalSize(context) : undefined,
+    privileged: false,
+  };
+  const frames = new Queue<StreamFrame>(FRAMES_MAX);
+  const open: StreamFrame = {
+    frame: { $case: "open", value: { taskId: request.id, kind: { $case: "exec", value: exec } } },
+  };
+  await frames.put(open, context.signal);
+  const release = interactive ? feedInput(context, { frames, tty }) : () => undefined;
+  try {
+    await showOutput(context, control.exec(frames, { signal: context.signal }));
+  } finally {
+    frames.end();
+    release();
+  }
+}
+
+/** Sends what is typed, and the terminal's size when it changes. The answer undoes it all. */
+function feedInput(
+  context: Context,
+  options: { readonly frames: Queue<StreamFrame>; readonly tty: boolean },
+): () => void {
+  const { frames, tty } = options;
+  const { stdin, stdout } = context;
+  const send = (frame: StreamFrame["frame"]): Promise<void> => frames.put({ frame }, context.signal);
+  const sendAll = async (bytes: Buffer): Promise<void> => {
+    stdin.pause();
+    for (let at = 0; at < bytes.length; at += CHUNK_BYTES)
+      await send({ $case: "stdin", value: bytes.subarray(at, at + CHUNK_BYTES) });
+    stdin.resume();
+  };
+  // An aborted put means the command is over: there is nothing left to send to.
+  const unlessOver = (sending: Promise<void>): void => void sending.catch(() => undefined);
+  const onData = (data: Buffer | string): void =>
+    unlessOver(sendAll(typeof data === "string" ? Buffer.from(data) : data));
+  const onEnd = (): void => unlessOver(send({ $case: "stdinClosed", value: {} }));
+  const onResize = (): void => unlessOver(send({ $case: "resize", value: terminalSize(context) }));
+  if (tty) {
+    makeRaw(context);
+    stdout.on("resize", onResize);
+  }
+  stdin.on("data", onData);
+  stdin.on("end", onEnd);
+  return () => {
+    stdin.removeListener("data", onData);
+    stdin.removeListener("end", onEnd);
+    stdout.removeListener("resize", onResize);
+    releaseInput(context);
+  };
+}
+
+async function showOutput(context: Context, answers: AsyncIterable<StreamFrame>): Promise<void> {
+  for await (const { frame } of answers) {
+    switch (frame?.$case) {
+      case "stdout":
+        await writeAll(context.stdout, frame.value);
+        break;
+      case "stderr":
+        await writeAll(context.stderr, frame.value);
+        break;
+      case "dropped":
+        warn(context, `tsswarm: ${frame.value.bytes} bytes of output were lost: it was read too slowly`);
+        break;
+      case "exit":
+        context.exit(frame.value.code);
+        return;
+      case "error":
+        context.exit(EXIT_STATUS[frame.value.code] ?? 1);
+        warn(context, `Error response from daemon: ${frame.value.message}`);
+        return;
+      default:
+        break;
+    }
+  }
+  throw new SwarmError("Unavailable", "the connection to the task was lost before the command ended");
+}

@@ -1,0 +1,6 @@
+// A text cut to the width of its column.
+
+export function ellipsis(text: string, width: number): string {
+  const letters = Array.from(text);
+  return letters.length > width ? `${letters.slice(0, width - 1).join("")}…` : text;
+}

@@ -1,0 +1,30 @@
+// An HTTP API whose JSON answers a test makes up, on a socket that has no file.
+
+import { randomUUID } from "node:crypto";
+import { once } from "node:events";
+import { createServer } from "node:http";
+import { text } from "node:stream/consumers";
+
+export interface ApiCall {
+  /** "GET /containers/json" */
+  readonly route: string;
+  readonly query: Readonly<Record<string, string>>;
+  readonly body: unknown;
+}
+
+/** An answer with a `status` is sent with it. */
+export type ScriptedApi = (call: ApiCall) => object;
+
+export async function serveScript(script: ScriptedApi): Promise<{ readonly path: string; close(): void }> {
+  const path = `\0tsswarm-test-${randomUUID()}`;
+  const server = createServer((request, response) => {
+    const { pathname, searchParams } = new URL(request.url ?? "", "http://api");
+    const route = `${request.method ?? ""} ${pathname.replace(/^\/v[\d.]+/, "")}`;
+    void text(request).then((body) => {
+      const answer = script({ route, query: Object.fromEntries(searchParams), body: JSON.parse(body || "null") });
+      return response.writeHead("status" in answer ? Number(answer.status) : 200).end(JSON.stringify(answer));
+    });
+  });
+  await once(server.listen(path), "listening");
+  return { path, close: () => server.close() };
+}
