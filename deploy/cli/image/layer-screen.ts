@@ -2,13 +2,12 @@
 // status, as docker prints them.
 
 import { plainLine } from "../../../proto/base/plain-text.ts";
-import { printDecimalBytes } from "../../../proto/base/units.ts";
 import type { ImageProgress } from "../../../proto/gen/local.ts";
+import { progressText } from "../../docker/image-progress.ts";
 import type { Context } from "../context.ts";
 
 /** Redrawing more often shows nothing more. */
 const PAUSE_MS = 100;
-const BAR_LENGTH = 50;
 /** Narrower terminals have figures without a bar. */
 const BAR_COLUMNS_MIN = 110;
 
@@ -74,19 +73,7 @@ export class LayerScreen {
   }
 }
 
-function lineOf({ doneBytes, layer, status, totalBytes }: ImageProgress, columns: number): string {
-  const figures = figuresOf(doneBytes, totalBytes);
-  const bar = totalBytes > 0 && columns > BAR_COLUMNS_MIN ? ` ${barOf(doneBytes / totalBytes)}` : "";
-  return plainLine(`${layer}: ${status}${bar}${figures === "" ? "" : ` ${figures}`}`);
-}
-
-function figuresOf(doneBytes: number, totalBytes: number): string {
-  if (doneBytes <= 0 && totalBytes <= 0) return "";
-  const done = printDecimalBytes(doneBytes, 4).padStart(8);
-  return totalBytes <= 0 || doneBytes > totalBytes ? done : `${done}/${printDecimalBytes(totalBytes, 4)}`;
-}
-
-function barOf(part: number): string {
-  const done = Math.min(BAR_LENGTH, Math.floor(part * BAR_LENGTH));
-  return `[${"=".repeat(done)}>${" ".repeat(BAR_LENGTH - done)}]`;
+function lineOf(step: ImageProgress, columns: number): string {
+  const progress = progressText(step, { withBar: columns > BAR_COLUMNS_MIN });
+  return plainLine(`${step.layer}: ${step.status}${progress === "" ? "" : ` ${progress}`}`);
 }

@@ -6,13 +6,12 @@ import { basename } from "node:path";
 import type { Command } from "commander";
 import { SwarmError, errorText } from "../../../proto/base/errors.ts";
 import { ImageProgress, type ImageUpload } from "../../../proto/gen/local.ts";
+import { CHUNK_BYTES, imageUpload } from "../../../proto/rpc/image-upload.ts";
 import { DEMO_IMAGE } from "../../demo-image/shipped.ts";
 import type { Context } from "../context.ts";
 import { addAbsentFlags, collect } from "../options.ts";
 import { LayerScreen } from "./layer-screen.ts";
 import { ONE_PLATFORM } from "./platform.ts";
-
-const CHUNK_BYTES = 262_144;
 
 export function addLoad(command: Command, context: Context): void {
   const { signal } = context;
@@ -74,13 +73,9 @@ async function* uploadParts(
     readonly header: { readonly reference: string; readonly changes: readonly string[]; readonly message: string };
   },
 ): AsyncGenerator<ImageUpload> {
-  yield { part: { $case: "header", value: source.header } };
   const input =
     source.file === undefined ? context.stdin : createReadStream(source.file, { highWaterMark: CHUNK_BYTES });
-  for await (const chunk of input as AsyncIterable<Buffer>) {
-    for (let at = 0; at < chunk.length; at += CHUNK_BYTES)
-      yield { part: { $case: "chunk", value: chunk.subarray(at, at + CHUNK_BYTES) } };
-  }
+  yield* imageUpload(source.header, input as AsyncIterable<Buffer>);
 }
 
 /** Shows how much of a file the daemon has taken: it says nothing itself until an image is whole. */

@@ -8,7 +8,7 @@ import { type Context, failureText, print, warn } from "../context.ts";
 import { inspectObjects } from "../inspect.ts";
 import { FORMAT_HELP, addAbsentFlags } from "../options.ts";
 import { forEachRef } from "../refs.ts";
-import { imageJson } from "./json.ts";
+import { imageJson } from "../../docker/image.ts";
 import { ONE_PLATFORM } from "./platform.ts";
 
 export function addInspect(command: Command, context: Context): void {

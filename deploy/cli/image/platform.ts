@@ -1,7 +1,7 @@
 // Platforms as docker's flags name them: "linux/arm/v7". A node has an image for one platform, and so has no choice to offer.
 
 import { SwarmError } from "../../../proto/base/errors.ts";
-import { architectureOf } from "../../../proto/model/architecture.ts";
+import { checkImagePlatform } from "../../docker/image.ts";
 import type { Context } from "../context.ts";
 
 export const ONE_PLATFORM = "a node has each image for one platform";
@@ -22,17 +22,9 @@ export async function mustBeFor(
   refs: readonly string[],
 ): Promise<void> {
   if (platform === undefined) return;
-  const parts = platform.toLowerCase().split("/");
-  const [os = "", architecture] = parts.length === 1 && parts[0] !== "linux" ? ["linux", ...parts] : parts;
   const local = await context.local();
   for (const ref of refs) {
     const { image } = await local.inspectImage({ ref }, { signal: context.signal });
-    const isArchitecture =
-      architecture === undefined || architectureOf(architecture) === architectureOf(image?.architecture ?? "");
-    if (image === undefined || image.os !== os || !isArchitecture)
-      throw new SwarmError(
-        "NotFound",
-        `${ref} is here for ${image?.os ?? ""}/${image?.architecture ?? ""}, not for ${platform}`,
-      );
+    if (image !== undefined) checkImagePlatform(image, { platform, ref });
   }
 }

@@ -1,8 +1,8 @@
 // `tsswarm image prune`, which `system prune` does as well.
 
 import type { Command } from "commander";
-import { parseMoment } from "../../../proto/base/moment.ts";
 import { printDecimalBytes } from "../../../proto/base/units.ts";
+import { pruneRequest } from "../../docker/image-requests.ts";
 import { confirmed } from "../confirm.ts";
 import { type Context, print } from "../context.ts";
 import { collectFilter, filtersOf } from "../options.ts";
@@ -33,20 +33,12 @@ export function addPrune(command: Command, context: Context): void {
 
 /** Removes them, names them, and answers how many bytes came free. */
 export async function pruneImages(context: Context, { all, filter }: PruneOptions): Promise<number> {
-  const filters = filtersOf(filter);
-  const moments = filters.filter(({ key }) => key === "until").flatMap(({ values }) => values);
-  const untilMs = moments.map((text) => parseMoment(text, { name: "until", nowMs: context.now() }));
-  const { deleted, reclaimedBytes, untagged } = await (
-    await context.local()
-  ).pruneImages(
-    {
-      all: all === true,
-      filters: filters.filter(({ key }) => key !== "until"),
-      // 0 would be all of them.
-      untilMs: untilMs.length === 0 ? 0 : Math.max(1, Math.min(...untilMs)),
-    },
-    { signal: context.signal, timeoutMs: PRUNE_MS },
-  );
+  const request = pruneRequest(filtersOf(filter), { all: all === true, nowMs: context.now() });
+  const local = await context.local();
+  const { deleted, reclaimedBytes, untagged } = await local.pruneImages(request, {
+    signal: context.signal,
+    timeoutMs: PRUNE_MS,
+  });
   const lines = [...untagged.map((name) => `untagged: ${name}`), ...deleted.map((digest) => `deleted: ${digest}`)];
   if (lines.length > 0) print(context, `Deleted Images:\n${lines.join("\n")}\n\n`);
   return reclaimedBytes;

@@ -2,8 +2,9 @@
 
 import type { Command } from "commander";
 import type { FoundRepository } from "../../../proto/gen/local.ts";
-import { type FilterTable, compileFilters, oneOf } from "../../../proto/model/filters.ts";
+import { compileFilters } from "../../../proto/model/filters.ts";
 import { registryOf } from "../../credentials/registry-name.ts";
+import { SEARCH_FILTERS, searchedHost } from "../../docker/image-requests.ts";
 import type { Context } from "../context.ts";
 import { ellipsis } from "../format/ellipsis.ts";
 import { type Columns, type Row, formatList } from "../format/list.ts";
@@ -26,17 +27,7 @@ const COLUMNS: Columns = [
 const DESCRIPTION_MAX = 45;
 const LIMIT_MAX = 100;
 
-const stars = (text: string): number =>
-  wholeNumber(text, { flag: "the filter stars", min: 0, max: Number.MAX_SAFE_INTEGER });
 const limit = (text: string): number => wholeNumber(text, { flag: "--limit", min: 0, max: LIMIT_MAX });
-
-const FILTERS: FilterTable<FoundRepository> = {
-  "is-official": oneOf("is-official", ["true", "false"], ({ isOfficial }) => String(isOfficial)),
-  stars: (value) => {
-    const least = stars(value);
-    return (found) => found.stars >= least;
-  },
-};
 
 export function addSearch(command: Command, context: Context): void {
   command
@@ -50,10 +41,8 @@ export function addSearch(command: Command, context: Context): void {
 }
 
 async function search(context: Context, term: string, options: SearchOptions): Promise<void> {
-  const fits = compileFilters(filtersOf(options.filter), FILTERS);
-  const [first = ""] = term.split("/", 1);
-  const isHost = term.includes("/") && (/[.:]/.test(first) || first === "localhost");
-  const login = await storedLogin(context, registryOf(isHost ? first : ""));
+  const fits = compileFilters(filtersOf(options.filter), SEARCH_FILTERS);
+  const login = await storedLogin(context, registryOf(searchedHost(term)));
   const request = { term, limit: options.limit === undefined ? 0 : limit(options.limit), login };
   const { repositories } = await (await context.local()).searchImages(request, { signal: context.signal });
   const found = [...repositories].filter(fits).sort((a, b) => b.stars - a.stars);

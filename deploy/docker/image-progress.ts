@@ -1,0 +1,43 @@
+// How far an image is on its way, as Docker shows it and as its Engine API says it. Pure.
+
+import { printDecimalBytes } from "../../proto/base/units.ts";
+import type { ImageProgress } from "../../proto/gen/local.ts";
+import { type Json, compact } from "./spec.ts";
+
+const BAR_LENGTH = 50;
+
+/** "[=>   ]  1.2MB/40MB"; empty for a step without figures. */
+export function progressText(
+  { doneBytes, totalBytes }: ImageProgress,
+  { withBar }: { readonly withBar: boolean },
+): string {
+  const figures = figuresOf(doneBytes, totalBytes);
+  return withBar && totalBytes > 0 ? `${barOf(doneBytes / totalBytes)} ${figures}` : figures;
+}
+
+/** The messages of one step of a pull, a push or an import. Programs read what was pushed from `aux`. */
+export function progressJson(step: ImageProgress): readonly Json[] {
+  const { doneBytes, layer, status, totalBytes } = step;
+  if (layer !== "") {
+    const progress = progressText(step, { withBar: true });
+    const progressDetail = compact({ current: doneBytes, total: totalBytes });
+    return [{ status, progressDetail, ...(progress === "" ? {} : { progress }), id: layer }];
+  }
+  const [, id = "", pulling] = /^(\S+): (Pulling from .*)$/.exec(status) ?? [];
+  if (pulling !== undefined) return [{ status: pulling, id }];
+  const [, Tag = "", Digest, size] = /^(\S+): digest: (\S+) size: (\d+)$/.exec(status) ?? [];
+  return Digest === undefined
+    ? [{ status }]
+    : [{ status }, { progressDetail: {}, aux: { Tag, Digest, Size: Number(size) } }];
+}
+
+function figuresOf(doneBytes: number, totalBytes: number): string {
+  if (doneBytes <= 0 && totalBytes <= 0) return "";
+  const done = printDecimalBytes(doneBytes, 4).padStart(8);
+  return totalBytes <= 0 || doneBytes > totalBytes ? done : `${done}/${printDecimalBytes(totalBytes, 4)}`;
+}
+
+function barOf(part: number): string {
+  const done = Math.min(BAR_LENGTH, Math.floor(part * BAR_LENGTH));
+  return `[${"=".repeat(done)}>${" ".repeat(BAR_LENGTH - done)}]`;
+}

@@ -1,0 +1,74 @@
+// What requests say of images: a name in two parts, a platform, a login.
+
+import { SwarmError } from "../../../proto/base/errors.ts";
+import type { Image } from "../../../proto/gen/local.ts";
+import type { RegistryLogin } from "../../../proto/gen/specs.ts";
+import { noSuchImage } from "../../../proto/model/no-such-image.ts";
+import { registryOf } from "../../credentials/registry-name.ts";
+import { Fields } from "../../docker/fields.ts";
+import { checkImagePlatform } from "../../docker/image.ts";
+import { parseJson } from "../http/body.ts";
+import type { ApiRequest } from "../http/request.ts";
+import type { Backend } from "../route.ts";
+
+/** A name without its tag and digest. */
+export function repositoryOf(name: string): string {
+  const [tagged = ""] = name.split("@", 1);
+  const colon = tagged.indexOf(":", tagged.lastIndexOf("/") + 1);
+  return colon < 0 ? tagged : tagged.slice(0, colon);
+}
+
+/** The query's `tag`, which may be a digest, takes the place of the one in the name. */
+export function withTag(name: string, { query }: ApiRequest): string {
+  const tag = query.string("tag");
+  return tag === "" || name === "" ? name : `${repositoryOf(name)}${tag.includes(":") ? "@" : ":"}${tag}`;
+}
+
+/** "linux/arm64", which some routes get as JSON; empty: any. */
+export function platformOf({ query }: ApiRequest): string {
+  const text = query.string("platform");
+  if (!text.startsWith("{")) return text === "linux" ? "" : text;
+  const platform = Fields.of(parseJson(text, "platform"), "platform");
+  return `${platform.string("os")}/${platform.string("architecture")}`;
+}
+
+/** Throws NotFound, also where it is here for another platform than the one that is asked for. */
+export async function findImage(ref: string, request: ApiRequest, { local }: Backend): Promise<Image> {
+  const { image } = await local.inspectImage({ ref }, request);
+  if (image === undefined) throw noSuchImage(ref);
+  const platform = platformOf(request);
+  if (platform !== "") checkImagePlatform(image, { platform, ref });
+  return image;
+}
+
+export function readLogin(fields: Fields): RegistryLogin {
+  const [user = "", ...password] = Buffer.from(fields.string("auth"), "base64").toString().split(":");
+  return {
+    registry: registryOf(fields.string("serveraddress")),
+    username: fields.string("username") || user,
+    password: fields.string("password") || password.join(":"),
+    identityToken: fields.string("identitytoken"),
+    registryToken: fields.string("registrytoken"),
+  };
+}
+
+/** The login of X-Registry-Auth; undefined: there is none, or it names another registry, whose password stays with us. */
+export function loginFor(registry: string, request: ApiRequest): RegistryLogin | undefined {
+  const fields = authHeader(request);
+  const login = readLogin(fields);
+  const isForOther = fields.string("serveraddress") !== "" && login.registry !== registryOf(registry);
+  return isForOther || login.password + login.identityToken + login.registryToken === ""
+    ? undefined
+    : { ...login, registry };
+}
+
+function authHeader(request: ApiRequest): Fields {
+  const name = "X-Registry-Auth";
+  try {
+    return Fields.of(parseJson(Buffer.from(request.header(name), "base64").toString(), name), name);
+  } catch (error) {
+    if (!(error instanceof SwarmError)) throw error;
+    // Clients send any text for "nobody", because Docker once demanded the header.
+    return Fields.of({});
+  }
+}

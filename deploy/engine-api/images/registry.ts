@@ -1,0 +1,115 @@
+// The routes that speak to registries, and import, which shares its path with pull.
+
+import { withDeadline } from "../../../proto/base/abort.ts";
+import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
+import type { ImageProgress, PushImageRequest } from "../../../proto/gen/local.ts";
+import { compileFilters } from "../../../proto/model/filters.ts";
+import { parseImageReference } from "../../../proto/model/image-reference.ts";
+import { imageUpload } from "../../../proto/rpc/image-upload.ts";
+import { registryOf } from "../../credentials/registry-name.ts";
+import { progressJson } from "../../docker/image-progress.ts";
+import { SEARCH_FILTERS, searchedHost } from "../../docker/image-requests.ts";
+import { type Answer, begun, json, progressStream } from "../http/answer.ts";
+import { HttpError } from "../http/errors.ts";
+import type { ApiRequest } from "../http/request.ts";
+import { withStatuses } from "../http/statuses.ts";
+import type { Backend, Routes } from "../route.ts";
+import { findImage, loginFor, platformOf, readLogin, repositoryOf, withTag } from "./asked.ts";
+
+/** 503 would say that this daemon is not there. */
+const REGISTRY_FAILED = { Unavailable: 500, DeadlineExceeded: 500, FailedPrecondition: 500 };
+const DESCRIBE_MS = 5_000;
+const SEARCH_LIMIT_MAX = 100;
+
+export const REGISTRY_ROUTES: Routes = {
+  // Registries refuse what they do not have, and clients take 404 for "no such image".
+  "POST /images/create": withStatuses({ ...REGISTRY_FAILED, PermissionDenied: 404 }, async (request, backend) => {
+    const steps = request.query.string("fromImage") === "" ? importImage(request, backend) : pull(request, backend);
+    return progressStream(await begun(messages(steps)));
+  }),
+  "POST /images/{ref}/push": async (request, backend) => {
+    const asked = transferOf(request.ref, request);
+    if (platformOf(request) !== "") await findImage(asked.reference, request, backend);
+    return progressStream(messages(backend.local.pushImage(asked, request)));
+  },
+  "GET /images/search": withStatuses(REGISTRY_FAILED, search),
+  "POST /auth": withStatuses({ ...REGISTRY_FAILED, PermissionDenied: 401 }, async (request, { local }) => {
+    const { identityToken } = await local.checkLogin({ login: readLogin(await request.json()) }, request);
+    return json({ IdentityToken: identityToken, Status: "Login Succeeded" });
+  }),
+  "GET /distribution/{ref}/json": withStatuses(REGISTRY_FAILED, describe),
+};
+
+async function* messages(steps: AsyncIterable<ImageProgress>): AsyncGenerator {
+  for await (const step of steps) yield* progressJson(step);
+}
+
+/** A name without a tag means all its tags. */
+function transferOf(name: string, request: ApiRequest): PushImageRequest {
+  const reference = withTag(name, request);
+  const login = loginFor(parseImageReference(reference).domain, request);
+  return { reference, login, allTags: reference === repositoryOf(reference) };
+}
+
+function pull(request: ApiRequest, { local }: Backend): AsyncIterable<ImageProgress> {
+  return local.pullImage(
+    { ...transferOf(request.query.string("fromImage"), request), platform: platformOf(request) },
+    request,
+  );
+}
+
+function importImage(request: ApiRequest, { local }: Backend): AsyncIterable<ImageProgress> {
+  const { query } = request;
+  const source = query.string("fromSrc");
+  if (source === "")
+    throw new SwarmError("InvalidArgument", "name an image to pull (fromImage), or send one to import (fromSrc=-)");
+  if (source !== "-")
+    throw new HttpError(501, "importing from a URL is not supported: download the archive, and import the file");
+  const header = {
+    reference: withTag(query.string("repo"), request),
+    changes: query.strings("changes"),
+    message: query.string("message"),
+  };
+  return local.importImage(imageUpload(header, request.body), request);
+}
+
+async function search(request: ApiRequest, { local }: Backend): Promise<Answer> {
+  const fits = compileFilters(request.query.filters(), SEARCH_FILTERS);
+  const term = request.query.string("term");
+  const limit = request.query.integer("limit") ?? 0;
+  if (limit < 0 || limit > SEARCH_LIMIT_MAX)
+    throw new SwarmError("InvalidArgument", `limit ${limit} is outside the range of [1, ${SEARCH_LIMIT_MAX}]`);
+  const login = loginFor(registryOf(searchedHost(term)), request);
+  const { repositories } = await local.searchImages({ term, limit, login }, request);
+  return json(
+    repositories
+      .filter(fits)
+      .map(({ description, isOfficial, name, stars }) => ({
+        name,
+        description,
+        star_count: stars,
+        is_official: isOfficial,
+        is_automated: false,
+      })),
+  );
+}
+
+/** What a name stands for. One that was loaded or tagged here has a digest too, by which other nodes fetch it from this one. */
+async function describe(request: ApiRequest, { clock, local, machine }: Backend): Promise<Answer> {
+  const reference = parseImageReference(request.ref);
+  const login = loginFor(reference.domain, request);
+  const { digest, platforms, warning } = await local.resolveImage({ reference: request.ref, login }, request);
+  if (digest === "") throw new HttpError(500, warning.split("\n", 1).join(""));
+  const { mediaType, sizeBytes } = await machine.images.manifest(digest).then(
+    (held) => ({ mediaType: held.mediaType, sizeBytes: held.bytes.length }),
+    (error: unknown) => {
+      if (!isSwarmError(error, "NotFound")) throw error;
+      const patience = { clock, ms: DESCRIBE_MS, what: `the answer of ${reference.domain}`, parent: request.signal };
+      return withDeadline(patience, (signal) => machine.registries.resolve({ ...reference, digest }, login, signal));
+    },
+  );
+  return json({
+    Descriptor: { mediaType, digest, size: sizeBytes },
+    Platforms: platforms.map(({ architecture, os }) => ({ architecture, os })),
+  });
+}

@@ -1,0 +1,69 @@
+// The routes for the images that this machine has.
+
+import { SwarmError } from "../../../proto/base/errors.ts";
+import { ImageUploadHeader, type RemoveImageResponse } from "../../../proto/gen/local.ts";
+import { selectImages } from "../../../proto/model/image-filter.ts";
+import { imageUpload } from "../../../proto/rpc/image-upload.ts";
+import { pruneRequest } from "../../docker/image-requests.ts";
+import { imageDetailsJson, imageStepJson, imageSummaryJson } from "../../docker/image.ts";
+import { type Answer, begun, empty, json, progressStream, stream } from "../http/answer.ts";
+import type { ApiRequest } from "../http/request.ts";
+import { takeSwitch, withPlainSwitch } from "../http/switch-filter.ts";
+import type { Backend, Routes } from "../route.ts";
+import { findImage, platformOf, withTag } from "./asked.ts";
+
+export const IMAGE_ROUTES: Routes = {
+  "GET /images/json": async (request, { clock, local }) => {
+    const { query, version } = request;
+    const name = version < 41 ? query.string("filter") : "";
+    const filters = [
+      ...withPlainSwitch(query.filters(), "dangling"),
+      { key: "reference", values: name === "" ? [] : [name] },
+    ];
+    const { images } = await local.listImages({}, request);
+    const shown = selectImages(images, { filters, nowMs: clock.now() }).toSorted(
+      (a, b) => b.createdAtMs - a.createdAtMs,
+    );
+    return json(shown.map((image) => imageSummaryJson(image, version)));
+  },
+  "GET /images/{ref}/json": async (request, backend) =>
+    json(imageDetailsJson(await findImage(request.ref, request, backend), request.version)),
+  "GET /images/{ref}/history": async (request, backend) => {
+    const image = await findImage(request.ref, request, backend);
+    const { steps } = await backend.local.imageHistory({ ref: image.id }, request);
+    return json(steps.map((step) => imageStepJson(step, image)));
+  },
+  "POST /images/{ref}/tag": async (request, { local }) => {
+    const target = withTag(request.query.string("repo"), request);
+    if (target === "") throw new SwarmError("InvalidArgument", "repo is missing: it is the name that the image gets");
+    await local.tagImage({ ref: request.ref, target }, request);
+    return empty(201);
+  },
+  "DELETE /images/{ref}": async (request, { local }) =>
+    json(removedJson(await local.removeImage({ ref: request.ref, force: request.query.boolean("force") }, request))),
+  "POST /images/prune": async (request, { clock, local }) => {
+    const { isOn = true, others } = takeSwitch(request.query.filters(), "dangling");
+    const pruned = await local.pruneImages(pruneRequest(others, { all: !isOn, nowMs: clock.now() }), request);
+    return json({ ImagesDeleted: removedJson(pruned), SpaceReclaimed: pruned.reclaimedBytes });
+  },
+  "POST /images/load": async (request, backend) => progressStream(await begun(load(request, backend))),
+  "GET /images/get": (request, backend) => save(request.query.strings("names"), request, backend),
+  "GET /images/{ref}/get": (request, backend) => save([request.ref], request, backend),
+};
+
+function removedJson({ deleted, untagged }: RemoveImageResponse): readonly object[] {
+  return [...untagged.map((name) => ({ Untagged: name })), ...deleted.map((id) => ({ Deleted: id }))];
+}
+
+async function* load(request: ApiRequest, { local }: Backend): AsyncGenerator<object> {
+  for await (const { layer, status } of local.loadImage(imageUpload(ImageUploadHeader.create(), request.body), request))
+    if (layer === "" && status !== "") yield { stream: `${status}\n` };
+}
+
+async function save(refs: readonly string[], request: ApiRequest, backend: Backend): Promise<Answer> {
+  if (platformOf(request) !== "") for (const ref of refs) await findImage(ref, request, backend);
+  async function* archive(): AsyncGenerator<Uint8Array> {
+    for await (const { chunk } of backend.local.saveImages({ refs }, request)) yield chunk;
+  }
+  return stream(await begun(archive()), { "Content-Type": "application/x-tar" });
+}

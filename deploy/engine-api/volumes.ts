@@ -1,0 +1,57 @@
+// The routes for the volumes of this machine.
+
+import { isSwarmError } from "../../proto/base/errors.ts";
+import { Volume } from "../../proto/gen/local.ts";
+import { gather } from "../../proto/rpc/pages.ts";
+import { volumeJson } from "../docker/volume.ts";
+import { empty, json } from "./http/answer.ts";
+import { HttpError } from "./http/errors.ts";
+import { takeSwitch, withPlainSwitch } from "./http/switch-filter.ts";
+import type { Routes } from "./route.ts";
+
+const NO_CLUSTER_VOLUMES =
+  "cluster volumes are not supported: a volume belongs to one node, and can mount a file server";
+
+export const VOLUME_ROUTES: Routes = {
+  "GET /volumes": async (request, { local }) => {
+    const filters = withPlainSwitch(request.query.filters(), "dangling");
+    const { volumes } = await gather(local.listVolumes({ filters }, request));
+    return json({ Volumes: volumes.map(volumeJson), Warnings: null });
+  },
+  "GET /volumes/{ref}": async (request, { local }) => {
+    const { volume = Volume.create() } = await local.inspectVolume({ name: request.ref }, request);
+    return json(volumeJson(volume));
+  },
+  "POST /volumes/create": async (request, { local }) => {
+    const body = await request.json();
+    if (body.has("ClusterVolumeSpec")) throw new HttpError(501, NO_CLUSTER_VOLUMES);
+    const asked = {
+      name: body.string("Name"),
+      driver: body.string("Driver"),
+      labels: body.stringMap("Labels"),
+      options: body.stringMap("DriverOpts"),
+    };
+    const { volume = Volume.create() } = await local.createVolume(asked, request);
+    return json(volumeJson(volume), 201);
+  },
+  "PUT /volumes/{ref}": () => {
+    throw new HttpError(501, NO_CLUSTER_VOLUMES);
+  },
+  "DELETE /volumes/{ref}": async (request, { local }) => {
+    try {
+      await local.removeVolume({ name: request.ref }, request);
+    } catch (error) {
+      if (!request.query.boolean("force") || !isSwarmError(error, "NotFound")) throw error;
+    }
+    return empty();
+  },
+  "POST /volumes/prune": async (request, { local }) => {
+    // Before 1.42 those with a name went too.
+    const { isOn: all = request.version < 42, others: filters } = takeSwitch(request.query.filters(), "all");
+    const removed = await Array.fromAsync(local.pruneVolumes({ all, filters }, request));
+    return json({
+      VolumesDeleted: removed.map(({ name }) => name),
+      SpaceReclaimed: removed.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0),
+    });
+  },
+};

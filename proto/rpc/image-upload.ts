@@ -1,0 +1,15 @@
+// An archive as LoadImage and ImportImage take it: a header, then pieces that fit into a message.
+
+import type { ImageUpload, ImageUploadHeader } from "../gen/local.ts";
+
+export const CHUNK_BYTES = 262_144;
+
+export async function* imageUpload(
+  header: ImageUploadHeader,
+  archive: AsyncIterable<Uint8Array>,
+): AsyncGenerator<ImageUpload> {
+  yield { part: { $case: "header", value: header } };
+  for await (const bytes of archive)
+    for (let at = 0; at < bytes.length; at += CHUNK_BYTES)
+      yield { part: { $case: "chunk", value: bytes.subarray(at, at + CHUNK_BYTES) } };
+}
