@@ -48,7 +48,8 @@ export const VOLUME_ROUTES: Routes = {
   "POST /volumes/prune": async (request, { local }) => {
     // Before 1.42 those with a name went too.
     const { isOn: all = request.version < 42, others: filters } = takeSwitch(request.query.filters(), "all");
-    const removed = await Array.fromAsync(local.pruneVolumes({ all, filters }, request));
+    const removed = [];
+    for await (const volume of local.pruneVolumes({ all, filters }, request)) removed.push(volume);
     return json({
       VolumesDeleted: removed.map(({ name }) => name),
       SpaceReclaimed: removed.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0),

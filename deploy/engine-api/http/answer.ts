@@ -67,7 +67,8 @@ export async function begun<T>(items: AsyncIterable<T>): Promise<AsyncIterable<T
 
 /** A piece of what a program wrote. */
 export interface Output {
-  readonly stream: "stdout" | "stderr";
+  /** "failure" is the daemon's own last word: clients end with it as their error. */
+  readonly stream: "stdout" | "stderr" | "failure";
   readonly data: Uint8Array;
 }
 
@@ -86,7 +87,7 @@ export async function* framed(output: AsyncIterable<Output>, tty: boolean): Asyn
 
 function frame(piece: Output): Uint8Array {
   const bytes = Buffer.allocUnsafe(8 + piece.data.length);
-  bytes.writeUInt32LE(piece.stream === "stdout" ? 1 : 2, 0);
+  bytes.writeUInt32LE({ stdout: 1, stderr: 2, failure: 3 }[piece.stream], 0);
   bytes.writeUInt32BE(piece.data.length, 4);
   bytes.set(piece.data, 8);
   return bytes;

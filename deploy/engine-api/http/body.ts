@@ -19,7 +19,7 @@ export async function readFields(body: AsyncIterable<Uint8Array>): Promise<Field
 }
 
 /** Undefined for an empty text. */
-export function parseJson(text: string, what: "filters" | "request body"): unknown {
+export function parseJson(text: string, what: string): unknown {
   try {
     return text.trim() === "" ? undefined : JSON.parse(text);
   } catch (error) {

@@ -82,15 +82,13 @@ async function search(request: ApiRequest, { local }: Backend): Promise<Answer> 
   const login = loginFor(registryOf(searchedHost(term)), request);
   const { repositories } = await local.searchImages({ term, limit, login }, request);
   return json(
-    repositories
-      .filter(fits)
-      .map(({ description, isOfficial, name, stars }) => ({
-        name,
-        description,
-        star_count: stars,
-        is_official: isOfficial,
-        is_automated: false,
-      })),
+    repositories.filter(fits).map(({ description, isOfficial, name, stars }) => ({
+      name,
+      description,
+      star_count: stars,
+      is_official: isOfficial,
+      is_automated: false,
+    })),
   );
 }
 
