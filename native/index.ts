@@ -16,7 +16,10 @@ export { type LogLineRecord, type ReadLogsOptions, readLogs } from "./container/
 export { STDIN_ANNOTATION } from "./container/plan.ts";
 export { containerCapabilities } from "./container/capabilities.ts";
 export { type Cgroup, type CgroupDriver, openCgroups } from "./cgroup/cgroup.ts";
+export type { BlockUsage, CgroupUsage } from "./cgroup/cgroup-usage.ts";
 export { defaultSeccomp } from "./seccomp/seccomp.ts";
+export { readSeccompProfile } from "./seccomp/seccomp-profile.ts";
+export { deviceNumbers } from "./device-numbers.ts";
 export { type FileLock, lockFile } from "./file-lock.ts";
 export { closedFirewall } from "./network/closed-firewall.ts";
 export { type KernelCheck, checkKernel } from "./kernel-checks.ts";

@@ -1,7 +1,8 @@
 // What the native room offers, as types. The agent codes against these; the files beside this one make them true.
 // A container here is a process in namespaces under a shim of its own; it knows nothing of services, tasks or images.
 
-import type { RuntimeSpec } from "./container/runtime-spec.ts";
+import type { CgroupUsage } from "./cgroup/cgroup-usage.ts";
+import type { RuntimeSpec, SpecResources } from "./container/runtime-spec.ts";
 
 /** Everything needed to make one container. */
 export interface ContainerOptions {
@@ -16,6 +17,8 @@ export interface ContainerOptions {
   /** Read-only layer folders of the root, topmost first. */
   readonly layers: readonly string[];
   readonly log: LogOptions;
+  /** What its programs sync outlives a power cut. Otherwise syncs in its root do nothing: for a root that no later boot uses. */
+  readonly isDurable?: boolean;
 }
 
 export interface LogOptions {
@@ -50,12 +53,20 @@ export interface Container {
   kill(signalNumber: number, signal: AbortSignal): Promise<void>;
   pause(signal: AbortSignal): Promise<void>;
   unpause(signal: AbortSignal): Promise<void>;
+  /** As the kernel says: whoever paused it. */
+  isPaused(): boolean;
   /** Settles when it has ended. Rejects with "Unavailable" when shim and exit record are both gone: the container is lost. */
   wait(signal: AbortSignal): Promise<ExitRecord>;
-  exec(options: ExecOptions, signal: AbortSignal): Promise<Session>;
+  exec(options: ExecOptions, signal: AbortSignal): Promise<ExecSession>;
   /** Live output from now on, and stdin when the spec asked for it. */
-  attach(options: { readonly stdin: boolean }, signal: AbortSignal): Promise<Session>;
-  stats(): Promise<ContainerStats>;
+  attach(options: AttachOptions, signal: AbortSignal): Promise<Session>;
+  /** Of the first process's terminal, if it has one. Before `start` too. */
+  resize(size: { readonly columns: number; readonly rows: number }): void;
+  /** Sets the limits that `resources` names and leaves the others. */
+  update(resources: SpecResources): void;
+  usage(): CgroupUsage;
+  /** Ids of all its processes, in the agent's pid namespace. */
+  processes(): readonly number[];
   /** Kills what is left by its cgroup, ends the shim, removes cgroup and socket. The folder is the caller's. Idempotent. */
   remove(signal: AbortSignal): Promise<void>;
   /** Lets go of the connection; the container runs on. */
@@ -73,11 +84,26 @@ export interface ExecOptions {
   readonly tty: boolean;
   readonly stdin: boolean;
   readonly size: { readonly columns: number; readonly rows: number } | undefined;
+  /** With every capability. */
+  readonly privileged?: boolean;
+  /** It runs on when its session is closed or the agent ends: its input ends then, and its output is dropped. */
+  readonly outlivesSession?: boolean;
+}
+
+export interface AttachOptions {
+  readonly stdin: boolean;
+  /** The container waits for this reader as at a pipe, and cuts it off only when it has taken nothing for so long. */
+  readonly patienceMs?: number;
+}
+
+export interface ExecSession extends Session {
+  /** Of the command, in the agent's pid namespace. */
+  readonly pid: number;
 }
 
 /**
  * Streams of an exec or an attach. Read both. An exec's command waits for a slow reader as it would at a pipe; a container
- * never does: an attach that leaves more than 1 MiB unread is cut off, its streams end and wait() rejects "Unavailable".
+ * only with `patienceMs`: another attach that leaves more than 1 MiB unread is cut off, its streams end and wait() rejects "Unavailable".
  */
 export interface Session {
   readonly stdout: NodeJS.ReadableStream;
@@ -95,16 +121,12 @@ export interface Session {
   close(): void;
 }
 
-export interface ContainerStats {
-  readonly memoryBytes: number;
-  readonly memoryLimitBytes: number;
-  readonly cpuNs: number;
-  readonly pids: number;
-}
-
 /** The doors of native/index.ts that make containers. */
 export interface ContainerRuntime {
-  /** Made and waiting at the barrier: namespaces exist (plumb the network now), the program does not run yet. */
+  /**
+   * Made and waiting at the barrier: namespaces exist (plumb the network now), the program does not run yet. In the folder of one
+   * that was removed it has that one's writable layer, and goes on with its log.
+   */
   create(options: ContainerOptions, signal: AbortSignal): Promise<Container>;
   /** Finds a container made earlier by its folder, after a restart of the agent. */
   adopt(options: AdoptOptions, signal: AbortSignal): Promise<Adopted>;

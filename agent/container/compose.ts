@@ -9,6 +9,7 @@ import { type Mount, Mount_Type, type Ulimit } from "../../proto/gen/specs.ts";
 import { defaultUlimits } from "./default-ulimits.ts";
 import { etcFiles, isReachable, parseResolvConf } from "./etc-files.ts";
 import { groupIds } from "./image-groups.ts";
+import { machineDevices } from "./machine-devices.ts";
 import { machineMasks } from "./masked-paths.ts";
 import type { ComposeRequest } from "./parts.ts";
 import type { ContainerRequest } from "./request.ts";
@@ -34,43 +35,58 @@ const FILE_BYTES_MAX = 65_536;
 /** The function that readies containers; it throws InvalidArgument for what the user must mend. */
 export function createCompose(options: ComposeOptions): (request: ComposeRequest) => Promise<RuntimeSpec> {
   return async (asked) => {
-    const { image, cgroupParent, hostname, dir, addresses, hasNames, onHostNetwork } = asked;
+    const { image, cgroupParent, dir, onHostNetwork } = asked;
+    // In the network of another container it has that one's name and files.
+    const neighbour = asked.request.joins?.network;
+    const theirs = neighbour === undefined ? "" : await readBounded(join(neighbour.dir, "hostname"));
+    const hostname = theirs.trim() || asked.hostname;
     const request = await withGroupIds(asked);
     const container = request.spec;
     // Before anything is written: what the task asks may be impossible.
     const ulimits = await defaultUlimits(options.defaultUlimits ?? []);
-    const machine = { defaultUlimits: ulimits, maskedPaths: await machineMasks() };
+    const machine = {
+      defaultUlimits: ulimits,
+      maskedPaths: await machineMasks(),
+      devices: await machineDevices(request.options),
+    };
     const spec = runtimeSpec({ request, image, cgroupParent, hostname, dir, onHostNetwork, ...machine });
     for (const mount of container.mounts) await checkSource(mount);
-    const { hosts, dnsServers, dnsSearch, dnsOptions } = container;
-    const resolvConfPaths = options.resolvConfPaths ?? RESOLV_CONF_PATHS;
-    const machineFiles = onHostNetwork
-      ? {
-          machineHosts: await readBounded(options.hostsPath ?? "/etc/hosts"),
-          machineResolvConf: await readBounded(resolvConfPaths[0] ?? ""),
-        }
-      : { machineResolvConf: await readResolvConf(resolvConfPaths) };
-    const nameServer = hasNames ? NAME_SERVER : undefined;
-    const files = etcFiles({
-      hostname,
-      addresses,
-      hosts,
-      dnsServers,
-      dnsSearch,
-      dnsOptions,
-      nameServer,
-      ...machineFiles,
-    });
-    const content = [files.hosts, files.resolvConf, files.hostname];
-    for (const [index, [, name]] of ETC_FILES.entries()) {
-      await writeFile(join(dir, name), content[index] ?? "");
-      // For whichever user the program runs as, whatever the daemon's umask.
-      await chmod(join(dir, name), 0o644);
-    }
+    if (neighbour === undefined) await writeEtcFiles(asked, options);
     const env = withVariables(spec.process.env, request.variables);
     const composed = { ...spec, process: { ...spec.process, env } };
     return container.init ? withInit(composed, options.initPath ?? defaultInitPath()) : composed;
   };
+}
+
+/** In place: a container that runs sees the new text. */
+async function writeEtcFiles(asked: ComposeRequest, options: ComposeOptions): Promise<void> {
+  const { addresses, dir, hasNames, hostname, onHostNetwork, request } = asked;
+  const { hosts, dnsServers, dnsSearch, dnsOptions } = request.spec;
+  const resolvConfPaths = options.resolvConfPaths ?? RESOLV_CONF_PATHS;
+  const machineFiles = onHostNetwork
+    ? {
+        machineHosts: await readBounded(options.hostsPath ?? "/etc/hosts"),
+        machineResolvConf: await readBounded(resolvConfPaths[0] ?? ""),
+      }
+    : { machineResolvConf: await readResolvConf(resolvConfPaths) };
+  const nameServer = hasNames ? NAME_SERVER : undefined;
+  const files = etcFiles({
+    hostname,
+    domainName: request.options.domainName,
+    addresses,
+    hosts,
+    dnsServers,
+    dnsSearch,
+    dnsOptions,
+    nameServer,
+    ...machineFiles,
+  });
+  const content = [files.hosts, files.resolvConf, files.hostname];
+  for (const [index, [, name]] of ETC_FILES.entries()) {
+    await writeFile(join(dir, name), content[index] ?? "");
+    // For whichever user the program runs as, whatever the daemon's umask.
+    await chmod(join(dir, name), 0o644);
+  }
 }
 
 async function withGroupIds({ request, image }: ComposeRequest): Promise<ContainerRequest> {

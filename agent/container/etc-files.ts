@@ -4,6 +4,7 @@ import { isIP } from "node:net";
 
 export interface EtcFilesRequest {
   readonly hostname: string;
+  readonly domainName?: string;
   /** The container's own, in CIDR form or bare. */
   readonly addresses: readonly string[];
   /** "IP NAME [NAME...]" each. */
@@ -34,12 +35,13 @@ export function etcFiles(request: EtcFilesRequest): EtcFiles {
   return { hosts: hostsFile(request), resolvConf: resolvConf(request), hostname: `${request.hostname}\n` };
 }
 
-function hostsFile({ hostname, addresses, hosts, machineHosts }: EtcFilesRequest): string {
+function hostsFile({ hostname, domainName = "", addresses, hosts, machineHosts }: EtcFilesRequest): string {
   const asked = hosts.map((line) => line.trim().replace(/\s+/, "\t"));
   // What the machine's addresses are called, the machine knows.
   if (machineHosts !== undefined) return [machineHosts.trimEnd(), ...asked, ""].join("\n");
   const [short = hostname] = hostname.split(".");
-  const names = short === hostname ? hostname : `${hostname} ${short}`;
+  const full = domainName === "" ? hostname : `${hostname}.${domainName}`;
+  const names = short === full ? full : `${full} ${short}`;
   return [
     "127.0.0.1\tlocalhost",
     "::1\tlocalhost ip6-localhost ip6-loopback",

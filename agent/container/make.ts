@@ -60,7 +60,7 @@ export async function makeContainer(options: MakeOptions, signal: AbortSignal): 
   const { cgroupParent } = parts;
   const { addresses, hasNames, namespace } = reservation;
   const onHostNetwork = namespace === "host";
-  const ownName = onHostNetwork ? parts.hostname : id.slice(0, 12);
+  const ownName = onHostNetwork || request.options.uts === "host" ? parts.hostname : id.slice(0, 12);
   const hostname = spec.hostname === "" ? ownName : spec.hostname;
   const composed = { request, image, cgroupParent, hostname, dir, addresses, hasNames, onHostNetwork };
   const runtimeSpec = await parts.compose(composed);
@@ -72,6 +72,7 @@ export async function makeContainer(options: MakeOptions, signal: AbortSignal): 
       spec: runtimeSpec,
       layers: image.layers,
       log: logOf(spec, dir),
+      isDurable: request.isLasting === true,
     },
     signal,
   );

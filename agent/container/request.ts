@@ -17,4 +17,17 @@ export interface ContainerRequest {
   readonly variables: Readonly<Record<string, string>>;
   readonly annotations: Readonly<Record<string, string>>;
   readonly network: NetworkRequest;
+  /** Its writable layer is used again after a restart of the machine. */
+  readonly isLasting?: boolean;
+  /** Of its terminal at first. */
+  readonly size?: { readonly columns: number; readonly rows: number } | undefined;
+  /** The running containers whose namespaces it has. */
+  readonly joins?: { readonly [Namespace in "network" | "pid" | "ipc"]?: Neighbour | undefined };
+}
+
+export interface Neighbour {
+  /** Of its first process. */
+  readonly pid: number;
+  /** Its folder. */
+  readonly dir: string;
 }

@@ -3,60 +3,44 @@
 import { posix } from "node:path";
 import type { SpecMount } from "../../native/index.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
-import { type ContainerSpec, type Mount, Mount_Type } from "../../proto/gen/specs.ts";
+import { type Mount, Mount_Type } from "../../proto/gen/specs.ts";
+import type { ContainerRequest } from "./request.ts";
+import { systemMounts } from "./spec-system-mounts.ts";
 
-const SHM_BYTES = 67_108_864;
 const TMPFS_MODE = 0o1777;
-
-const STANDARD: readonly SpecMount[] = [
-  { destination: "/proc", type: "proc", source: "proc", options: ["nosuid", "noexec", "nodev"] },
-  {
-    destination: "/dev",
-    type: "tmpfs",
-    source: "tmpfs",
-    options: ["nosuid", "strictatime", "mode=755", "size=65536k"],
-  },
-  {
-    destination: "/dev/pts",
-    type: "devpts",
-    source: "devpts",
-    options: ["nosuid", "noexec", "newinstance", "ptmxmode=0666", "mode=0620", "gid=5"],
-  },
-  { destination: "/sys", type: "sysfs", source: "sysfs", options: ["nosuid", "noexec", "nodev", "ro"] },
-  {
-    destination: "/sys/fs/cgroup",
-    type: "cgroup",
-    source: "cgroup",
-    options: ["ro", "nosuid", "noexec", "nodev"],
-  },
-  { destination: "/dev/mqueue", type: "mqueue", source: "mqueue", options: ["nosuid", "noexec", "nodev"] },
-  {
-    destination: "/dev/shm",
-    type: "tmpfs",
-    source: "shm",
-    options: ["nosuid", "noexec", "nodev", "mode=1777", `size=${SHM_BYTES}`],
-  },
-];
 
 /** The whole list, parents before what lies in them. A mount of the service takes the place of a standard one. */
 export function specMounts(
-  container: ContainerSpec,
+  request: ContainerRequest,
   etcFiles: readonly { readonly target: string; readonly source: string }[],
 ): readonly SpecMount[] {
+  const container = request.spec;
   const asked = new Map<string, SpecMount>();
   for (const mount of container.mounts) {
     const destination = checkTarget(mount.target);
     if (asked.has(destination))
       throw new SwarmError("InvalidArgument", `Duplicate mount point: ${destination}; mount each path once`);
-    asked.set(destination, askedMount(mount, destination));
+    const { tmpfsOptions } = request.options;
+    const further = tmpfsOptions[mount.target] ?? tmpfsOptions[destination] ?? "";
+    asked.set(
+      destination,
+      mount.type === Mount_Type.TMPFS ? tmpfs(mount, destination, further.split(",")) : bind(mount, destination),
+    );
   }
   const etc = etcFiles.map(({ target, source }): SpecMount => {
     const options = ["rbind", "rprivate", ...(container.readOnly ? ["ro"] : [])];
     return { destination: target, type: "bind", source, options };
   });
-  const provided = [...STANDARD, ...etc].filter((mount) => !asked.has(mount.destination));
+  const provided = [...systemMounts(request), ...etc].filter((mount) => !asked.has(mount.destination));
+  const own = [...asked.values()].map((mount) => keepingIn(mount, provided));
   // By depth, otherwise in the given order: sort() is stable.
-  return [...provided, ...asked.values()].sort((a, b) => depth(a.destination) - depth(b.destination));
+  return [...provided, ...own].sort((a, b) => depth(a.destination) - depth(b.destination));
+}
+
+/** A shared bind of /dev, /sys or /etc only follows the machine: what every container has in there would cover the machine's own. */
+function keepingIn(mount: SpecMount, provided: readonly SpecMount[]): SpecMount {
+  if (!provided.some(({ destination }) => destination.startsWith(`${mount.destination}/`))) return mount;
+  return { ...mount, options: (mount.options ?? []).map((option) => option.replace(/^(r?)shared$/, "$1slave")) };
 }
 
 /** Changes in a shared source are seen through the container's root only when that is shared, or follows, itself. */
@@ -83,8 +67,7 @@ function checkTarget(target: string): string {
 
 const PROPAGATION: readonly string[] = ["private", "rprivate", "shared", "rshared", "slave", "rslave"];
 
-function askedMount(mount: Mount, destination: string): SpecMount {
-  if (mount.type === Mount_Type.TMPFS) return tmpfs(mount, destination);
+function bind(mount: Mount, destination: string): SpecMount {
   if (!mount.source.startsWith("/"))
     throw new SwarmError(
       "InvalidArgument",
@@ -104,12 +87,20 @@ function askedMount(mount: Mount, destination: string): SpecMount {
   return { destination, type: "bind", source: posix.resolve(mount.source), options };
 }
 
-function tmpfs(mount: Mount, destination: string): SpecMount {
+function tmpfs(mount: Mount, destination: string, further: readonly string[]): SpecMount {
   if (mount.tmpfsSizeBytes < 0)
     throw new SwarmError("InvalidArgument", `tmpfs mount on ${destination}: the size must not be negative`);
   const mode = (mount.tmpfsMode ?? TMPFS_MODE) & 0o7777;
   const size = mount.tmpfsSizeBytes > 0 ? [`size=${mount.tmpfsSizeBytes}`] : [];
   const readOnly = mount.readOnly ? ["ro"] : [];
   const options = ["noexec", "nosuid", "nodev", `mode=${mode.toString(8)}`, ...size, ...readOnly];
-  return { destination, type: "tmpfs", source: "tmpfs", options };
+  const last = new Map(
+    [...options, ...further].filter((option) => option !== "").map((option) => [subjectOf(option), option]),
+  );
+  return { destination, type: "tmpfs", source: "tmpfs", options: [...last.values()] };
+}
+
+/** Of options with one subject the last counts: "exec" takes "noexec" back. */
+function subjectOf(option: string): string {
+  return option === "rw" ? "ro" : option.replace(/^(?:no|rel|strict)|=.*/g, "");
 }

@@ -2,10 +2,20 @@
 // file and knows nothing of the machine; compose.ts brings what lies outside.
 
 import { posix } from "node:path";
-import { type RuntimeSpec, containerCapabilities, defaultSeccomp } from "../../native/index.ts";
+import {
+  type NamespaceType,
+  type RuntimeSpec,
+  STDIN_ANNOTATION,
+  type SpecLinux,
+  containerCapabilities,
+  defaultSeccomp,
+  readSeccompProfile,
+} from "../../native/index.ts";
+import type { MachineOptions } from "../../proto/gen/containers.ts";
 import type { Ulimit } from "../../proto/gen/specs.ts";
-import type { ContainerRequest } from "./request.ts";
-import { specResources, specSysctls } from "./spec-limits.ts";
+import type { ContainerRequest, Neighbour } from "./request.ts";
+import { type GivenDevice, specDeviceRules, specDevices } from "./spec-devices.ts";
+import { cgroupParentOf, specResources, specSysctls } from "./spec-limits.ts";
 import { specMounts, specPropagation } from "./spec-mounts.ts";
 import { type ImageConfig, specProcess } from "./spec-process.ts";
 
@@ -24,6 +34,7 @@ export interface RuntimeSpecRequest {
   readonly defaultUlimits: readonly Ulimit[];
   /** What only this machine has to hide. */
   readonly maskedPaths: readonly string[];
+  readonly devices?: readonly GivenDevice[];
 }
 
 /** Files of the container's folder that are mounted over the image's, by what they cover. */
@@ -50,32 +61,75 @@ const MASKED_PATHS: readonly string[] = [
 ];
 const READ_ONLY_PATHS: readonly string[] = ["/proc/bus", "/proc/fs", "/proc/irq", "/proc/sys", "/proc/sysrq-trigger"];
 
-const NAMESPACES = ["pid", "network", "mount", "ipc", "uts", "cgroup"] as const;
-
 /** The document. Throws InvalidArgument with a sentence for the user when it asks for what cannot be. */
-export function runtimeSpec(options: RuntimeSpecRequest): RuntimeSpec {
-  const { cgroupParent, defaultUlimits, dir, hostname, maskedPaths, onHostNetwork } = options;
-  const { annotations, id, limits, spec: container } = options.request;
-  const capabilities = containerCapabilities({ add: container.capabilityAdd, drop: container.capabilityDrop });
-  const etcFiles = ETC_FILES.map(([target, name]) => ({ target, source: posix.join(dir, name) }));
-  const propagation = specPropagation(container.mounts);
-  const image = options.image.config.config ?? {};
+export function runtimeSpec(asked: RuntimeSpecRequest): RuntimeSpec {
+  const { defaultUlimits, dir, hostname, request } = asked;
+  const { annotations, joins, options, size, spec: container } = request;
+  const capabilities = containerCapabilities(
+    options.privileged ? { add: ["ALL"], drop: [] } : { add: container.capabilityAdd, drop: container.capabilityDrop },
+  );
+  const etcFiles = ETC_FILES.map(([target, name]) => ({
+    target,
+    source: posix.join(joins?.network?.dir ?? dir, name),
+  }));
+  const image = asked.image.config.config ?? {};
   return {
     ociVersion: "1.0.2",
     hostname,
+    ...(options.domainName === "" ? {} : { domainname: options.domainName }),
     root: { path: posix.join(dir, "rootfs"), readonly: container.readOnly },
-    process: specProcess({ container, image, hostname, capabilities, defaultUlimits }),
-    mounts: specMounts(container, etcFiles),
-    annotations,
-    linux: {
-      namespaces: NAMESPACES.filter((type) => type !== "network" || !onHostNetwork).map((type) => ({ type })),
-      cgroupsPath: posix.join(cgroupParent, id),
-      resources: specResources(limits),
-      sysctl: specSysctls(container.sysctls, { onHostNetwork }),
-      maskedPaths: [...MASKED_PATHS, ...maskedPaths],
-      readonlyPaths: READ_ONLY_PATHS,
-      seccomp: defaultSeccomp({ capabilities }),
-      ...(propagation === undefined ? {} : { rootfsPropagation: propagation }),
+    process: {
+      ...specProcess({ container, image, hostname, capabilities, defaultUlimits }),
+      ...(size === undefined ? {} : { consoleSize: { height: size.rows, width: size.columns } }),
     },
+    mounts: specMounts(request, etcFiles),
+    annotations: {
+      ...options.annotations,
+      ...annotations,
+      ...(options.openStdin ? { [STDIN_ANNOTATION]: "true" } : {}),
+    },
+    linux: specLinux(asked, capabilities),
   };
+}
+
+function specLinux(asked: RuntimeSpecRequest, capabilities: readonly string[]): SpecLinux {
+  const { cgroupParent, devices = [], maskedPaths, request } = asked;
+  const { id, options, spec } = request;
+  const propagation = specPropagation(spec.mounts);
+  const isMasked = !options.privileged && !options.unmasked;
+  return {
+    namespaces: specNamespaces(asked),
+    cgroupsPath: posix.join(cgroupParentOf(options, cgroupParent), id),
+    resources: { ...specResources(request), devices: specDeviceRules(options, devices) },
+    sysctl: specSysctls(request, asked),
+    ...(devices.length > 0 ? { devices: specDevices(devices, spec.mounts) } : {}),
+    ...(isMasked ? { maskedPaths: [...MASKED_PATHS, ...maskedPaths], readonlyPaths: READ_ONLY_PATHS } : {}),
+    ...specSeccomp(options, capabilities),
+    ...(propagation === undefined ? {} : { rootfsPropagation: propagation }),
+  };
+}
+
+/** One that is not listed is the machine's. */
+function specNamespaces({ onHostNetwork, request: { joins, options } }: RuntimeSpecRequest): SpecLinux["namespaces"] {
+  const of = (type: NamespaceType, mode: string, other?: Neighbour): SpecLinux["namespaces"] => {
+    if (other !== undefined) return [{ type, path: `/proc/${other.pid}/ns/${type === "network" ? "net" : type}` }];
+    return mode === "host" ? [] : [{ type }];
+  };
+  return [
+    ...of("pid", options.pid, joins?.pid),
+    ...of("network", onHostNetwork ? "host" : "", joins?.network),
+    { type: "mount" },
+    ...of("ipc", options.ipc, joins?.ipc),
+    ...of("uts", options.uts),
+    ...of("cgroup", options.cgroupNamespace),
+  ];
+}
+
+function specSeccomp(
+  { privileged, seccomp }: MachineOptions,
+  capabilities: readonly string[],
+): Pick<SpecLinux, "seccomp"> {
+  if (seccomp === "unconfined" || (seccomp === "" && privileged)) return {};
+  if (seccomp === "" || seccomp === "builtin") return { seccomp: defaultSeccomp({ capabilities }) };
+  return { seccomp: readSeccompProfile(seccomp, { capabilities }) };
 }

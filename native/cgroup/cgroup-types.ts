@@ -1,6 +1,7 @@
 // The shape of a container's control group, the same for cgroup v1, v2 and machines that mount both (hybrid).
 
 import type { SpecDeviceRule, SpecResources } from "../container/runtime-spec.ts";
+import type { CgroupUsage } from "./cgroup-usage.ts";
 
 export type CgroupVersion = "v1" | "v2" | "hybrid";
 
@@ -24,15 +25,6 @@ export type OomSource =
   | { readonly kind: "v1"; readonly controlPath: string; readonly eventControlPath: string }
   | { readonly kind: "v2"; readonly eventsPath: string };
 
-export interface CgroupStats {
-  /** Without page cache that can be dropped at once, as `docker stats` counts. */
-  readonly memoryBytes: number;
-  /** 0: unlimited. */
-  readonly memoryLimitBytes: number;
-  readonly cpuNs: number;
-  readonly pids: number;
-}
-
 /** One control group. All calls throw SwarmError. */
 export interface Cgroup {
   /** As given to create: "/tsswarm/<id>". */
@@ -48,7 +40,8 @@ export interface Cgroup {
   /** Settles when every process stands still. "DeadlineExceeded" (and thawed again) when one cannot be stopped. */
   freeze(signal: AbortSignal): Promise<void>;
   thaw(): void;
-  stats(): CgroupStats;
+  isFrozen(): boolean;
+  usage(): CgroupUsage;
   /** Sends SIGKILL to every process in it and below, frozen ones included. Does not wait for their end. */
   kill(): void;
   /** Removes it and what is below. Waits, within a bound, for dying processes; kills none. Already gone is fine. */

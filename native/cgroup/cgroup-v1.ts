@@ -12,18 +12,14 @@ import {
   makeGroup,
   processesIn,
   readControl,
-  readKeyed,
-  readNumber,
   removeGroup,
   writeControl,
 } from "./cgroup-files.ts";
 import { killListed, refuseOwn, waitFrozen } from "./cgroup-kill.ts";
-import type { Cgroup, CgroupDriver, CgroupLayout, CgroupStats, OomSource } from "./cgroup-types.ts";
+import type { Cgroup, CgroupDriver, CgroupLayout, OomSource } from "./cgroup-types.ts";
+import { type CgroupUsage, usageV1 } from "./cgroup-usage.ts";
 import { applyV1, checkV1 } from "./cgroup-v1-limits.ts";
 import type { SpecResources } from "../container/runtime-spec.ts";
-
-/** v1 writes "no limit" as the largest multiple of a page; nothing real is near it. */
-const UNLIMITED_FROM = 2 ** 60;
 
 export function v1Driver(layout: CgroupLayout, clock: Clock): CgroupDriver {
   const roots = [...new Set([...layout.v1.values(), ...(layout.v2 === undefined ? [] : [layout.v2])])];
@@ -135,18 +131,13 @@ class V1Cgroup implements Cgroup {
     writeControl(this.#freezer(), "freezer.state", "THAWED");
   }
 
-  stats(): CgroupStats {
-    const memory = this.#dirs.get("memory");
-    const cpu = this.#dirs.get("cpuacct");
-    const pids = this.#dirs.get("pids");
-    const limit = memory === undefined ? 0 : readNumber(memory, "memory.limit_in_bytes");
-    const inactive = memory === undefined ? 0 : readKeyed(memory, { file: "memory.stat", key: "total_inactive_file" });
-    return {
-      memoryBytes: memory === undefined ? 0 : Math.max(0, readNumber(memory, "memory.usage_in_bytes") - inactive),
-      memoryLimitBytes: limit >= UNLIMITED_FROM ? 0 : limit,
-      cpuNs: cpu === undefined ? 0 : readNumber(cpu, "cpuacct.usage"),
-      pids: pids === undefined ? this.procs().length : readNumber(pids, "pids.current"),
-    };
+  isFrozen(): boolean {
+    const dir = this.#dirs.get("freezer");
+    return dir !== undefined && readControl(dir, "freezer.self_freezing") === "1";
+  }
+
+  usage(): CgroupUsage {
+    return usageV1(this.#dirs);
   }
 
   kill(): void {

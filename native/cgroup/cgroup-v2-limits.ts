@@ -20,7 +20,7 @@ export function neededV2({ cpu, memory, pids }: SpecResources): readonly string[
   return asked.filter(([, wanted]) => wanted).map(([controller]) => controller);
 }
 
-/** What to write, in order. There is no swappiness per group in v2: what is asked of it is left out, as Docker does. */
+/** What to write, in order. v2 has no swappiness per group and no switch for the OOM killer: they are left out, as Docker does. */
 export function valuesV2({ cpu, memory, pids }: SpecResources): readonly ControlValue[] {
   const values: ControlValue[] = [];
   const set = (file: string, value: string, optional = false): void => {
@@ -33,7 +33,7 @@ export function valuesV2({ cpu, memory, pids }: SpecResources): readonly Control
   }
   if (cpu?.cpus !== undefined) set("cpuset.cpus", cpu.cpus);
   if (cpu?.mems !== undefined) set("cpuset.mems", cpu.mems);
-  if (memory?.reservation !== undefined) set("memory.low", orMax(memory.reservation));
+  if (memory?.reservation !== undefined) set("memory.low", String(Math.max(0, memory.reservation)));
   if (memory?.limit !== undefined) set("memory.max", orMax(memory.limit));
   if (memory?.swap !== undefined) set("memory.swap.max", swapOnly(memory.swap, memory.limit ?? 0), true);
   if (pids !== undefined) set("pids.max", orMax(pids.limit));

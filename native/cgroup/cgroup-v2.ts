@@ -17,7 +17,8 @@ import {
   writeControl,
 } from "./cgroup-files.ts";
 import { killListed, refuseOwn, waitFrozen } from "./cgroup-kill.ts";
-import type { Cgroup, CgroupDriver, CgroupLayout, CgroupStats, DeviceFilter, OomSource } from "./cgroup-types.ts";
+import type { Cgroup, CgroupDriver, CgroupLayout, DeviceFilter, OomSource } from "./cgroup-types.ts";
+import { type CgroupUsage, usageV2 } from "./cgroup-usage.ts";
 import { missingController } from "./cgroup-v1-limits.ts";
 import { neededV2, valuesV2 } from "./cgroup-v2-limits.ts";
 import type { SpecResources } from "../container/runtime-spec.ts";
@@ -137,15 +138,12 @@ class V2Cgroup implements Cgroup {
     writeControl(this.v2Dir, "cgroup.freeze", "0");
   }
 
-  stats(): CgroupStats {
-    const dir = this.v2Dir;
-    const inactive = readKeyed(dir, { file: "memory.stat", key: "inactive_file" });
-    return {
-      memoryBytes: Math.max(0, readNumber(dir, "memory.current") - inactive),
-      memoryLimitBytes: readNumber(dir, "memory.max"),
-      cpuNs: readKeyed(dir, { file: "cpu.stat", key: "usage_usec" }) * 1000,
-      pids: existsSync(join(dir, "pids.current")) ? readNumber(dir, "pids.current") : this.procs().length,
-    };
+  isFrozen(): boolean {
+    return readNumber(this.v2Dir, "cgroup.freeze") === 1;
+  }
+
+  usage(): CgroupUsage {
+    return usageV2(this.v2Dir);
   }
 
   kill(): void {

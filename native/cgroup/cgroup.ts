@@ -9,15 +9,7 @@ import type { CgroupDriver, CgroupLayout, DeviceFilter } from "./cgroup-types.ts
 import { v1Driver } from "./cgroup-v1.ts";
 import { v2Driver } from "./cgroup-v2.ts";
 
-export type {
-  Cgroup,
-  CgroupDriver,
-  CgroupLayout,
-  CgroupStats,
-  CgroupVersion,
-  DeviceFilter,
-  OomSource,
-} from "./cgroup-types.ts";
+export type { Cgroup, CgroupDriver, CgroupLayout, CgroupVersion, DeviceFilter, OomSource } from "./cgroup-types.ts";
 
 export interface CgroupOptions {
   /** Where the hierarchies are; this machine's own when absent. */

@@ -10,6 +10,8 @@ import { SwarmError, isSwarmError } from "../../proto/base/errors.ts";
 import type { Cgroup, CgroupDriver } from "../cgroup/cgroup-types.ts";
 import { openCgroups } from "../cgroup/cgroup.ts";
 import { readExitFile } from "./exit-file.ts";
+import { resumeLog } from "./log-resume.ts";
+import { type OverlayFolders, overlayFolders, readyOverlay } from "./overlay-folders.ts";
 import { compilePlan } from "./plan.ts";
 import { defaultShimPath } from "../programs.ts";
 import type { SpecSeccomp } from "./runtime-spec.ts";
@@ -57,12 +59,13 @@ class ShimRuntime implements ContainerRuntime {
     const { binary, cgroups, clock } = this.#parts;
     const paths = containerPaths(options);
     const { spec } = options;
-    makeFolders(options, paths);
+    const firstLine = await resumeLog(options.log.path);
     let cgroup: Cgroup | undefined;
     try {
       const filter = this.#filter(spec.linux.seccomp);
       cgroup = cgroups.create(spec.linux.cgroupsPath, spec.linux.resources ?? {});
-      const plan = compilePlan({ ...options, ...paths, cgroup, filter });
+      makeFolders(options, paths);
+      const plan = compilePlan({ ...options, ...paths, cgroup, filter, firstLine });
       writeFileSync(paths.planPath, plan, { mode: 0o600 });
       const { pid } = await spawnShim(binary, paths.planPath, signal);
       // It was read, and holds the environment with whatever secrets are in it.
@@ -141,12 +144,10 @@ async function connectOrNothing(path: string, signal: AbortSignal): Promise<Shim
 }
 
 /** Everything of one container that has a place. */
-export interface ContainerPaths {
+export interface ContainerPaths extends OverlayFolders {
   readonly planPath: string;
   readonly exitPath: string;
   readonly socketPath: string;
-  readonly upperDir: string;
-  readonly workDir: string;
 }
 
 function containerPaths({ id, dir, runDir }: Pick<ContainerOptions, "id" | "dir" | "runDir">): ContainerPaths {
@@ -164,15 +165,14 @@ function containerPaths({ id, dir, runDir }: Pick<ContainerOptions, "id" | "dir"
     planPath: join(dir, "plan"),
     exitPath: join(dir, "exit.json"),
     socketPath,
-    upperDir: join(dir, "upper"),
-    workDir: join(dir, "work"),
+    ...overlayFolders(dir),
   };
 }
 
 function makeFolders(options: ContainerOptions, paths: ContainerPaths): void {
   mkdirSync(options.runDir, { recursive: true, mode: 0o700 });
+  rmSync(paths.exitPath, { force: true });
   if (options.layers.length === 0) return;
   mkdirSync(options.spec.root.path, { recursive: true, mode: 0o755 });
-  mkdirSync(paths.upperDir, { recursive: true, mode: 0o755 });
-  mkdirSync(paths.workDir, { recursive: true, mode: 0o700 });
+  readyOverlay(paths);
 }

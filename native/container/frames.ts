@@ -38,6 +38,14 @@ export function encodeFrame(type: number, payload: Uint8Array = new Uint8Array()
   return frame;
 }
 
+/** The payload of RESIZE. */
+export function encodeSize(size: { readonly columns: number; readonly rows: number }): Buffer {
+  const payload = Buffer.alloc(4);
+  payload.writeUInt16LE(size.rows & 0xffff, 0);
+  payload.writeUInt16LE(size.columns & 0xffff, 2);
+  return payload;
+}
+
 /** Takes pieces as they come off the socket and gives whole frames. */
 export class FrameReader {
   #pieces: Buffer[] = [];

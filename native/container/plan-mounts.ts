@@ -21,6 +21,8 @@ const ATTRIBUTES: Readonly<Record<string, number>> = {
   suid: 0,
   dev: 0,
   exec: 0,
+  atime: 0,
+  diratime: 0,
   relatime: 0,
   async: 0,
   defaults: 0,
@@ -90,7 +92,8 @@ export function addMounts(plan: PlanWriter, mounts: readonly SpecMount[], device
       throw new SwarmError("InvalidArgument", `mount destination "${mount.destination}" is not an absolute path`);
     }
     const options = parseOptions(mount);
-    if (options.bind) addBind(plan, mount, options);
+    if (mount.type === "borrowed") plan.add("BORROW", mount.source ?? "", mount.destination);
+    else if (options.bind) addBind(plan, mount, options);
     else if (mount.type === "cgroup" || mount.type === "cgroup2") addCgroups(plan, mount, options);
     else addFilesystem(plan, mount, options);
     if (mount.destination === "/dev" && mount.type === "tmpfs") {

@@ -19,6 +19,9 @@ export interface PlanOptions {
   readonly upperDir: string;
   readonly workDir: string;
   readonly log: LogOptions;
+  /** Number of the next line of the log; 1 when absent. */
+  readonly firstLine?: number;
+  readonly isDurable?: boolean;
   readonly exitPath: string;
   readonly socketPath: string;
   readonly cgroup: Pick<Cgroup, "joinPaths" | "v2Dir" | "oom">;
@@ -42,10 +45,13 @@ export function compilePlan(options: PlanOptions): Buffer {
 }
 
 /** The plan of a command in a running container: only what differs from the container's own process. */
-export function compileExecPlan(options: ExecOptions): Buffer {
+export function compileExecPlan(options: ExecOptions, cgroupDir?: string): Buffer {
   const plan = new PlanWriter();
   if (options.tty) plan.add("TTY", options.size?.rows ?? 24, options.size?.columns ?? 80);
   if (options.stdin) plan.add("STDIN");
+  if (cgroupDir !== undefined) plan.add("CGROUP_DIR", cgroupDir);
+  if (options.outlivesSession === true) plan.add("OUTLIVE");
+  if (options.privileged === true) plan.add("CAPABILITIES", UNLIMITED, UNLIMITED, UNLIMITED, 0, 0);
   if (options.user !== "") plan.add("USER", options.user);
   if (options.cwd !== "") plan.add("CWD", options.cwd);
   for (const pair of options.env) plan.add("ENV", pair);
@@ -72,7 +78,7 @@ function addSurroundings(plan: PlanWriter, options: PlanOptions): void {
   for (const { type, path } of namespaces) {
     if (type === "user") throw new SwarmError("InvalidArgument", "user namespaces are not supported");
     if (path === undefined || path === "") flags |= CLONE[type];
-    else if (type === "pid" || type === "mount") {
+    else if (type === "mount") {
       throw new SwarmError("InvalidArgument", `a container cannot join the ${type} namespace ${path}`);
     } else plan.add("NAMESPACE_PATH", CLONE[type], path);
   }
@@ -84,7 +90,8 @@ function addSurroundings(plan: PlanWriter, options: PlanOptions): void {
   for (const path of cgroup.joinPaths) plan.add("CGROUP_PROCS", path);
   if (cgroup.oom?.kind === "v1") plan.add("OOM_V1", cgroup.oom.controlPath, cgroup.oom.eventControlPath);
   if (cgroup.oom?.kind === "v2") plan.add("OOM_V2", cgroup.oom.eventsPath);
-  plan.add("LOG", log.path, log.maxBytes, log.maxFiles);
+  plan.add("LOG", log.path, log.maxBytes, log.maxFiles, options.firstLine ?? 1);
+  if (options.isDurable === true) plan.add("DURABLE");
   plan.add("EXIT_FILE", options.exitPath);
   plan.add("SOCKET", options.socketPath);
 }
@@ -94,6 +101,7 @@ function addRoot(plan: PlanWriter, { spec, layers, upperDir, workDir }: PlanOpti
   const own = (wanted: NamespaceType): boolean =>
     linux.namespaces.some(({ type, path }) => type === wanted && (path === undefined || path === ""));
   if (spec.hostname !== undefined && spec.hostname !== "" && own("uts")) plan.add("HOSTNAME", spec.hostname);
+  if (spec.domainname !== undefined && own("uts")) plan.add("DOMAINNAME", spec.domainname);
   if (own("network")) plan.add("LOOPBACK");
   if (layers.length === 0) plan.add("BIND_ROOT", spec.root.path);
   else plan.add("OVERLAY", spec.root.path, upperDir, workDir, ...layers);

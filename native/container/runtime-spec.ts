@@ -3,6 +3,7 @@
 export interface RuntimeSpec {
   readonly ociVersion: string;
   readonly hostname?: string;
+  readonly domainname?: string;
   readonly root: { readonly path: string; readonly readonly?: boolean };
   readonly process: SpecProcess;
   readonly mounts: readonly SpecMount[];
@@ -38,6 +39,7 @@ export interface SpecProcess {
 
 export interface SpecMount {
   readonly destination: string;
+  /** Ours alone is "borrowed": what the mount namespace at the path `source` has at the same destination. */
   readonly type?: string;
   readonly source?: string;
   readonly options?: readonly string[];
@@ -64,6 +66,7 @@ export interface SpecResources {
     readonly swap?: number;
     readonly reservation?: number;
     readonly swappiness?: number;
+    readonly disableOOMKiller?: boolean;
   };
   readonly cpu?: {
     readonly shares?: number;
@@ -113,6 +116,7 @@ export type SeccompAction =
   | "SCMP_ACT_KILL"
   | "SCMP_ACT_KILL_PROCESS"
   | "SCMP_ACT_LOG"
+  | "SCMP_ACT_TRACE"
   | "SCMP_ACT_TRAP";
 
 export interface SeccompArg {

@@ -5,9 +5,9 @@ import { Readable } from "node:stream";
 
 import { abortable } from "../../proto/base/abort.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
-import { FRAME, FRAME_STDIN_MAX, type Frame } from "./frames.ts";
+import { FRAME, FRAME_STDIN_MAX, type Frame, encodeSize } from "./frames.ts";
 import { ShimConnection, connectShim, resultError } from "./shim-connection.ts";
-import type { Session } from "../types.ts";
+import type { ExecSession } from "../types.ts";
 
 /** Bytes of one stream that wait for their reader in the agent. */
 const STREAM_BYTES = 64 * 1024;
@@ -17,10 +17,12 @@ interface SessionOptions {
   readonly open: { readonly type: number; readonly payload: Uint8Array };
   /** Standard input may be written. */
   readonly stdin: boolean;
+  /** Who is in it is called when the container has ended. */
+  readonly atEnd: Set<() => void>;
 }
 
 /** Opens a session: settles when the shim said yes (an exec's command runs by then), rejects with what it said. */
-export async function openSession(options: SessionOptions, signal: AbortSignal): Promise<Session> {
+export async function openSession(options: SessionOptions, signal: AbortSignal): Promise<ExecSession> {
   const session = new ShimSession(await connectShim(options.path, signal), options);
   try {
     await abortable(session.opened, signal);
@@ -31,7 +33,9 @@ export async function openSession(options: SessionOptions, signal: AbortSignal):
   return session;
 }
 
-class ShimSession implements Session {
+class ShimSession implements ExecSession {
+  /** 0 for an attach. */
+  pid = 0;
   readonly stdout: Readable;
   readonly stderr: Readable;
   readonly #connection: ShimConnection;
@@ -44,15 +48,25 @@ class ShimSession implements Session {
   #taken: PromiseWithResolvers<undefined> | undefined;
   #writes: Promise<void> = Promise.resolve();
   #inputEnded = false;
+  /** What is left to come is no more than the shim's queue, and is taken whether or not it is read. */
+  #takesRest = false;
 
   constructor(socket: ConstructorParameters<typeof ShimConnection>[0], options: SessionOptions) {
     this.#stdin = options.stdin;
     this.#openType = options.open.type;
     this.stdout = this.#stream();
     this.stderr = this.#stream();
+    const takeRest = (): void => {
+      this.#takesRest = true;
+      this.#connection.resume();
+    };
+    options.atEnd.add(takeRest);
     this.#connection = new ShimConnection(socket, {
       onFrame: (frame) => this.#onFrame(frame),
-      onClose: () => this.#onClose(),
+      onClose: () => {
+        options.atEnd.delete(takeRest);
+        this.#onClose();
+      },
     });
     this.#opened.promise.catch(() => undefined);
     this.#exit.promise.catch(() => undefined);
@@ -78,10 +92,7 @@ class ShimSession implements Session {
   }
 
   resize(size: { readonly columns: number; readonly rows: number }): void {
-    const payload = Buffer.alloc(4);
-    payload.writeUInt16LE(size.rows & 0xffff, 0);
-    payload.writeUInt16LE(size.columns & 0xffff, 2);
-    this.#connection.send(FRAME.RESIZE, payload);
+    this.#connection.send(FRAME.RESIZE, encodeSize(size));
   }
 
   kill(signalNumber: number): void {
@@ -111,11 +122,12 @@ class ShimSession implements Session {
   #onFrame(frame: Frame): void {
     if (frame.type === this.#openType) {
       const error = frame.type === FRAME.EXEC ? resultError(frame.payload) : undefined;
+      if (error === undefined && frame.type === FRAME.EXEC) this.pid = frame.payload.readUInt32LE(1);
       if (error === undefined) this.#opened.resolve(undefined);
       else this.#opened.reject(error);
     } else if (frame.type === FRAME.OUTPUT) {
       const stream = frame.stream === 2 ? this.stderr : this.stdout;
-      if (!stream.push(Buffer.from(frame.payload))) {
+      if (!stream.push(Buffer.from(frame.payload)) && !this.#takesRest) {
         this.#full.add(stream);
         this.#connection.pause();
       }

@@ -2,7 +2,7 @@
 
 import { abortable } from "../../proto/base/abort.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
-import { FRAME, type Frame } from "./frames.ts";
+import { FRAME, type Frame, encodeSize } from "./frames.ts";
 import { ShimConnection, connectShim, resultError } from "./shim-connection.ts";
 
 export interface ShimState {
@@ -70,6 +70,10 @@ export class ShimClient {
       throw new SwarmError("InvalidArgument", `signal ${signalNumber} cannot be sent (errno ${errno})`);
     }
     return errno === 0;
+  }
+
+  resize(size: { readonly columns: number; readonly rows: number }): void {
+    this.#connection.send(FRAME.RESIZE, encodeSize(size));
   }
 
   /** Kills the container if it runs and ends the shim; settles when it is gone. */

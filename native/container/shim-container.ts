@@ -5,13 +5,16 @@ import { rmSync } from "node:fs";
 import { abortable, withDeadline } from "../../proto/base/abort.ts";
 import type { Clock } from "../../proto/base/clock.ts";
 import { SwarmError, isSwarmError } from "../../proto/base/errors.ts";
+import { execGroup } from "../cgroup/cgroup-exec.ts";
 import type { Cgroup } from "../cgroup/cgroup-types.ts";
+import type { CgroupUsage } from "../cgroup/cgroup-usage.ts";
 import { readExitFile } from "./exit-file.ts";
 import { FRAME } from "./frames.ts";
 import { compileExecPlan } from "./plan.ts";
+import type { SpecResources } from "./runtime-spec.ts";
 import { openSession } from "./session.ts";
 import { ShimClient } from "./shim-client.ts";
-import type { Container, ContainerStats, ExecOptions, ExitRecord, Session } from "../types.ts";
+import type { AttachOptions, Container, ExecOptions, ExecSession, ExitRecord, Session } from "../types.ts";
 
 export interface ShimContainerOptions {
   readonly id: string;
@@ -27,15 +30,16 @@ export interface ShimContainerOptions {
 /** How often a connection that broke off without an end of the container is made again. */
 const RECONNECTS_MAX = 5;
 const ANSWER_MS = 10_000;
-const SHUTDOWN_MS = 10_000;
+const SHUTDOWN_MS = 15_000;
 
 export class ShimContainer implements Container {
   readonly id: string;
   readonly pid: number;
   readonly #options: ShimContainerOptions;
   readonly #ended: Promise<ExitRecord>;
+  /** Called when nothing more is written: sessions then take what is left, so that the shim can go. */
+  readonly #atEnd = new Set<() => void>();
   #client: ShimClient;
-  #paused = false;
   #released = false;
 
   constructor(options: ShimContainerOptions) {
@@ -43,7 +47,9 @@ export class ShimContainer implements Container {
     this.pid = options.pid;
     this.#options = options;
     this.#client = options.client;
-    this.#ended = this.#watch();
+    this.#ended = this.#watch().finally(() => {
+      for (const call of this.#atEnd) call();
+    });
     // Whoever waits gets it; nobody waiting is no failure.
     this.#ended.catch(() => undefined);
   }
@@ -63,42 +69,58 @@ export class ShimContainer implements Container {
 
   async pause(signal: AbortSignal): Promise<void> {
     await this.#cgroup().freeze(signal);
-    this.#paused = true;
   }
 
   unpause(signal: AbortSignal): Promise<void> {
     signal.throwIfAborted();
     this.#cgroup().thaw();
-    this.#paused = false;
     return Promise.resolve();
+  }
+
+  isPaused(): boolean {
+    return this.#options.cgroup?.isFrozen() ?? false;
   }
 
   wait(signal: AbortSignal): Promise<ExitRecord> {
     return abortable(this.#ended, signal);
   }
 
-  async exec(options: ExecOptions, signal: AbortSignal): Promise<Session> {
-    if (this.#paused) {
+  async exec(options: ExecOptions, signal: AbortSignal): Promise<ExecSession> {
+    if (this.isPaused()) {
       throw new SwarmError(
         "FailedPrecondition",
         `container ${this.id} is paused; unpause it before running commands in it`,
       );
     }
     const { clock, socketPath } = this.#options;
-    const open = { type: FRAME.EXEC, payload: compileExecPlan(options) };
+    const open = { type: FRAME.EXEC, payload: compileExecPlan(options, execGroup(this.#options.cgroup, this.pid)) };
     return withDeadline(
       { clock, ms: ANSWER_MS, what: "starting a command in the container", parent: signal },
-      (bounded) => openSession({ path: socketPath, open, stdin: options.stdin || options.tty }, bounded),
+      (bounded) =>
+        openSession({ path: socketPath, open, stdin: options.stdin || options.tty, atEnd: this.#atEnd }, bounded),
     );
   }
 
-  attach(options: { readonly stdin: boolean }, signal: AbortSignal): Promise<Session> {
-    const open = { type: FRAME.ATTACH, payload: new Uint8Array() };
-    return openSession({ path: this.#options.socketPath, open, stdin: options.stdin }, signal);
+  attach({ patienceMs = 0, stdin }: AttachOptions, signal: AbortSignal): Promise<Session> {
+    const open = { type: FRAME.ATTACH, payload: Buffer.alloc(4) };
+    open.payload.writeUInt32LE(patienceMs);
+    return openSession({ path: this.#options.socketPath, open, stdin, atEnd: this.#atEnd }, signal);
   }
 
-  stats(): Promise<ContainerStats> {
-    return Promise.resolve().then(() => this.#cgroup().stats());
+  resize(size: { readonly columns: number; readonly rows: number }): void {
+    this.#client.resize(size);
+  }
+
+  update(resources: SpecResources): void {
+    this.#cgroup().update(resources);
+  }
+
+  usage(): CgroupUsage {
+    return this.#cgroup().usage();
+  }
+
+  processes(): readonly number[] {
+    return this.#cgroup().procs();
   }
 
   async remove(signal: AbortSignal): Promise<void> {

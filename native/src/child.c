@@ -14,6 +14,7 @@
 #include "process.h"
 #include "program.h"
 #include "root.h"
+#include "separate.h"
 #include "sync.h"
 #include "terminal.h"
 #include "util.h"
@@ -65,12 +66,10 @@ static void become_program(const struct child *child, struct process *process, i
 static int join_paths(const struct plan *plan, struct error *err) {
     struct record record;
     for (size_t at = 0; plan_next(plan, &at, &record);) {
-        if (record.op != PLAN_NAMESPACE_PATH)
+        if (record.op != PLAN_NAMESPACE_PATH || record_number(&record, 0) == CLONE_NEWPID)
             continue;
-        const char *path = record_text(&record, 1);
-        cleanup_close int fd = open(path, O_RDONLY | O_CLOEXEC);
-        if (fd < 0 || setns(fd, (int)record_number(&record, 0)) < 0)
-            return error_make(err, errno, "joining namespace %s", path);
+        if (separate_join(record_text(&record, 1), (int)record_number(&record, 0), err) < 0)
+            return -1;
     }
     return 0;
 }
@@ -158,7 +157,7 @@ void child_run_exec(const struct child *child, const struct plan *container, con
     struct record record;
     /* A sibling, not a child: the shim waits for it itself. */
     struct clone_args args = {.flags = CLONE_PARENT};
-    if (plan_find(container, PLAN_CGROUP_DIR, &record)) {
+    if (plan_find(plan, PLAN_CGROUP_DIR, &record) || plan_find(container, PLAN_CGROUP_DIR, &record)) {
         int cgroup = open(record_text(&record, 0), O_PATH | O_DIRECTORY | O_CLOEXEC);
         if (cgroup < 0) {
             error_make(&err, errno, "cgroup %s", record_text(&record, 0));

@@ -18,6 +18,8 @@ void client_cut(struct client *client) {
     client->gone = true;
 }
 
+bool client_is_behind(const struct client *client) { return buffer_length(&client->out) > CLIENT_QUEUE_HIGH; }
+
 void client_flush(struct client *client) {
     while (!client->gone && buffer_length(&client->out) > 0) {
         ssize_t sent =
@@ -31,14 +33,18 @@ void client_flush(struct client *client) {
             return;
         }
         buffer_take(&client->out, (size_t)sent);
+        client->took_ms = monotonic_ms();
     }
 }
 
 void client_send(struct client *client, enum frame_type type, uint32_t stream, const void *payload, size_t length) {
     if (client->gone)
         return;
+    if (!client_is_behind(client))
+        client->took_ms = monotonic_ms();
+    size_t max = client->patience_ms > 0 ? CLIENT_PATIENT_QUEUE_MAX : CLIENT_QUEUE_MAX;
     char *room = NULL;
-    if (buffer_length(&client->out) + length + FRAME_HEAD <= CLIENT_QUEUE_MAX)
+    if (buffer_length(&client->out) + length + FRAME_HEAD <= max)
         room = buffer_room(&client->out, length + FRAME_HEAD);
     if (room == NULL) {
         client_cut(client);

@@ -11,7 +11,9 @@
 
 /* What may wait for a slow reader before it is cut off. */
 #define CLIENT_QUEUE_MAX (1u << 20)
-/* Above this an exec's own output is left in its pipe. */
+/* The same for one that is waited for: above CLIENT_QUEUE_HIGH comes only what an ended container left in its pipes. */
+#define CLIENT_PATIENT_QUEUE_MAX (10u << 20)
+/* Above this the output that a reader is waited for with is left in its pipe. */
 #define CLIENT_QUEUE_HIGH (256u << 10)
 
 struct proc;
@@ -23,6 +25,8 @@ struct client {
     bool starting;     /* waits for the answer to FRAME_START */
     struct proc *proc; /* of a session, until it is done; NULL for a control connection */
     bool session;
+    uint32_t patience_ms; /* of an attach: how long the container waits while it takes nothing */
+    int64_t took_ms;      /* monotonic: when it last took something, or was not behind */
     struct buffer in, out;
     struct buffer stdin_bytes; /* taken from it, not yet by the process */
 };
@@ -38,6 +42,8 @@ struct frame {
 void client_send(struct client *client, enum frame_type type, uint32_t stream, const void *payload, size_t length);
 /* Payload of one byte, 0 or the exit code, and a sentence. */
 void client_send_result(struct client *client, enum frame_type type, int code, const char *failure);
+/* Whether it has so much to read that a process which waits for it is read no further. */
+bool client_is_behind(const struct client *client);
 void client_flush(struct client *client);
 /* Reads what is there; false when nothing more comes. */
 bool client_receive(struct client *client);

@@ -8,7 +8,7 @@ enum frame_type {
     FRAME_STATE = 1,  /* -> ; <- "created|running|stopped PID STARTED_MS OOM_KILLS" */
     FRAME_START = 2,  /* -> ; <- u8 0, or the exit code and a sentence */
     FRAME_KILL = 3,   /* -> u32 signal; <- u32 errno. In a session: of the session's process */
-    FRAME_ATTACH = 4, /* -> ; <- (nothing) */
+    FRAME_ATTACH = 4, /* -> u32 ms that the container waits for this reader; <- (nothing) */
     FRAME_STDIN = 5,  /* -> bytes, at most 64 KiB; <- (nothing) once the process's pipe took them: then send the next */
     FRAME_STDIN_CLOSE = 6, /* -> */
     FRAME_RESIZE = 7,      /* -> u16 rows, u16 columns */

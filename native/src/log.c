@@ -21,11 +21,9 @@ static int open_file(struct log *log, int flags) {
 
 int log_open(struct log *log, const char *path, uint64_t bytes_max, unsigned int files_max, struct error *err) {
     struct stat st;
-    memset(log, 0, sizeof *log);
     log->path = path;
     log->bytes_max = bytes_max;
     log->files_max = files_max == 0 ? 1 : files_max;
-    log->next_line = 1;
     if (open_file(log, 0) < 0 || fstat(log->fd, &st) < 0)
         return error_make(err, errno, "log file %s", path);
     log->size = (uint64_t)st.st_size;

@@ -32,7 +32,7 @@ struct log {
     size_t batch_length;
 };
 
-/* Opens `path` (which must outlive the log); bytes_max 0 never rotates. */
+/* Opens `path` (which must outlive the log); bytes_max 0 never rotates. `log` is all zero but for next_line. */
 int log_open(struct log *log, const char *path, uint64_t bytes_max, unsigned int files_max, struct error *err);
 /* Takes what the program wrote to stream 1 or 2. Never fails: lines that the disk does not take are counted as lost. */
 void log_write(struct log *log, int stream, const char *data, size_t length);

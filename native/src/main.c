@@ -50,6 +50,7 @@ static int open_log(struct shim *shim, struct error *err) {
     shim->log.fd = -1;
     if (!plan_find(&shim->plan, PLAN_LOG, &record))
         return 0;
+    shim->log.next_line = record_number(&record, 3);
     return log_open(&shim->log, record_text(&record, 0), record_number(&record, 1),
                     (unsigned int)record_number(&record, 2), err);
 }
@@ -101,7 +102,7 @@ static int set_up(struct shim *shim, const char *plan, struct error *err) {
 }
 
 int main(int argc, char **argv) {
-    static struct shim shim = {.listener = -1, .ready = -1, .signals = -1};
+    static struct shim shim = {.listener = -1, .ready = -1, .root = -1, .signals = -1};
     struct error err;
     if (argc != 2) {
         fprintf(stderr, "usage: tsswarm-shim PLAN\n");

@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <sched.h>
 #include <stdbool.h>
 #include <stdlib.h>
 #include <string.h>
@@ -12,6 +13,7 @@
 
 #include "kernel.h"
 #include "resolve.h"
+#include "separate.h"
 #include "util.h"
 
 static int attach(int tree, int target, const char *path, struct error *err) {
@@ -76,28 +78,56 @@ static int open_below(const char *source, const char *below, struct error *err) 
     return found < 0 ? error_make(err, errno, "%s in the volume", below) : found;
 }
 
-int mount_bind(int root, const struct record *record, struct error *err) {
-    const char *source = record_text(record, 0), *path = record_text(record, 1), *below = record_text(record, 5);
-    unsigned int recursive = record_number(record, 3) != 0 ? AT_RECURSIVE : 0;
+static unsigned int recursion_of(const struct record *bind) { return record_number(bind, 3) != 0 ? AT_RECURSIVE : 0; }
+
+int mount_bind_source(const struct record *record, struct error *err) {
+    const char *source = record_text(record, 0), *below = record_text(record, 5);
     bool whole = below[0] == '\0';
     cleanup_close int found = whole ? -1 : open_below(source, below, err);
     if (!whole && found < 0)
         return -1;
-    const unsigned int flags = OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC | recursive;
-    cleanup_close int tree = whole ? open_tree(AT_FDCWD, source, flags) : open_tree(found, "", flags | AT_EMPTY_PATH);
+    const unsigned int flags = OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC | recursion_of(record);
+    int tree = whole ? open_tree(AT_FDCWD, source, flags) : open_tree(found, "", flags | AT_EMPTY_PATH);
     if (tree < 0 && errno == ENOENT)
         return error_make(err, 0, "bind source path does not exist: %s", source);
+    return tree < 0 ? error_make(err, errno, "bind source %s", source) : tree;
+}
+
+int mount_bind(int root, const struct record *record, int source, struct error *err) {
+    const char *path = record_text(record, 1);
+    cleanup_close int tree = source;
     struct stat st;
-    if (tree < 0 || fstat(tree, &st) < 0)
-        return error_make(err, errno, "bind source %s", source);
+    if (tree < 0)
+        return -1;
+    if (fstat(tree, &st) < 0)
+        return error_make(err, errno, "bind source %s", record_text(record, 0));
     struct mount_attr attributes = {
         .attr_set = record_number(record, 2),
         .propagation = record_number(record, 4) != 0 ? record_number(record, 4) : MS_PRIVATE,
     };
-    if (mount_setattr(tree, "", AT_EMPTY_PATH | recursive, &attributes, sizeof attributes) < 0)
+    if (mount_setattr(tree, "", AT_EMPTY_PATH | recursion_of(record), &attributes, sizeof attributes) < 0)
         return error_make(err, errno, "options of the bind mount on %s", path);
     enum resolve_create create = S_ISDIR(st.st_mode) ? RESOLVE_MAKE_DIRECTORY : RESOLVE_MAKE_FILE;
     cleanup_close int target = resolve_path(root, path, create, err);
+    return target < 0 ? -1 : attach(tree, target, path, err);
+}
+
+/* A mount can be copied only from within its namespace. */
+int mount_borrowed(int root, const struct record *record, struct error *err) {
+    const char *path = record_text(record, 1);
+    cleanup_close int own = open("/proc/self/ns/mnt", O_RDONLY | O_CLOEXEC);
+    cleanup_close int here = open("/", O_PATH | O_DIRECTORY | O_CLOEXEC);
+    if (own < 0 || here < 0)
+        return error_make(err, errno, "opening the own mount namespace");
+    if (separate_join(record_text(record, 0), CLONE_NEWNS, err) < 0)
+        return -1;
+    cleanup_close int found = sys_openat2(AT_FDCWD, path, O_PATH | O_CLOEXEC, RESOLVE_NO_SYMLINKS);
+    cleanup_close int tree = found < 0 ? -1 : open_tree(found, "", OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC | AT_EMPTY_PATH);
+    if (tree < 0)
+        return error_make(err, errno, "%s of the other container", path);
+    if (setns(own, CLONE_NEWNS) < 0 || fchdir(here) < 0 || chroot(".") < 0)
+        return error_make(err, errno, "returning to the own mount namespace");
+    cleanup_close int target = resolve_path(root, path, RESOLVE_MAKE_DIRECTORY, err);
     return target < 0 ? -1 : attach(tree, target, path, err);
 }
 

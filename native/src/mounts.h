@@ -8,7 +8,11 @@
 /* A file system of its own: PLAN_MOUNT. */
 int mount_filesystem(int root, const struct record *record, struct error *err);
 /* A folder or file of the host: PLAN_BIND. */
-int mount_bind(int root, const struct record *record, struct error *err);
+int mount_bind_source(const struct record *record, struct error *err);
+/* Attaches and closes what mount_bind_source answered; fails when that did. */
+int mount_bind(int root, const struct record *record, int source, struct error *err);
+/* PLAN_BORROW. After a failure the process may be in the other namespace, and must end. */
+int mount_borrowed(int root, const struct record *record, struct error *err);
 /* Hides a path: an empty read-only folder over a folder, /dev/null (the host's, `null`) over a file. PLAN_MASK. */
 int mount_mask(int root, int null, const char *path, struct error *err);
 /* Makes what is at the path read-only. PLAN_READ_ONLY. */

@@ -27,7 +27,7 @@ static int mount_on(const char *target, const char *options, struct error *err) 
     return root < 0 ? error_make(err, errno, "root folder %s", target) : root;
 }
 
-int overlay_mount(const struct record *record, struct error *err) {
+int overlay_mount(const struct record *record, bool durable, struct error *err) {
     char options[4096];
     int folders[LAYERS_MAX + 2], result = -1;
     size_t count = 0, length = 0;
@@ -46,9 +46,11 @@ int overlay_mount(const struct record *record, struct error *err) {
         error_make(err, 0, "the image has no layers");
         goto out;
     }
-    /* "volatile": the kernel need not flush a folder to disk that nobody mounts again after a crash of the machine. */
-    length =
-        (size_t)snprintf(options, sizeof options, "volatile,upperdir=%d,workdir=%d,lowerdir=", folders[0], folders[1]);
+    /* "volatile": the kernel need not flush a folder to disk that nobody mounts again after a crash of the machine. The
+     * three that are off, whatever the kernel's defaults, keep the upper folder a layer that stands by itself. */
+    length = (size_t)snprintf(options, sizeof options,
+                              "%sindex=off,metacopy=off,redirect_dir=off,upperdir=%d,workdir=%d,lowerdir=",
+                              durable ? "" : "volatile,", folders[0], folders[1]);
     for (size_t i = 2; i < count; i++)
         length += (size_t)snprintf(options + length, sizeof options - length, i == 2 ? "%d" : ":%d", folders[i]);
     result = mount_on(record_text(record, 0), options, err);

@@ -6,6 +6,6 @@
 #include "plan.h"
 
 /* Mounts PLAN_OVERLAY in this mount namespace; an O_PATH descriptor of its root. */
-int overlay_mount(const struct record *record, struct error *err);
+int overlay_mount(const struct record *record, bool durable, struct error *err);
 
 #endif

@@ -18,10 +18,12 @@ enum plan_op {
     PLAN_CGROUP_PROCS = 4,   /* v1: a cgroup.procs file */
     PLAN_OOM_V1 = 5,         /* memory.oom_control, cgroup.event_control */
     PLAN_OOM_V2 = 6,         /* memory.events */
-    PLAN_LOG = 7,            /* path, bytes per file, files */
+    PLAN_LOG = 7,            /* path, bytes per file, files, number of the next line */
     PLAN_EXIT_FILE = 8,      /* path */
     PLAN_SOCKET = 9,         /* path */
     PLAN_STDIN = 10,         /* (nothing): keep standard input open */
+    PLAN_DURABLE = 11,       /* (nothing): syncs in the overlay reach the disk */
+    PLAN_OUTLIVE = 12,       /* (nothing): an exec runs on without its client */
     /* The root, in the order given. */
     PLAN_HOSTNAME = 32,         /* name */
     PLAN_OVERLAY = 33,          /* target, upper, work, lower... (topmost first) */
@@ -37,6 +39,8 @@ enum plan_op {
     PLAN_ROOT_READ_ONLY = 43,   /* (nothing) */
     PLAN_ROOT_PROPAGATION = 44, /* MS_ flags */
     PLAN_LOOPBACK = 45,         /* (nothing): bring it up */
+    PLAN_DOMAINNAME = 46,       /* name */
+    PLAN_BORROW = 47,           /* path of a mount namespace, path of a mount there and here */
     /* The process; an exec's plan has only these, and they win over the container's. */
     PLAN_TTY = 64,               /* rows, columns */
     PLAN_RLIMIT = 65,            /* resource, soft, hard */

@@ -13,6 +13,7 @@
 
 #include "child.h"
 #include "kernel.h"
+#include "separate.h"
 #include "sync.h"
 #include "util.h"
 
@@ -72,6 +73,18 @@ int proc_join_cgroups(const struct plan *plan, pid_t pid, struct error *err) {
     return 0;
 }
 
+/* A process cannot change its own pid namespace, only that of its next children. Those of the shim are the container's
+ * first process and, once it is back in its own, the helpers of execs. */
+static int choose_pid_namespace(const struct plan *plan, bool own, struct error *err) {
+    struct record record;
+    for (size_t at = 0; plan_next(plan, &at, &record);) {
+        if (record.op != PLAN_NAMESPACE_PATH || record_number(&record, 0) != CLONE_NEWPID)
+            continue;
+        return separate_join(own ? "/proc/self/ns/pid" : record_text(&record, 1), CLONE_NEWPID, err);
+    }
+    return 0;
+}
+
 static int clone_container(struct proc *proc, struct child *child, const struct plan *plan, struct error *err) {
     struct record record;
     cleanup_close int cgroup = -1;
@@ -85,6 +98,8 @@ static int clone_container(struct proc *proc, struct child *child, const struct 
         args.flags |= CLONE_INTO_CGROUP;
         args.cgroup = (uint64_t)cgroup;
     }
+    if (choose_pid_namespace(plan, false, err) < 0)
+        return -1;
     long pid = sys_clone3(&args);
     if (pid < 0)
         return error_make(err, errno, "new namespaces");
@@ -93,7 +108,7 @@ static int clone_container(struct proc *proc, struct child *child, const struct 
         child_run_container(child, plan);
     }
     proc->pid = (pid_t)pid;
-    return 0;
+    return choose_pid_namespace(plan, true, err);
 }
 
 /* Puts the waiting child into its cgroups and lets it go on. It may have failed and ended by now: what it says of that
@@ -131,6 +146,7 @@ int proc_spawn_exec(struct proc *proc, const struct plan *container, int contain
     struct child child;
     struct record record;
     prepare(proc, &child, plan);
+    proc->outlives = plan_find(plan, PLAN_OUTLIVE, &record);
     int result = sync_pair(&proc->sync, &child.sync, err);
     if (result == 0)
         result = open_streams(proc, &child, plan_find(plan, PLAN_STDIN, &record), err);

@@ -18,6 +18,7 @@ struct proc {
     bool container; /* the container's first process */
     enum proc_state state;
     bool released; /* told to become its program */
+    bool outlives; /* an exec that runs on without its client */
     bool tty;
     uint16_t rows, columns;
     pid_t pid; /* 0 until it is known */

@@ -34,15 +34,53 @@ static int set_hostname(const char *name, struct error *err) {
     return sethostname(name, strlen(name)) < 0 ? error_make(err, errno, "host name %s", name) : 0;
 }
 
+static int set_domainname(const char *name, struct error *err) {
+    return setdomainname(name, strlen(name)) < 0 ? error_make(err, errno, "domain name %s", name) : 0;
+}
+
+#define SHARED_MAX 256
+
+/* What is at hand before the first record. */
+struct supplies {
+    int null;
+    bool durable;
+    int shared[SHARED_MAX]; /* sources of the shared binds, in their order */
+    size_t shared_used;
+};
+
+static bool is_shared_bind(const struct record *record) {
+    return record->op == PLAN_BIND && record_number(record, 4) == MS_SHARED;
+}
+
+/* What is mounted in a copy reaches the host only when the copy was taken before the mounts were separated. */
+static int take_shared(const struct plan *plan, struct supplies *supplies, struct error *err) {
+    struct record record;
+    for (size_t at = 0, count = 0; plan_next(plan, &at, &record);) {
+        if (!is_shared_bind(&record))
+            continue;
+        if (count == SHARED_MAX)
+            return error_make(err, 0, "more than %d shared mounts", SHARED_MAX);
+        if ((supplies->shared[count++] = mount_bind_source(&record, err)) < 0)
+            return -1;
+    }
+    return 0;
+}
+
+static int source_of(const struct record *bind, struct supplies *supplies, struct error *err) {
+    return is_shared_bind(bind) ? supplies->shared[supplies->shared_used++] : mount_bind_source(bind, err);
+}
+
 /* One record; `root` is -1 until the root is mounted. */
-static int apply(const struct record *record, int *root, int null, struct error *err) {
+static int apply(const struct record *record, int *root, struct supplies *supplies, struct error *err) {
     switch (record->op) {
     case PLAN_HOSTNAME:
         return set_hostname(record_text(record, 0), err);
+    case PLAN_DOMAINNAME:
+        return set_domainname(record_text(record, 0), err);
     case PLAN_LOOPBACK:
         return network_loopback_up(err);
     case PLAN_OVERLAY:
-        *root = overlay_mount(record, err);
+        *root = overlay_mount(record, supplies->durable, err);
         return *root < 0 ? -1 : 0;
     case PLAN_BIND_ROOT:
         *root = bind_root(record_text(record, 0), err);
@@ -50,7 +88,9 @@ static int apply(const struct record *record, int *root, int null, struct error 
     case PLAN_MOUNT:
         return mount_filesystem(*root, record, err);
     case PLAN_BIND:
-        return mount_bind(*root, record, err);
+        return mount_bind(*root, record, source_of(record, supplies, err), err);
+    case PLAN_BORROW:
+        return mount_borrowed(*root, record, err);
     case PLAN_DEVICE:
         return device_make(*root, record, err);
     case PLAN_SYMLINK:
@@ -60,7 +100,7 @@ static int apply(const struct record *record, int *root, int null, struct error 
     case PLAN_SYSCTL:
         return sysctl_set(*root, record, err);
     case PLAN_MASK:
-        return mount_mask(*root, null, record_text(record, 0), err);
+        return mount_mask(*root, supplies->null, record_text(record, 0), err);
     case PLAN_READ_ONLY:
         return mount_read_only(*root, record_text(record, 0), err);
     case PLAN_ROOT_READ_ONLY:
@@ -71,15 +111,17 @@ static int apply(const struct record *record, int *root, int null, struct error 
 }
 
 int root_build(const struct plan *plan, struct error *err) {
-    if (separate_mounts(err) < 0)
+    struct record record;
+    struct supplies supplies = {.durable = plan_find(plan, PLAN_DURABLE, &record)};
+    if (take_shared(plan, &supplies, err) < 0 || separate_mounts(err) < 0)
         return -1;
     cleanup_close int null = open("/dev/null", O_PATH | O_CLOEXEC);
     if (null < 0)
         return error_make(err, errno, "/dev/null");
+    supplies.null = null;
     int root = -1;
-    struct record record;
     for (size_t at = 0; plan_next(plan, &at, &record);) {
-        if (apply(&record, &root, null, err) < 0) {
+        if (apply(&record, &root, &supplies, err) < 0) {
             close_fd(&root);
             return -1;
         }
@@ -94,7 +136,8 @@ int root_enter(const struct plan *plan, int root, struct error *err) {
         return -1;
     if (fchdir(root) < 0 || sys_pivot_root(".", ".") < 0)
         return error_make(err, errno, "entering the root");
-    if (mount("", ".", NULL, MS_REC | MS_SLAVE, NULL) < 0 || umount2(".", MNT_DETACH) < 0 || chdir("/") < 0)
+    /* The old root's mounts are slaves since root_build: none goes away on the host. */
+    if (umount2(".", MNT_DETACH) < 0 || chdir("/") < 0)
         return error_make(err, errno, "leaving the host's root");
     if (plan_find(plan, PLAN_ROOT_PROPAGATION, &record) && mount("", "/", NULL, record_number(&record, 0), NULL) < 0)
         return error_make(err, errno, "propagation of the root");

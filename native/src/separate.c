@@ -10,6 +10,11 @@
 
 #include "util.h"
 
+int separate_join(const char *path, int type, struct error *err) {
+    cleanup_close int fd = open(path, O_RDONLY | O_CLOEXEC);
+    return fd < 0 || setns(fd, type) < 0 ? error_make(err, errno, "joining namespace %s", path) : 0;
+}
+
 int separate_leave_chroot(struct error *err) {
     /* Joining a mount namespace, be it the own one, leads to its root. */
     cleanup_close int self = pidfd_open(getpid(), 0);

@@ -1,5 +1,6 @@
 #define _GNU_SOURCE
 #include <errno.h>
+#include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdio.h>
@@ -96,6 +97,15 @@ static void on_pid(struct shim *shim, struct proc *proc, pid_t pid) {
     proc->released = sync_send(proc->sync, SYNC_GO) == 0;
 }
 
+/* Unmounting a durable overlay syncs the disk below it. Held here, that comes after the container's end was told. */
+static void hold_root(struct shim *shim) {
+    char path[32];
+    struct record record;
+    snprintf(path, sizeof path, "/proc/%d/root", shim->container.pid);
+    if (plan_find(&shim->plan, PLAN_DURABLE, &record))
+        shim->root = open(path, O_PATH | O_CLOEXEC);
+}
+
 static void on_message(struct shim *shim, struct proc *proc, const struct sync_message *message, int passed) {
     switch (message->type) {
     case SYNC_TERMINAL:
@@ -107,6 +117,7 @@ static void on_message(struct shim *shim, struct proc *proc, const struct sync_m
         break;
     case SYNC_READY:
         proc->state = PROC_CREATED;
+        hold_root(shim);
         say_ready(shim, "");
         break;
     case SYNC_PID:

@@ -48,6 +48,26 @@ static bool has_input(const struct shim *shim, const struct proc *proc) {
     return false;
 }
 
+static bool holds_container_up(const struct client *client) {
+    return client->patience_ms > 0 && client_is_behind(client);
+}
+
+/* An exec waits for its reader; the container only for those who asked for its patience. */
+static bool waits_for_reader(const struct shim *shim, const struct proc *proc) {
+    if (!proc->container)
+        return proc->client != NULL && client_is_behind(proc->client);
+    for (const struct client *client = shim->clients; client != NULL; client = client->next)
+        if (holds_container_up(client))
+            return true;
+    return false;
+}
+
+static void cut_stalled(struct shim *shim) {
+    for (struct client *client = shim->clients; client != NULL; client = client->next)
+        if (holds_container_up(client) && monotonic_ms() - client->took_ms > client->patience_ms)
+            client_cut(client);
+}
+
 static void add_proc(struct round *round, const struct shim *shim, struct proc *proc) {
     if (proc->done)
         return;
@@ -55,8 +75,7 @@ static void add_proc(struct round *round, const struct shim *shim, struct proc *
     if (proc->state != PROC_RUNNING)
         return;
     bool input = has_input(shim, proc);
-    /* An exec whose reader is slow waits for it; the container never waits for anybody. */
-    bool full = proc->client != NULL && buffer_length(&proc->client->out) > CLIENT_QUEUE_HIGH;
+    bool full = waits_for_reader(shim, proc);
     short events = (short)((full ? 0 : POLLIN) | (proc->tty && input ? POLLOUT : 0));
     if (events != 0)
         add_proc_fd(round, proc->outs[0], events, SOURCE_OUTPUT, proc, 0);
@@ -168,14 +187,15 @@ static void free_gone(struct shim *shim) {
     }
 }
 
-/* All was said to everybody, or whoever does not listen had long enough. */
+/* All was said to everybody, or whoever does not listen had long enough. A reader that must lose nothing hangs up
+ * first: input that it sent to a closed socket would cost it what it has not read yet. */
 static bool may_leave(const struct shim *shim) {
     if (!shim->finished)
         return false;
-    if (shim->shutdown || monotonic_ms() >= shim->leave_at_ms)
+    if (monotonic_ms() >= shim->leave_at_ms)
         return true;
     for (const struct client *client = shim->clients; client != NULL; client = client->next)
-        if (buffer_length(&client->out) > 0)
+        if (client->patience_ms > 0 || (!shim->shutdown && buffer_length(&client->out) > 0))
             return false;
     return true;
 }
@@ -184,12 +204,18 @@ int shim_run(struct shim *shim) {
     static struct round round;
     while (!may_leave(shim)) {
         collect(&round, shim);
-        if (poll(round.fds, round.count, shim->finished ? 1000 : -1) < 0 && errno != EINTR)
+        bool timed = shim->finished || waits_for_reader(shim, &shim->container);
+        if (poll(round.fds, round.count, timed ? 1000 : -1) < 0 && errno != EINTR)
             return 1;
         serve(shim, &round);
         shim_finish_ended(shim);
+        cut_stalled(shim);
         free_gone(shim);
     }
     unlink(shim->socket_path);
+    close_fd(&shim->listener);
+    for (struct client *client = shim->clients; client != NULL; client = client->next)
+        client_cut(client);
+    close_fd(&shim->root);
     return 0;
 }

@@ -40,7 +40,9 @@ static void on_kill(struct shim *shim, struct client *client, const struct frame
     client_send(client, FRAME_KILL, 0, &result, 4);
 }
 
-static void on_attach(struct shim *shim, struct client *client) {
+static void on_attach(struct shim *shim, struct client *client, const struct frame *frame) {
+    if (frame->length == 4)
+        memcpy(&client->patience_ms, frame->payload, 4);
     client->session = true;
     client->proc = shim->container.done ? NULL : &shim->container;
     client_send(client, FRAME_ATTACH, 0, NULL, 0);
@@ -101,15 +103,15 @@ static void on_stdin(struct shim *shim, struct client *client, const struct fram
     shim_on_stdin_room(shim, proc);
 }
 
-static void on_resize(const struct client *client, const struct frame *frame) {
+static void on_resize(struct proc *proc, const struct frame *frame) {
     uint16_t size[2];
-    if (client->proc == NULL || !client->proc->tty || frame->length != sizeof size)
+    if (proc == NULL || !proc->tty || frame->length != sizeof size)
         return;
     memcpy(size, frame->payload, sizeof size);
-    client->proc->rows = size[0];
-    client->proc->columns = size[1];
-    if (client->proc->outs[0] >= 0)
-        terminal_resize(client->proc->outs[0], size[0], size[1]);
+    proc->rows = size[0];
+    proc->columns = size[1];
+    if (proc->outs[0] >= 0)
+        terminal_resize(proc->outs[0], size[0], size[1]);
 }
 
 static void on_shutdown(struct shim *shim) {
@@ -134,7 +136,7 @@ static void on_frame(struct shim *shim, struct client *client, const struct fram
         on_kill(shim, client, frame);
         break;
     case FRAME_ATTACH:
-        on_attach(shim, client);
+        on_attach(shim, client, frame);
         break;
     case FRAME_STDIN:
         on_stdin(shim, client, frame);
@@ -144,7 +146,7 @@ static void on_frame(struct shim *shim, struct client *client, const struct fram
             close_fd(&client->proc->in);
         break;
     case FRAME_RESIZE:
-        on_resize(client, frame);
+        on_resize(client->session ? client->proc : &shim->container, frame);
         break;
     case FRAME_EXEC:
         on_exec(shim, client, frame);
@@ -177,6 +179,8 @@ void shim_forget_client(struct shim *shim, struct client *client) {
         return;
     proc->client = NULL;
     close_fd(&proc->in);
+    if (proc->outlives)
+        return;
     proc_kill(proc, SIGHUP);
     if (proc->tty)
         close_fd(&proc->outs[0]);

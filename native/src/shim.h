@@ -11,8 +11,8 @@
 #include "plan.h"
 #include "proc.h"
 
-#define SHIM_CLIENTS_MAX 64
-#define SHIM_EXECS_MAX 64
+#define SHIM_CLIENTS_MAX 320
+#define SHIM_EXECS_MAX 256
 
 struct shim {
     struct plan plan;
@@ -20,6 +20,7 @@ struct shim {
     int signals;  /* signalfd */
     int listener; /* unix socket */
     int ready;    /* where to say that the container is made, until it was said */
+    int root;     /* of a durable container: whoever lets go of it last waits for a sync of the whole disk */
     struct log log;
     struct oom oom;
     struct proc container;

@@ -74,7 +74,7 @@ test("v1 limits reach the kernel's files", { skip: withoutV1, ...BOUND }, async 
   assert.equal(value("memory", "memory.limit_in_bytes"), String(256 * 2 ** 20));
   cgroup.update({ memory: { limit: 32 * 2 ** 20, swap: 64 * 2 ** 20 } });
   assert.equal(value("memory", "memory.limit_in_bytes"), String(32 * 2 ** 20));
-  assert.equal(cgroup.stats().memoryLimitBytes, 32 * 2 ** 20);
+  assert.equal(cgroup.usage().memory.limitBytes, 32 * 2 ** 20);
   await cgroup.remove(AbortSignal.timeout(10_000));
   assert.equal(driver.find(`${path}/a`), undefined);
 });
@@ -96,7 +96,7 @@ test("a v1 group that outgrows its memory is killed and counted", { skip: withou
   assert.ok(cgroup.oom?.kind === "v1");
   assert.match(readFileSync(cgroup.oom.controlPath, "utf8"), /oom_kill 1/);
   assert.ok(existsSync(cgroup.oom.eventControlPath));
-  assert.ok(cgroup.stats().cpuNs > 0);
+  assert.ok(cgroup.usage().cpu.totalNs > 0);
 });
 
 test("a frozen group stands still, goes on when thawed and dies when killed frozen", BOUND, async (t) => {
@@ -105,7 +105,7 @@ test("a frozen group stands still, goes on when thawed and dies when killed froz
   const child = await startInside(t, cgroup, "sleep 100 & exec sleep 100");
   await cgroup.freeze(AbortSignal.timeout(10_000));
   assert.ok(cgroup.procs().includes(child.pid ?? -1));
-  assert.equal(cgroup.stats().pids, cgroup.procs().length);
+  assert.equal(cgroup.usage().pids.current, cgroup.procs().length);
   cgroup.thaw();
   await cgroup.freeze(AbortSignal.timeout(10_000));
   const ended = once(child, "exit", { signal: AbortSignal.timeout(10_000) });

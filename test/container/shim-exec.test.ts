@@ -166,11 +166,11 @@ test("a paused container stands still, refuses commands, and goes on", async () 
   await assert.rejects(execIn(made.container, ["true"]), /is paused/);
   // What it had written before is still on its way to the log.
   await execIn(long.container, ["sleep", "0.1"]);
-  const { cpuNs } = await made.container.stats();
+  const { totalNs } = made.container.usage().cpu;
   const lines = (await logOf(made)).length;
   await execIn(long.container, ["sleep", "0.1"]);
   assert.equal((await logOf(made)).length, lines);
-  assert.equal((await made.container.stats()).cpuNs, cpuNs);
+  assert.equal(made.container.usage().cpu.totalNs, totalNs);
   await made.container.unpause(bound());
   assert.equal((await execIn(made.container, ["echo", "on"])).stdout, "on\n");
   await harness.remove(made);

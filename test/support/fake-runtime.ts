@@ -12,9 +12,10 @@ import type {
   Container,
   ContainerOptions,
   ContainerRuntime,
+  ExecSession,
   ExitRecord,
-  Session,
 } from "../../native/index.ts";
+import { usageV1 } from "../../native/cgroup/cgroup-usage.ts";
 import { abortable } from "../../proto/base/abort.ts";
 import type { Clock } from "../../proto/base/clock.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
@@ -207,7 +208,11 @@ export class FakeGround {
       },
       exec: ({ args }) => Promise.resolve(this.check === undefined ? session(args) : checkSession(this.check())),
       attach: () => Promise.resolve(session(["live"])),
-      stats: () => Promise.resolve({ memoryBytes: 0, memoryLimitBytes: 0, cpuNs: 0, pids: 1 }),
+      isPaused: () => false,
+      resize: () => undefined,
+      update: () => undefined,
+      usage: () => usageV1(new Map()),
+      processes: () => [4_242],
       remove: async () => {
         await this.#play("remove");
         if (process.state !== "exited") this.processes.delete(id);
@@ -232,7 +237,7 @@ export class FakeGround {
 }
 
 /** A health check, which says how it ends. */
-function checkSession(code: number | Promise<number>): Session {
+function checkSession(code: number | Promise<number>): ExecSession {
   const plain = session([]);
   const stdout = new PassThrough();
   stdout.end(`code ${typeof code === "number" ? code : "late"}\nmore`);
@@ -240,12 +245,13 @@ function checkSession(code: number | Promise<number>): Session {
 }
 
 /** Says its words on standard output and what it is told on standard error, and ends with 7 when the input ends. */
-function session(words: readonly string[]): Session {
+function session(words: readonly string[]): ExecSession {
   const stdout = new PassThrough();
   const stderr = new PassThrough();
   const over = Promise.withResolvers<number>();
   stdout.end(words.join(" "));
   return {
+    pid: 4_243,
     stdout,
     stderr,
     write: (data) => {

@@ -329,7 +329,7 @@ test("of a check's output only the beginning is kept", async () => {
     await settled();
     return 0;
   };
-  const session = { stdout, stderr, write: () => Promise.resolve(), wait, ...nothing };
+  const session = { pid: 1, stdout, stderr, write: () => Promise.resolve(), wait, ...nothing };
   const options = {
     container: { exec: () => Promise.resolve(session) },
     check: { args: ["true"], timeoutMs: 1_000 },

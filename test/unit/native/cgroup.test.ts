@@ -164,7 +164,7 @@ test("a v2 group that fails to take a limit is removed again", (t) => {
   assert.equal(driver.find("/tsswarm/d"), undefined);
 });
 
-test("v2 statistics leave out page cache that can be dropped", (t) => {
+test("usage is read from the files of v2", (t) => {
   const fake = fakeV2(t);
   fake.group("/tsswarm/e", {
     "memory.current": "5000",
@@ -172,13 +172,28 @@ test("v2 statistics leave out page cache that can be dropped", (t) => {
     "memory.max": "max",
     "cpu.stat": "usage_usec 1234\nuser_usec 1",
     "pids.current": "3",
+    "io.stat": "7:0 \n8:16 rbytes=10 wbytes=20 rios=1 wios=2 dbytes=0 dios=0",
   });
   const driver = openCgroups({ layout: fake.layout });
-  assert.deepEqual(driver.find("/tsswarm/e")?.stats(), {
-    memoryBytes: 3000,
-    memoryLimitBytes: 0,
-    cpuNs: 1_234_000,
-    pids: 3,
+  assert.deepEqual(driver.find("/tsswarm/e")?.usage(), {
+    cpu: {
+      totalNs: 1_234_000,
+      userNs: 1000,
+      kernelNs: 0,
+      perCpuNs: [],
+      periods: 0,
+      throttledPeriods: 0,
+      throttledNs: 0,
+    },
+    memory: {
+      usedBytes: 5000,
+      peakBytes: 0,
+      limitBytes: 0,
+      failures: 0,
+      details: { anon: 1, inactive_file: 2000, active_file: 1 },
+    },
+    disks: [{ major: 8, minor: 16, readBytes: 10, writtenBytes: 20, reads: 1, writes: 2 }],
+    pids: { current: 3, limit: 0 },
   });
 });
 

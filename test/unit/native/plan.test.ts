@@ -170,7 +170,7 @@ test("what the shim cannot do is refused with a sentence", () => {
   };
   refused(namespaces({ type: "pid" }), /mount namespace of its own/);
   refused(namespaces({ type: "mount" }, { type: "user" }), /user namespaces/);
-  refused(namespaces({ type: "mount" }, { type: "pid", path: "/p" }), /cannot join the pid namespace \/p/);
+  refused(namespaces({ type: "mount", path: "/p" }), /cannot join the mount namespace \/p/);
   refused({ mounts: [{ destination: "x", type: "tmpfs" }] }, /"x" is not an absolute path/);
   refused({ mounts: [{ destination: "/x", type: "bind", source: "rel" }] }, /source with an absolute path/);
   refused(

@@ -1,0 +1,73 @@
+// Which devices a container finds, and which it may use. Pure; machine-devices.ts looks them up.
+
+import { posix } from "node:path";
+import type { SpecDevice, SpecDeviceRule } from "../../native/index.ts";
+import { SwarmError } from "../../proto/base/errors.ts";
+import type { MachineOptions } from "../../proto/gen/containers.ts";
+import { type Mount, Mount_Type } from "../../proto/gen/specs.ts";
+
+/** A device of the machine, with its path in the container. */
+export interface GivenDevice {
+  readonly node: Required<SpecDevice> & { readonly type: "b" | "c" };
+  /** Some of "rwm". */
+  readonly access: string;
+}
+
+const CHARACTER_DEVICES: readonly (readonly [number, number | undefined])[] = [
+  [1, 3], // null
+  [1, 5], // zero
+  [1, 7], // full
+  [1, 8], // random
+  [1, 9], // urandom
+  [5, 0], // tty
+  [5, 1], // console
+  [5, 2], // ptmx
+  [136, undefined], // terminals of the container's own devpts
+];
+
+/** Nodes of any device may be made, those that are no device of the machine may be used. */
+const DEVICE_RULES: readonly SpecDeviceRule[] = [
+  { allow: false, type: "a", access: "rwm" },
+  { allow: true, type: "c", access: "m" },
+  { allow: true, type: "b", access: "m" },
+  ...CHARACTER_DEVICES.map(([major, minor]): SpecDeviceRule => {
+    return { allow: true, type: "c", major, ...(minor === undefined ? {} : { minor }), access: "rwm" };
+  }),
+];
+
+export function specDeviceRules(options: MachineOptions, given: readonly GivenDevice[]): readonly SpecDeviceRule[] {
+  if (options.privileged) return [{ allow: true, type: "a", access: "rwm" }];
+  const ofGiven = given.map(({ access, node: { type, major, minor } }) => ({
+    allow: true,
+    type,
+    major,
+    minor,
+    access,
+  }));
+  return [...DEVICE_RULES, ...ofGiven, ...options.deviceRules.flatMap(parseRule)];
+}
+
+/** None is made in a folder of the machine: with `-v /dev:/dev` that would replace the machine's own. */
+export function specDevices(given: readonly GivenDevice[], mounts: readonly Mount[]): readonly SpecDevice[] {
+  const bound = mounts.filter(({ type }) => type !== Mount_Type.TMPFS).map(({ target }) => posix.resolve(target));
+  return given
+    .map(({ node }) => node)
+    .filter(({ path }) => !bound.some((target) => `${path}/`.startsWith(`${target}/`)));
+}
+
+function parseRule(text: string): readonly SpecDeviceRule[] {
+  const [, kind, major, minor, access] = /^([abc]) (\d{1,7}|\*):(\d{1,7}|\*) ([rwm]{1,3})$/.exec(text) ?? [];
+  if (access === undefined)
+    throw new SwarmError(
+      "InvalidArgument",
+      `invalid device cgroup rule format: '${text}'; write one like 'c 189:* rwm'`,
+    );
+  const numbers = {
+    ...(major === "*" ? {} : { major: Number(major) }),
+    ...(minor === "*" ? {} : { minor: Number(minor) }),
+  };
+  // To cgroup v1 "a" means everything, whatever follows it.
+  return (["b", "c"] as const)
+    .filter((type) => kind === "a" || kind === type)
+    .map((type) => ({ allow: true, type, ...numbers, access }));
+}

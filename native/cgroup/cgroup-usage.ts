@@ -1,0 +1,133 @@
+// What a control group has used, from the files of v1 or v2. What a machine does not count is 0 or empty.
+
+import { processesIn, readControl, readNumber } from "./cgroup-files.ts";
+
+export interface CgroupUsage {
+  readonly cpu: {
+    readonly totalNs: number;
+    readonly userNs: number;
+    readonly kernelNs: number;
+    /** v1 alone. */
+    readonly perCpuNs: readonly number[];
+    readonly periods: number;
+    readonly throttledPeriods: number;
+    readonly throttledNs: number;
+  };
+  readonly memory: {
+    /** With the page cache. */
+    readonly usedBytes: number;
+    readonly peakBytes: number;
+    /** 0: unlimited. */
+    readonly limitBytes: number;
+    /** How often the limit was hit. */
+    readonly failures: number;
+    /** memory.stat, whose keys differ between v1 and v2. */
+    readonly details: Readonly<Record<string, number>>;
+  };
+  readonly disks: readonly BlockUsage[];
+  /** A limit of 0 is none. */
+  readonly pids: { readonly current: number; readonly limit: number };
+}
+
+export interface BlockUsage {
+  readonly major: number;
+  readonly minor: number;
+  readonly readBytes: number;
+  readonly writtenBytes: number;
+  readonly reads: number;
+  readonly writes: number;
+}
+
+/** v1 writes "no limit" as the largest multiple of a page; nothing real is near it. */
+const UNLIMITED_FROM = 2 ** 60;
+/** USER_HZ is 100 on every architecture of ours. */
+const TICK_NS = 10_000_000;
+
+/** `dirs`: the group's folder by controller. */
+export function usageV1(dirs: ReadonlyMap<string, string>): CgroupUsage {
+  const text = (file: string): string => {
+    const dir = dirs.get(file.slice(0, file.indexOf(".")));
+    return dir === undefined ? "" : (readControl(dir, file) ?? "");
+  };
+  const ticks = keyed(text("cpuacct.stat"));
+  const throttling = keyed(text("cpu.stat"));
+  const limit = Number(text("memory.limit_in_bytes"));
+  const bytes = keyed(text("blkio.throttle.io_service_bytes_recursive"));
+  const calls = keyed(text("blkio.throttle.io_serviced_recursive"));
+  const disks = Object.keys(bytes).flatMap((key) => /^\S+(?= Read$)/.exec(key) ?? []);
+  return {
+    cpu: {
+      totalNs: Number(text("cpuacct.usage")),
+      userNs: (ticks["user"] ?? 0) * TICK_NS,
+      kernelNs: (ticks["system"] ?? 0) * TICK_NS,
+      perCpuNs: (text("cpuacct.usage_percpu").match(/\d+/g) ?? []).map(Number),
+      periods: throttling["nr_periods"] ?? 0,
+      throttledPeriods: throttling["nr_throttled"] ?? 0,
+      throttledNs: throttling["throttled_time"] ?? 0,
+    },
+    memory: {
+      usedBytes: Number(text("memory.usage_in_bytes")),
+      peakBytes: Number(text("memory.max_usage_in_bytes")),
+      limitBytes: limit >= UNLIMITED_FROM ? 0 : limit,
+      failures: Number(text("memory.failcnt")),
+      details: keyed(text("memory.stat")),
+    },
+    disks: disks.map((disk) => ({
+      ...deviceOf(disk),
+      readBytes: bytes[`${disk} Read`] ?? 0,
+      writtenBytes: bytes[`${disk} Write`] ?? 0,
+      reads: calls[`${disk} Read`] ?? 0,
+      writes: calls[`${disk} Write`] ?? 0,
+    })),
+    pids: pidsOf(dirs.get("pids") ?? [...dirs.values()][0]),
+  };
+}
+
+export function usageV2(dir: string): CgroupUsage {
+  const text = (file: string): string => readControl(dir, file) ?? "";
+  const cpu = keyed(text("cpu.stat"));
+  const ns = (key: string): number => (cpu[`${key}_usec`] ?? 0) * 1000;
+  return {
+    cpu: {
+      totalNs: ns("usage"),
+      userNs: ns("user"),
+      kernelNs: ns("system"),
+      perCpuNs: [],
+      periods: cpu["nr_periods"] ?? 0,
+      throttledPeriods: cpu["nr_throttled"] ?? 0,
+      throttledNs: ns("throttled"),
+    },
+    memory: {
+      usedBytes: readNumber(dir, "memory.current"),
+      peakBytes: readNumber(dir, "memory.peak"),
+      limitBytes: readNumber(dir, "memory.max"),
+      failures: keyed(text("memory.events"))["max"] ?? 0,
+      details: keyed(text("memory.stat")),
+    },
+    disks: (text("io.stat").match(/\d+:\d+ rbytes=.*/g) ?? []).map(diskV2),
+    pids: pidsOf(dir),
+  };
+}
+
+/** "8:0 rbytes=1 wbytes=2 rios=3 wios=4" */
+function diskV2(line: string): BlockUsage {
+  const value = (key: string): number => Number(new RegExp(` ${key}=(\\d+)`).exec(line)?.[1] ?? 0);
+  const bytes = { readBytes: value("rbytes"), writtenBytes: value("wbytes") };
+  return { ...deviceOf(line), ...bytes, reads: value("rios"), writes: value("wios") };
+}
+
+function deviceOf(text: string): Pick<BlockUsage, "major" | "minor"> {
+  const [major = 0, minor = 0] = text.split(/[: ]/, 2).map(Number);
+  return { major, minor };
+}
+
+function pidsOf(dir: string | undefined): CgroupUsage["pids"] {
+  if (dir === undefined) return { current: 0, limit: 0 };
+  const current = Number(readControl(dir, "pids.current") ?? processesIn(dir).length);
+  return { current, limit: readNumber(dir, "pids.max") };
+}
+
+/** Lines that end in a number, by what stands before it. */
+function keyed(text: string): Record<string, number> {
+  return Object.fromEntries([...text.matchAll(/^(.+) (\d+)$/gm)].map(([, key = "", value]) => [key, Number(value)]));
+}

@@ -1,0 +1,128 @@
+// Reads a seccomp profile as people write them for Docker: that of the runtime specification, with rules that hold only on some
+// machines, kernels or with some capabilities.
+
+import { release } from "node:os";
+import { SwarmError, errorText } from "../../proto/base/errors.ts";
+import type { SeccompAction, SeccompArg, SpecSeccomp } from "../container/runtime-spec.ts";
+import { ACTIONS } from "./seccomp-actions.ts";
+import { syscallTables } from "./seccomp-syscalls.ts";
+
+type Fields = Readonly<Record<string, unknown>>;
+
+const OPERATORS = (["EQ", "NE", "LT", "LE", "GT", "GE", "MASKED_EQ"] as const).map(
+  (name) => `SCMP_CMP_${name}` as const,
+);
+/** As profiles call this machine. */
+const MACHINE = process.arch === "x64" ? "amd64" : process.arch;
+
+/** The rules that hold for a process with these capabilities here. Throws InvalidArgument. */
+export function readSeccompProfile(
+  json: string,
+  { capabilities }: { readonly capabilities: readonly string[] },
+): SpecSeccomp {
+  const profile = fields(parse(json), "it");
+  const holds = (rule: Fields): boolean =>
+    !conditions(rule["includes"], capabilities).includes(false) &&
+    !conditions(rule["excludes"], capabilities).includes(true);
+  return {
+    defaultAction: action(profile, "defaultAction"),
+    defaultErrnoRet: number(profile, "defaultErrnoRet", 1),
+    architectures: architectures(profile),
+    syscalls: objects(profile, "syscalls").filter(holds).flatMap(readRule),
+  };
+}
+
+function readRule(rule: Fields): SpecSeccomp["syscalls"] {
+  const names = [...texts(rule, "names"), ...(typeof rule["name"] === "string" ? [rule["name"]] : [])];
+  const plain = { names, action: action(rule, "action"), errnoRet: number(rule, "errnoRet", 1) };
+  const args = objects(rule, "args").map((arg): SeccompArg => {
+    const values = {
+      index: number(arg, "index", 0),
+      value: number(arg, "value", 0),
+      valueTwo: number(arg, "valueTwo", 0),
+    };
+    return { ...values, op: oneOf(arg, "op", OPERATORS) };
+  });
+  if (args.length === 0) return [plain];
+  // Where an argument is named twice, any of the conditions will do; otherwise all must.
+  const isAny = new Set(args.map(({ index }) => index)).size < args.length;
+  return isAny ? args.map((arg) => ({ ...plain, args: [arg] })) : [{ ...plain, args }];
+}
+
+/** The machine's own, and those of its others that the profile names. */
+function architectures(profile: Fields): readonly string[] {
+  const named = [
+    ...texts(profile, "architectures"),
+    ...objects(profile, "archMap").flatMap((entry) => texts(entry, "subArchitectures")),
+  ];
+  return syscallTables(process.arch)
+    .map(({ architecture }) => architecture)
+    .filter((name, index) => index === 0 || named.includes(name));
+}
+
+/** Whether each is met. */
+function conditions(value: unknown, capabilities: readonly string[]): readonly boolean[] {
+  const filter = fields(value ?? {}, "includes and excludes");
+  const arches = texts(filter, "arches");
+  const { minKernel } = filter;
+  return [
+    ...texts(filter, "caps").map((name) => capabilities.includes(name)),
+    ...(arches.length > 0 ? [arches.includes(MACHINE)] : []),
+    ...(typeof minKernel === "string" ? [versionOf(release()) >= versionOf(minKernel)] : []),
+  ];
+}
+
+function versionOf(text: string): number {
+  const [major = 0, minor = 0] = text.split(/\D/, 2).map(Number);
+  return major * 1000 + minor;
+}
+
+function action(from: Fields, key: string): SeccompAction {
+  return from[key] === "SCMP_ACT_KILL_THREAD"
+    ? "SCMP_ACT_KILL"
+    : oneOf(from, key, Object.keys(ACTIONS) as SeccompAction[]);
+}
+
+function oneOf<Word extends string>(from: Fields, key: string, words: readonly Word[]): Word {
+  return words.find((word) => word === from[key]) ?? refuse(`${key} must be one of ${words.join(", ")}`);
+}
+
+function number(from: Fields, key: string, absent: number): number {
+  const value = from[key] ?? absent;
+  if (typeof value === "number" && Number.isSafeInteger(value) && value >= 0) return value;
+  return refuse(`${key} must be a whole number from 0 to ${Number.MAX_SAFE_INTEGER}`);
+}
+
+function list(from: Fields, key: string): readonly unknown[] {
+  const value = from[key] ?? [];
+  return Array.isArray(value) ? value : refuse(`${key} must be a list`);
+}
+
+function texts(from: Fields, key: string): readonly string[] {
+  return list(from, key).map((value) =>
+    typeof value === "string" ? value : refuse(`${key} must be a list of strings`),
+  );
+}
+
+function objects(from: Fields, key: string): readonly Fields[] {
+  return list(from, key).map((value) => fields(value, `each of ${key}`));
+}
+
+function fields(value: unknown, what: string): Fields {
+  return typeof value === "object" && value !== null && !Array.isArray(value)
+    ? (value as Fields)
+    : refuse(`${what} must be an object`);
+}
+
+function parse(json: string): unknown {
+  try {
+    // Which takes a byte order mark away too.
+    return JSON.parse(json.trim());
+  } catch (error) {
+    return refuse(`it is no JSON: ${errorText(error)}`);
+  }
+}
+
+function refuse(why: string): never {
+  throw new SwarmError("InvalidArgument", `invalid seccomp profile: ${why}`);
+}
