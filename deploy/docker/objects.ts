@@ -54,7 +54,7 @@ export function managerStatusName(status: ManagerStatus | undefined): string {
   return name.charAt(0).toUpperCase() + name.slice(1);
 }
 
-function metaFields(meta: Meta): Record<string, Json> {
+export function metaFields(meta: Meta): Record<string, Json> {
   return {
     Version: { Index: meta.version },
     CreatedAt: isoTime(meta.createdAtMs),

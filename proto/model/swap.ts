@@ -6,3 +6,10 @@ import type { Resources } from "../gen/specs.ts";
 export function swapOf({ memoryBytes, memorySwapBytes }: Resources): number | undefined {
   return memorySwapBytes === undefined || memorySwapBytes < 0 ? memorySwapBytes : memorySwapBytes - memoryBytes;
 }
+
+/** The swap beside it stays as much as it was; without a limit of memory there is none of swap. */
+export function withMemoryLimit(limits: Resources, memoryBytes: number): Resources {
+  const swap = swapOf(limits);
+  const memorySwapBytes = memoryBytes === 0 || swap === undefined ? undefined : swap < 0 ? -1 : memoryBytes + swap;
+  return { ...limits, memoryBytes, memorySwapBytes };
+}

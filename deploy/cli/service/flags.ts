@@ -6,7 +6,7 @@ import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import { parseBytes, parseCpus, parseDuration } from "../../../proto/base/units.ts";
 import { ContainerSpec, RestartPolicy_Condition, ServiceSpec, TaskSpec } from "../../../proto/gen/specs.ts";
 import { type WholeServiceSpec, type WholeTaskSpec, wholeServiceSpec } from "../../../proto/model/objects.ts";
-import { swapOf } from "../../../proto/model/swap.ts";
+import { withMemoryLimit } from "../../../proto/model/swap.ts";
 import { addSwitch, wholeNumber } from "../options.ts";
 import { CONTAINER_FLAGS, addContainerFlags, withoutHealth } from "./flags-container.ts";
 import { FAILURE_FLAGS } from "./flags-failure.ts";
@@ -66,12 +66,8 @@ function noNewPrivileges(option: string): boolean {
 const cpus = (value: string): { nanoCpus: number } => ({ nanoCpus: value === "0" ? 0 : parseCpus(value) });
 const memory = (value: string): { memoryBytes: number } => ({ memoryBytes: value === "0" ? 0 : parseBytes(value) });
 
-/** The swap beside it stays as much as it was; without a limit of memory there is none of swap. */
 function withMemory(spec: WholeServiceSpec, { memoryBytes }: { readonly memoryBytes: number }): WholeServiceSpec {
-  const { limits } = spec.task;
-  const swap = swapOf(limits);
-  const memorySwapBytes = memoryBytes === 0 || swap === undefined ? undefined : swap < 0 ? -1 : memoryBytes + swap;
-  return { ...spec, task: { ...spec.task, limits: { ...limits, memoryBytes, memorySwapBytes } } };
+  return { ...spec, task: { ...spec.task, limits: withMemoryLimit(spec.task.limits, memoryBytes) } };
 }
 
 const count = (flag: string) => (value: string) => wholeNumber(value, { flag, min: 0, max: COUNT_MAX });

@@ -8,7 +8,7 @@ import { taskName } from "../../../proto/model/task-name.ts";
 import { gather } from "../../../proto/rpc/pages.ts";
 import { type Context, warn } from "../context.ts";
 import { wholeNumber } from "../options.ts";
-import { type JoinedLine, JoinedLines } from "./joined-lines.ts";
+import { type JoinedLine, JoinedLines } from "../../docker/swarm/joined-lines.ts";
 import { SHORT_ID } from "./ls.ts";
 
 export interface LogsFlags {

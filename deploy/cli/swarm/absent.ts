@@ -2,12 +2,7 @@
 
 import type { Command } from "commander";
 import { SwarmError } from "../../../proto/base/errors.ts";
-
-const NO_LOCK =
-  "the managers' log is sealed with a key that lies beside it, and no key has to be typed after a restart";
-const NO_CA =
-  "the root certificate is the cluster's own and is not changed; `tsswarm swarm join-token --rotate` changes who may join";
-const SNAPSHOTS = "the managers keep two snapshots and decide by themselves when to make one";
+import { NO_CA, NO_LOCK, SNAPSHOTS } from "../../docker/swarm/absent.ts";
 
 /** Of `init` and `update`. */
 export const ABSENT_SETTINGS: Readonly<Record<string, string>> = {

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { JoinedLines } from "../../../deploy/cli/service/joined-lines.ts";
+import { JoinedLines } from "../../../deploy/docker/swarm/joined-lines.ts";
 import type { TaskLogLine } from "../../../proto/gen/control.ts";
 
 const PART = 16 * 1024;
