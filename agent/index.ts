@@ -39,3 +39,5 @@ export type { NetworkPart } from "./network/part.ts";
 export type * from "./engine/types.ts";
 export { type EngineEvent, EventBus } from "./engine/events.ts";
 export type { Connections, Endpoint, EngineNetworks, NamedNetwork } from "./network/machine/types.ts";
+export { ContainerEngine } from "./engine/engine.ts";
+export type { EngineOptions } from "./engine/parts.ts";

@@ -133,9 +133,16 @@ const LAYERS: readonly Layer[] = [
     forbidden: [CLOCK, RANDOM],
   },
   {
+    name: "agent/engine",
+    files: /^agent\/engine\//,
+    may: /^(agent\/(container|image|network|volume)\/|native\/index\.ts$|proto\/)/,
+    packages: /^node:/,
+    forbidden: [CLOCK, RANDOM],
+  },
+  {
     name: "agent/task",
     files: /^agent\/task\//,
-    may: /^(agent\/(container|exec|image|network)\/|native\/index\.ts$|proto\/)/,
+    may: /^(agent\/(container|engine|exec|image|network)\/|native\/index\.ts$|proto\/)/,
     packages: /^node:/,
     forbidden: [CLOCK, RANDOM],
   },

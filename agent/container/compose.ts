@@ -112,7 +112,7 @@ function withInit(spec: RuntimeSpec, source: string): RuntimeSpec {
   return { ...spec, process, mounts: [...spec.mounts, mount] };
 }
 
-async function checkSource({ type, source, bindCreateSrc }: Mount): Promise<void> {
+export async function checkSource({ type, source, bindCreateSrc }: Mount): Promise<void> {
   if (type !== Mount_Type.BIND) return;
   try {
     await stat(source);

@@ -23,6 +23,8 @@ export interface HealthMonitorOptions {
   readonly log: HealthLog;
   /** [0, 1): part of the interval before the first check of a container that an earlier daemon started; they spread over it. */
   readonly phase: number | undefined;
+  /** Its health is another. */
+  readonly onChange?: () => void;
 }
 
 export class HealthMonitor {
@@ -46,6 +48,10 @@ export class HealthMonitor {
     return this.#state.health;
   }
 
+  get failures(): number {
+    return this.#state.failures;
+  }
+
   /** Checks until the container is unhealthy, then settles; rejects when `signal` aborts. One run at a time. */
   async run(container: Pick<Container, "exec">, signal: AbortSignal): Promise<void> {
     const { check, clock, log } = this.#options;
@@ -57,7 +63,9 @@ export class HealthMonitor {
       const state = afterCheck(this.#state, check, { ok: result.exitCode === 0, sinceStartMs });
       if (state.health === ContainerStatus_Health.UNHEALTHY) await clock.sleep(END_MS, signal);
       log.add(result);
+      const isNew = state.health !== this.#state.health;
       this.#state = state;
+      if (isNew) this.#options.onChange?.();
       this.#changed.raise();
     }
   }

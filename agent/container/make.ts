@@ -2,11 +2,12 @@
 // so far is told on the way, so that unit.ts can take it away when a later part fails.
 
 import { join } from "node:path";
-import type { Container, LogOptions } from "../../native/index.ts";
+import type { Container, LogOptions, RuntimeSpec } from "../../native/index.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
 import { signalNumber } from "../../proto/base/signals.ts";
 import { logBounds } from "../../proto/model/log-driver.ts";
 import type { ContainerSpec } from "../../proto/gen/specs.ts";
+import type { Reservation } from "../network/request.ts";
 import { LOG_FILE } from "./files.ts";
 import { type HealthCheck, healthCheckOf } from "./health-config.ts";
 import { writeHealth } from "./health-file.ts";
@@ -57,13 +58,7 @@ export async function makeContainer(options: MakeOptions, signal: AbortSignal): 
   const reservation = await parts.network.reserve({ containerId: id, network }, signal);
   await note({ addresses: reservation.addresses, ports: reservation.ports });
   const request = await withVolumes(options.request, { image, volumes: parts.volumes }, signal);
-  const { cgroupParent } = parts;
-  const { addresses, hasNames, namespace } = reservation;
-  const onHostNetwork = namespace === "host";
-  const ownName = onHostNetwork || request.options.uts === "host" ? parts.hostname : id.slice(0, 12);
-  const hostname = spec.hostname === "" ? ownName : spec.hostname;
-  const composed = { request, image, cgroupParent, hostname, dir, addresses, hasNames, onHostNetwork };
-  const runtimeSpec = await parts.compose(composed);
+  const runtimeSpec = await composeContainer({ ...options, request }, reservation);
   const container = await parts.runtime.create(
     {
       id,
@@ -80,6 +75,18 @@ export async function makeContainer(options: MakeOptions, signal: AbortSignal): 
   await parts.network.attach({ containerId: id, pid: container.pid, network }, signal);
   await note({ made: true }, container);
   return { container, check };
+}
+
+/** Writes its hosts, resolv.conf and hostname, and says how it is to run. */
+export function composeContainer(
+  { dir, image, parts, request }: Omit<MakeOptions, "onProgress">,
+  { addresses, hasNames, namespace }: Reservation,
+): Promise<RuntimeSpec> {
+  const { cgroupParent } = parts;
+  const onHostNetwork = namespace === "host";
+  const ownName = onHostNetwork || request.options.uts === "host" ? parts.hostname : request.id.slice(0, 12);
+  const hostname = request.spec.hostname || ownName;
+  return parts.compose({ request, image, cgroupParent, hostname, dir, addresses, hasNames, onHostNetwork });
 }
 
 function logOf(spec: ContainerSpec, dir: string): LogOptions {

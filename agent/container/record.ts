@@ -2,7 +2,8 @@
 // image it keeps in use. The truth about the process is native's (shim socket, exit.json), never here.
 
 import { createHash } from "node:crypto";
-import { readFile, rename, writeFile } from "node:fs/promises";
+import { existsSync } from "node:fs";
+import { readFile, rename, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import type { PortConfig } from "../../proto/gen/specs.ts";
 
@@ -31,6 +32,14 @@ export async function writeRecord(dir: string, record: ContainerRecord): Promise
   const path = join(dir, FILE);
   await writeFile(`${path}.tmp`, JSON.stringify(record), { mode: 0o600 });
   await rename(`${path}.tmp`, path);
+}
+
+export function hasRecord(dir: string): boolean {
+  return existsSync(join(dir, FILE));
+}
+
+export function removeRecord(dir: string): Promise<void> {
+  return rm(join(dir, FILE), { force: true });
 }
 
 /** "damaged": a power cut can leave a file without its content. Rejects when the disk fails. */

@@ -11,7 +11,7 @@ const TMPFS_MODE = 0o1777;
 
 /** The whole list, parents before what lies in them. A mount of the service takes the place of a standard one. */
 export function specMounts(
-  request: ContainerRequest,
+  request: Pick<ContainerRequest, "joins" | "options" | "spec">,
   etcFiles: readonly { readonly target: string; readonly source: string }[],
 ): readonly SpecMount[] {
   const container = request.spec;

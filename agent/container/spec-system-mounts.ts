@@ -22,7 +22,7 @@ const STANDARD: readonly SpecMount[] = [
   },
 ];
 
-export function systemMounts(request: ContainerRequest): readonly SpecMount[] {
+export function systemMounts(request: Pick<ContainerRequest, "joins" | "options" | "spec">): readonly SpecMount[] {
   const { cgroupNamespace, privileged } = request.options;
   const readOnly = privileged ? [] : ["ro"];
   return [
@@ -37,7 +37,7 @@ export function systemMounts(request: ContainerRequest): readonly SpecMount[] {
   ];
 }
 
-function sharedMemory({ joins, options }: ContainerRequest): readonly SpecMount[] {
+function sharedMemory({ joins, options }: Pick<ContainerRequest, "joins" | "options" | "spec">): readonly SpecMount[] {
   const destination = "/dev/shm";
   if (options.ipc === "none") return [];
   if (options.ipc === "host") return [ofMachine(destination, [])];

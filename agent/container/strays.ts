@@ -14,8 +14,8 @@ const CONTAINER_ID = /^[0-9a-f]{64}$/;
 const END_MS = 10_000;
 
 export interface StraysOptions {
-  /** `<state>/containers`. */
-  readonly dir: string;
+  /** Where containers have their folders. */
+  readonly dirs: readonly string[];
   readonly cgroupParent: string;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -23,10 +23,10 @@ export interface StraysOptions {
 
 /** Ends each container of this node's control group that has no folder; one that cannot be ended is named in the log. */
 export async function endStrays(options: StraysOptions, signal: AbortSignal): Promise<void> {
-  const { cgroupParent, clock, dir, logger } = options;
+  const { cgroupParent, clock, dirs, logger } = options;
   const cgroups = openCgroups();
   for (const id of cgroups.children(cgroupParent)) {
-    if (!CONTAINER_ID.test(id) || existsSync(join(dir, id))) continue;
+    if (!CONTAINER_ID.test(id) || dirs.some((dir) => existsSync(join(dir, id)))) continue;
     const path = `${cgroupParent}/${id}`;
     const pids = cgroups.find(path)?.procs() ?? [];
     const folder = pids.map(folderOf).find((found) => found !== undefined);

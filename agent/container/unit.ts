@@ -18,6 +18,8 @@ import type { ContainerRequest } from "./request.ts";
 
 /** Longest a killed container may take to be gone, and a clean-up may take. */
 export const CLEANUP_MS_MAX = 30_000;
+/** Containers made at once: more would only wait for each other's disk and processors. */
+export const MAKING_MAX = 16;
 /** The sentence of a container that nobody saw end. */
 export const LOST = "the container was lost: its shim is gone and left no exit record";
 
@@ -31,7 +33,11 @@ export interface UnitOptions {
   /** Bound on containers made at once. */
   readonly making: Slots;
   /** Called when it has ended, and what it held is given back. */
-  readonly onEnd: (exit: ExitRecord) => Promise<void>;
+  readonly onEnd?: (exit: ExitRecord) => Promise<void>;
+  /** Called when it was made, started or removed, and when it has ended. */
+  readonly onStep?: () => void;
+  /** Its folder and volumes are its owner's: its changes to its root and its log stay from one run to the next. */
+  readonly keepsFiles?: boolean;
 }
 
 export class ContainerUnit {
@@ -106,6 +112,7 @@ export class ContainerUnit {
       await this.release({ kind: "ended", exit: undefined });
       throw notDone(error);
     }
+    this.#options.onStep?.();
   }
 
   /** Settles when it has ended and has given back what it held, so that its ports are free when its end is told. */
@@ -147,7 +154,8 @@ export class ContainerUnit {
       });
     }
     this.#existing = after;
-    if (after.kind === "ended" && after.exit !== undefined) await onEnd(after.exit);
+    this.#options.onStep?.();
+    if (after.kind === "ended" && after.exit !== undefined) await onEnd?.(after.exit);
   }
 
   async remove(signal: AbortSignal): Promise<void> {
@@ -158,6 +166,7 @@ export class ContainerUnit {
     this.#failed = true;
     this.#existing = { kind: "none" };
     this.#record = undefined;
+    this.#options.onStep?.();
   }
 
   /** Lets go; what runs, runs on. */
@@ -167,8 +176,10 @@ export class ContainerUnit {
 
   async #make(request: ContainerRequest, image: ContainerImage, signal: AbortSignal): Promise<HealthCheck | undefined> {
     if (this.#existing.kind !== "none") await this.#giveBack();
-    await removeTree(this.dir);
-    await mkdir(this.dir, { recursive: true, mode: 0o700 });
+    if (this.#options.keepsFiles !== true) {
+      await removeTree(this.dir);
+      await mkdir(this.dir, { recursive: true, mode: 0o700 });
+    }
     this.#holds = true;
     this.#failed = false;
     try {
@@ -187,6 +198,7 @@ export class ContainerUnit {
       );
       this.#pid = container.pid;
       this.#existing = { kind: "created", container };
+      this.#options.onStep?.();
       return check;
     } catch (error) {
       await this.#undo();
@@ -205,8 +217,7 @@ export class ContainerUnit {
       await network.detach(this.id, signal);
       await volumes.release(this.id, signal);
     });
-    // The container's own changes to its root go with it.
-    for (const part of ROOT_PARTS) await removeTree(join(this.dir, part));
+    if (this.#options.keepsFiles !== true) for (const part of ROOT_PARTS) await removeTree(join(this.dir, part));
     this.#holds = false;
   }
 
@@ -216,6 +227,7 @@ export class ContainerUnit {
     this.#failed = true;
     try {
       await this.#giveBack();
+      if (this.#options.keepsFiles === true) return;
       const what = "taking away the volumes of a container";
       await withDeadline({ clock: parts.clock, ms: CLEANUP_MS_MAX, what }, (signal) =>
         parts.volumes.forget(this.id, signal),

@@ -4,19 +4,20 @@
 import { posix } from "node:path";
 import { SwarmError } from "../../proto/base/errors.ts";
 import { Mount, Mount_Type } from "../../proto/gen/specs.ts";
-import type { VolumeUse } from "../volume/local.ts";
+import { ANONYMOUS_LABEL, type VolumeUse, ownName } from "../volume/local.ts";
 import type { ContainerImage, ContainerVolumes } from "./parts.ts";
 import type { ContainerRequest } from "./request.ts";
+import type { ImageConfig } from "./spec-process.ts";
 
 /** As many as a service may mount. */
 const IMAGE_VOLUMES_MAX = 128;
 
 /** The request with a folder in place of each volume, readied and held until the container gives it back. */
-export async function withVolumes(
-  request: ContainerRequest,
+export async function withVolumes<Request extends Pick<ContainerRequest, "id" | "spec" | "title">>(
+  request: Request,
   { image, volumes }: { readonly image: ContainerImage; readonly volumes: ContainerVolumes },
   signal: AbortSignal,
-): Promise<ContainerRequest> {
+): Promise<Request> {
   const { id, spec, title } = request;
   const asked = spec.mounts;
   const mounts = [...asked, ...imageVolumes(asked, Object.keys(image.config.config?.Volumes ?? {}))];
@@ -28,6 +29,18 @@ export async function withVolumes(
     return folder === undefined ? mount : folderMount(mount, folder);
   });
   return { ...request, spec: { ...spec, mounts: withFolders } };
+}
+
+/** All mounts of a container, its image's too, each volume with the name that it has. */
+export function namedMounts(id: string, asked: readonly Mount[], image: ImageConfig): readonly Mount[] {
+  return [...asked, ...imageVolumes(asked, Object.keys(image.Volumes ?? {}))].map((mount) => {
+    if (mount.type !== Mount_Type.VOLUME || mount.source !== "") return mount;
+    return {
+      ...mount,
+      source: ownName(id, mount.target),
+      volumeLabels: { ...mount.volumeLabels, [ANONYMOUS_LABEL]: "" },
+    };
+  });
 }
 
 /**

@@ -7,6 +7,7 @@ import type { ContainerConfig, NetworkPlace, PublishedPort } from "../../proto/g
 import type { Mount } from "../../proto/gen/specs.ts";
 import type { HealthResult } from "../container/health-log.ts";
 import type { ContainerImage } from "../container/parts.ts";
+import type { Endpoint } from "../network/machine/types.ts";
 import type { EventBus } from "./events.ts";
 
 export interface Engine {
@@ -149,19 +150,11 @@ export interface HealthView {
   readonly log: readonly HealthResult[];
 }
 
-export interface ContainerEndpoint {
+export interface ContainerEndpoint extends Omit<Endpoint, "networkName"> {
   /** Of the network. */
   readonly name: string;
-  readonly networkId: string;
   /** As asked. */
   readonly place: NetworkPlace;
-  /** CIDR form; these and the following are empty where there is none. */
-  readonly address: string;
-  readonly addressV6: string;
-  /** Bare. */
-  readonly gateway: string;
-  readonly gatewayV6: string;
-  readonly mac: string;
 }
 
 export interface MountView {

@@ -25,8 +25,11 @@ import { HealthMonitor } from "../container/health-monitor.ts";
 import type { ContainerImage } from "../container/parts.ts";
 import { containerIdOf } from "../container/record.ts";
 import { CLEANUP_MS_MAX, ContainerUnit, notDone } from "../container/unit.ts";
+import type { GuestContainer } from "../engine/guest.ts";
+import { healthView } from "../engine/view.ts";
 import type { Controller } from "../exec/executor.ts";
 import { capsuleOf } from "./capsule.ts";
+import { guestOf } from "./guest.ts";
 import type { TaskParts } from "./parts.ts";
 import { requestOf } from "./request.ts";
 import { serveStream } from "./streams.ts";
@@ -38,6 +41,7 @@ const WITHDRAW_MS_MAX = 30_000;
 export class ContainerController implements Controller {
   readonly #parts: TaskParts;
   readonly #unit: ContainerUnit;
+  readonly #shown: GuestContainer | undefined;
   #task: WholeTask;
   readonly #onClose: (controller: ContainerController) => void;
   /** Undefined without a health check. */
@@ -69,6 +73,14 @@ export class ContainerController implements Controller {
       id: containerIdOf(task.id),
       title: `${taskName(task)} (${task.id})`,
       onEnd: (exit) => this.#seal(exit),
+      onStep: () => this.#shown?.changed(),
+    });
+    this.#shown = parts.engine?.show({
+      ...guestOf(task, parts.node),
+      unit: this.#unit,
+      health: () =>
+        healthView({ health: this.#healthNow(), failures: this.#monitor?.failures ?? 0 }, this.healthLog.results),
+      quiesce: (signal) => this.#quiesce(signal),
     });
     if (found.existing.kind === "running") this.#monitor = this.#monitorOf({ adopted: true });
   }
@@ -181,6 +193,7 @@ export class ContainerController implements Controller {
   }
 
   close(): void {
+    this.#shown?.close();
     this.#unit.close();
     this.#onClose(this);
   }
@@ -223,6 +236,7 @@ export class ContainerController implements Controller {
       clock: this.#parts.clock,
       healthy: this.#task.status.state >= TaskState.RUNNING,
       log: this.healthLog,
+      onChange: () => this.#shown?.live.healthChanged(),
       phase: adopted ? Number.parseInt(this.#unit.id.slice(0, 8), 16) / 2 ** 32 : undefined,
     });
   }
@@ -278,6 +292,7 @@ export class ContainerController implements Controller {
   async #stop(container: Container, signal: AbortSignal): Promise<void> {
     const { clock } = this.#parts;
     await this.#quiesce(signal);
+    await this.#shown?.live.thaw();
     const graceMs = this.#task.spec.container.stopGraceMs ?? DEFAULTS.stopGraceMs;
     await container.kill(this.#unit.record?.stopSignal ?? SIGKILL, signal);
     try {

@@ -17,11 +17,10 @@ import { findContainer } from "../container/adopt.ts";
 import { ContainerController } from "./controller.ts";
 import type { ContainerWires } from "../network/request.ts";
 import { containerIdOf } from "../container/record.ts";
+import { MAKING_MAX } from "../container/unit.ts";
 import type { TaskParts } from "./parts.ts";
 import { networkRequestOf } from "./request.ts";
 
-/** Containers made at once: more would only wait for each other's disk and processors. */
-const MAKING_MAX = 16;
 /** Longest a leftover container may take to be gone. */
 const REMOVE_MS_MAX = 30_000;
 
@@ -59,9 +58,9 @@ export class ContainerExecutor implements Executor {
     return controller;
   }
 
-  /** Image ids ("sha256:<hex>") and how many containers that have not ended use each. */
-  imagesInUse(): ReadonlyMap<string, number> {
-    const counts = new Map<string, number>();
+  /** Image ids ("sha256:<hex>") and how many containers that have not ended use each, added to `others`. */
+  imagesInUse(others?: ReadonlyMap<string, number>): ReadonlyMap<string, number> {
+    const counts = new Map(others);
     for (const { imageId } of this.#controllers) {
       if (imageId !== undefined) counts.set(imageId, (counts.get(imageId) ?? 0) + 1);
     }

@@ -27,6 +27,7 @@ export interface LocalVolumesOptions {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
+  readonly onChange?: (change: { readonly action: "create" | "destroy"; readonly name: string }) => void;
 }
 
 /** A volume as somebody asks for it. */
@@ -143,6 +144,16 @@ export class LocalVolumes {
     }
   }
 
+  /** What containers see of a volume. */
+  folderOf(name: string): string {
+    return join(this.#path(name), DATA);
+  }
+
+  /** A user that is no task: it counts until `forget` or the daemon's end, and `reconcile` leaves it alone. */
+  keep(user: VolumeUser): void {
+    this.#users.keep(user);
+  }
+
   /**
    * Readies the volumes of a container, and keeps them until `forget`. Answers the folders to mount, in the order of `uses`. What it made
    * when it rejects goes with `release` and `forget`, too.
@@ -156,7 +167,7 @@ export class LocalVolumes {
       const owner = uses[index]?.name === "" ? containerId : "";
       await this.#inTurn(use.name, () => this.#ready(use, owner, signal), signal);
     }
-    return volumes.map((name) => join(this.#path(name), DATA));
+    return volumes.map((name) => this.folderOf(name));
   }
 
   /** The container has ended: what was mounted for it alone is mounted no longer. Idempotent. */
@@ -235,6 +246,7 @@ export class LocalVolumes {
       throw notMade(error, this.#path(name));
     }
     this.#volumes.set(name, record);
+    this.#options.onChange?.({ action: "create", name });
     return record;
   }
 
@@ -248,6 +260,7 @@ export class LocalVolumes {
     await rename(this.#path(name), rest);
     this.#volumes.delete(name);
     this.#clear(rest);
+    this.#options.onChange?.({ action: "destroy", name });
   }
 
   /** Removes what belongs to no volume any more, one after the other: it may take long, and nobody waits for it. */
@@ -272,7 +285,7 @@ export class LocalVolumes {
   }
 
   #show(record: VolumeRecord, containers = 0): Volume {
-    return { ...record, mountpoint: join(this.#path(record.name), DATA), containers };
+    return { ...record, mountpoint: this.folderOf(record.name), containers };
   }
 
   #path(name: string): string {
@@ -296,7 +309,7 @@ function inUse(name: string, users: readonly VolumeUser[]): SwarmError {
 }
 
 /** Always the same, so that a container that is made again finds it, or takes it away. */
-function ownName(containerId: string, target: string): string {
+export function ownName(containerId: string, target: string): string {
   return createHash("sha256").update(`tsswarm volume ${containerId} ${target}`).digest("hex");
 }
 

@@ -16,6 +16,8 @@ export interface VolumeUser {
 export class VolumeUsers {
   readonly #dir: string;
   readonly #users = new Map<string, VolumeUser>();
+  /** Ids of those whose owner has records of its own, and tells of them at every start: they have no file. */
+  readonly #kept = new Set<string>();
 
   constructor(dir: string) {
     this.#dir = dir;
@@ -34,14 +36,20 @@ export class VolumeUsers {
   /** In place of what was noted of it before. Counts at once, and is on the disk when it settles. */
   async put(user: VolumeUser): Promise<void> {
     this.#users.set(user.containerId, user);
+    if (this.#kept.has(user.containerId)) return;
     const path = join(this.#dir, user.containerId);
     await writeFile(`${path}.tmp`, JSON.stringify(user), { mode: 0o600 });
     await rename(`${path}.tmp`, path);
   }
 
+  keep(user: VolumeUser): void {
+    this.#kept.add(user.containerId);
+    this.#users.set(user.containerId, user);
+  }
+
   async remove(containerId: string): Promise<void> {
     if (!this.#users.has(containerId)) return;
-    await rm(join(this.#dir, containerId), { force: true });
+    if (!this.#kept.delete(containerId)) await rm(join(this.#dir, containerId), { force: true });
     this.#users.delete(containerId);
   }
 
@@ -61,8 +69,9 @@ export class VolumeUsers {
     return counts;
   }
 
+  /** Without those that are kept. */
   ids(): readonly string[] {
-    return [...this.#users.keys()];
+    return [...this.#users.keys()].filter((id) => !this.#kept.has(id));
   }
 }
 

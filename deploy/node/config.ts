@@ -50,9 +50,9 @@ export async function writeAddresses(dir: string, addresses: NodeAddresses): Pro
   await rename(temporary, join(dir, FILE));
 }
 
-/** Forgets the cluster: identity and addresses, manager's log, agent's journal, network reservations. Images and volumes stay. */
+/** Forgets the cluster: identity and addresses, manager's log, agent's journal, tasks' containers. What is the machine's stays. */
 export async function forgetCluster(stateDir: string): Promise<void> {
-  for (const folder of ["manager", "agent", "network", "containers", "node"]) {
+  for (const folder of ["manager", "agent", "containers", "node"]) {
     await rm(join(stateDir, folder), { recursive: true, force: true });
   }
 }

@@ -5,8 +5,11 @@ import { join } from "node:path";
 import {
   CapsuleFolder,
   ClusterLogins,
+  ContainerEngine,
   ContainerExecutor,
   Direct,
+  type Engine,
+  EventBus,
   ImagePeers,
   ImageProvider,
   ImageStore,
@@ -37,6 +40,7 @@ import type { NodeDescription } from "../../proto/gen/objects.ts";
 import type { RegistryLogin } from "../../proto/gen/specs.ts";
 import { VERSION } from "../version.ts";
 import { loginFor } from "../credentials/credentials.ts";
+import { bridgeOnly } from "./bridge-only.ts";
 import { Fullness } from "./fullness.ts";
 import type { DaemonOptions } from "./options.ts";
 import { registryOptions } from "./registry-settings.ts";
@@ -64,6 +68,7 @@ export interface Machine {
   readonly logins: ClusterLogins;
   readonly volumes: LocalVolumes;
   readonly network: NodeNetworks;
+  readonly engine: Engine;
   readonly executor: ContainerExecutor;
   readonly describe: () => Promise<NodeDescription>;
 }
@@ -110,7 +115,7 @@ export async function openMachine(surroundings: Surroundings, signal: AbortSigna
     clock,
     random,
     logger: logger.child("images"),
-    inUse: () => executor.imagesInUse(),
+    inUse: () => executor.imagesInUse(engine.imagesInUse()),
     onChange: () => peers.news.changed(),
     named: () => executor.imagesNamed(),
     registryOf: (repository) => registryOrigin({ registries, reference: parseImageReference(repository), loginsFor }),
@@ -132,33 +137,48 @@ export async function openMachine(surroundings: Surroundings, signal: AbortSigna
     return shared === undefined ? own : [shared, ...own];
   };
   const transfers = new Transfers({ images, registries, clock });
-  const volumes = new LocalVolumes({ dir: join(stateDir, "volumes"), clock, random, logger: logger.child("volumes") });
-  const executor: ContainerExecutor = new ContainerExecutor({
+  const events = new EventBus(clock);
+  const volumes = new LocalVolumes({
+    dir: join(stateDir, "volumes"),
+    clock,
+    random,
+    logger: logger.child("volumes"),
+    onChange: ({ action, name }) =>
+      events.publish({ type: "volume", action, id: name, attributes: { driver: "local" } }),
+  });
+  const parts = {
     runtime: openContainerRuntime({ clock }),
     images: new ImageProvider({ images, registries, peers, loginsFor }),
-    network: {
-      reserve: (request, until) => network.reserve(request, until),
-      attach: (wires, until) => network.attach(wires, until),
-      resume: (wires, until) => network.resume(wires, until),
-      withdraw: (containerId, until) => network.withdraw(containerId, until),
-      detach: (containerId, until) => network.detach(containerId, until),
-      reconcile: (containerIds, until) => network.reconcile(containerIds, until),
-    },
     volumes,
-    dir: join(stateDir, "containers"),
     runDir: join(runDir, "s"),
     cgroupParent,
     compose: createCompose({ defaultUlimits: options.defaultUlimits }),
-    capsules: new CapsuleFolder({ dir: join(stateDir, "capsules"), clock, logger: logger.child("capsules") }),
     hostname: nodeHostname,
-    node: { hostname: nodeHostname, platform: { architecture: architecture(), os: "linux" } },
-    describe,
     clock,
     logger: logger.child("container"),
+  };
+  const engine: ContainerEngine = new ContainerEngine({
+    ...parts,
+    dir: join(stateDir, "engine"),
+    network: bridgeOnly(network),
+    image: (ref) => images.resolve(ref),
+    events,
+    random,
+    signal,
+  });
+  const executor: ContainerExecutor = new ContainerExecutor({
+    ...parts,
+    engine,
+    network,
+    dir: join(stateDir, "containers"),
+    capsules: new CapsuleFolder({ dir: join(stateDir, "capsules"), clock, logger: logger.child("capsules") }),
+    node: { hostname: nodeHostname, platform: { architecture: architecture(), os: "linux" } },
+    describe,
   });
   await images.open(signal);
   await volumes.open();
-  return { images, logins, peers, transfers, registries, volumes, network, executor, describe };
+  await engine.open();
+  return { images, logins, peers, transfers, registries, volumes, network, engine, executor, describe };
 }
 
 /** What root of this machine has logged in with. */

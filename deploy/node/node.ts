@@ -395,7 +395,11 @@ export class SwarmNode {
 
   /** Back to where nothing was joined. */
   async #undo(): Promise<void> {
+    const { logger, machine } = this.#options;
     await this.close();
+    await machine.network.stop({ remove: true }, AbortSignal.timeout(LEAVE_MS)).catch((error: unknown) => {
+      logger.error("cannot take away the networks of a cluster that was not joined", { error: errorText(error) });
+    });
     await forgetCluster(this.#options.options.stateDir);
   }
 
@@ -419,7 +423,8 @@ export class SwarmNode {
   #endStrays(signal: AbortSignal): Promise<void> {
     const { clock, logger, options } = this.#options;
     const { cgroupParent, stateDir } = options;
-    return endStrays({ dir: join(stateDir, "containers"), cgroupParent, clock, logger }, signal);
+    const dirs = ["containers", "engine"].map((name) => join(stateDir, name));
+    return endStrays({ dirs, cgroupParent, clock, logger }, signal);
   }
 
   #mustBeOutside(): void {

@@ -12,7 +12,7 @@ import { applyListFlags } from "./list-flags.ts";
 import { pinnedImage, withPinned } from "./pinned-image.ts";
 import { showPlan } from "./plan.ts";
 import { converge } from "./progress.ts";
-import { randomName } from "./random-name.ts";
+import { randomName } from "../../../proto/model/random-name.ts";
 
 /** The spec that a command line asks for. Pure but for --env-file. Throws InvalidArgument. */
 export function createSpec(request: {

@@ -11,7 +11,7 @@ import { silentLogger } from "../../../proto/base/log.ts";
 import { NodeDescription } from "../../../proto/gen/objects.ts";
 import type { TestBed } from "./tiny-root.ts";
 
-const noNetwork: ContainerNetwork = {
+export const noNetwork: ContainerNetwork = {
   reserve: ({ network: { ports } }) => Promise.resolve({ namespace: "own", addresses: [], ports, hasNames: false }),
   attach: () => Promise.resolve(),
   resume: () => Promise.resolve(),

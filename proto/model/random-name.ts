@@ -1,6 +1,6 @@
-// Names for services that were given none: an adjective and a thing, with enough combinations to seldom meet.
+// Names for services and containers that were given none: an adjective and a thing, with enough combinations to seldom meet.
 
-import type { Random } from "../../../proto/base/random.ts";
+import type { Random } from "../base/random.ts";
 
 const FIRST =
   "amber brisk calm clear cosy crisp daring eager early fair fleet fond gentle glad golden happy hardy keen kind lively loyal lucky merry mild neat nimble noble plucky proud quick quiet ready sharp shy silent smart snug solid steady stout sunny swift tidy true vivid warm wise witty young zesty".split(

@@ -1,0 +1,58 @@
+// A container's configuration: whole, merged with its image's as Docker does, and checked for what contradicts itself.
+
+import { signalNumber } from "../../proto/base/signals.ts";
+import {
+  type ContainerConfig,
+  MachineOptions,
+  RestartRule,
+  RestartRule_Condition,
+} from "../../proto/gen/containers.ts";
+import { ContainerSpec, Resources } from "../../proto/gen/specs.ts";
+import { logBounds } from "../../proto/model/log-driver.ts";
+import type { ImageConfig } from "../container/spec-process.ts";
+import { invalid } from "./errors.ts";
+import type { WholeConfig } from "./types.ts";
+
+type Labelled = ImageConfig & { readonly Labels?: Readonly<Record<string, string>> | null | undefined };
+
+export function wholeConfig(config: ContainerConfig): WholeConfig {
+  const { container = ContainerSpec.create(), limits = Resources.create() } = config;
+  const { options = MachineOptions.create(), restart = RestartRule.create() } = config;
+  return { ...config, container, limits, options, restart };
+}
+
+/** What was asked wins. An entrypoint of one's own takes the image's command away too. */
+export function withImage(spec: ContainerSpec, image: Labelled): ContainerSpec {
+  const hasCommand = spec.command.length > 0;
+  const command = hasCommand ? spec.command : (image.Entrypoint ?? []);
+  const set = new Set(spec.env.map(variableOf));
+  return {
+    ...spec,
+    command: command.length === 1 && command[0] === "" ? [] : command,
+    args: hasCommand || spec.args.length > 0 ? spec.args : (image.Cmd ?? []),
+    env: [...spec.env, ...(image.Env ?? []).filter((entry) => !set.has(variableOf(entry)))],
+    user: spec.user || (image.User ?? ""),
+    dir: spec.dir || (image.WorkingDir ?? ""),
+    stopSignal: spec.stopSignal || (image.StopSignal ?? ""),
+    labels: { ...image.Labels, ...spec.labels },
+  };
+}
+
+/** Of one that is merged. Throws InvalidArgument. */
+export function checkConfig({ autoRemove, container, restart }: WholeConfig): void {
+  const { args, command, stopSignal } = container;
+  if (command.length + args.length === 0) throw invalid("no command specified");
+  if (stopSignal !== "" && signalNumber(stopSignal) === undefined) throw invalid(`invalid signal: ${stopSignal}`);
+  if (autoRemove && restart.condition !== RestartRule_Condition.NO)
+    throw invalid("can't create 'AutoRemove' container with restart policy");
+  logBounds(container);
+}
+
+/** The other container of a mode "container:<ref>"; undefined for any other mode. */
+export function peerOf(mode: string): string | undefined {
+  return /^container:(.*)$/s.exec(mode)?.[1];
+}
+
+function variableOf(entry: string): string | undefined {
+  return entry.split("=", 1)[0];
+}

@@ -1,0 +1,96 @@
+// Which containers there are, by id and by name, and which images they keep in use. Name and image are claimed before the container
+// exists, so that two who ask at once do not both get the name, and nobody takes the image away meanwhile.
+
+import { SwarmError } from "../../proto/base/errors.ts";
+import type { Random } from "../../proto/base/random.ts";
+import { randomName } from "../../proto/model/random-name.ts";
+import { invalid, noSuchContainer } from "./errors.ts";
+import type { EngineContainer } from "./types.ts";
+
+const NAME_LENGTH_MAX = 255;
+
+/** Without the slash. Throws InvalidArgument. */
+export function checkName(text: string): string {
+  if (text.length > NAME_LENGTH_MAX)
+    throw invalid(`Invalid container name: it is longer than ${NAME_LENGTH_MAX} characters`);
+  const name = /^\/?([a-zA-Z0-9][\w.-]*)$/.exec(text)?.[1];
+  if (name !== undefined) return name;
+  throw invalid(`Invalid container name (${text}), only [a-zA-Z0-9][a-zA-Z0-9_.-] are allowed`);
+}
+
+export class Directory {
+  readonly #containers = new Map<string, { readonly container: EngineContainer; readonly createdAtMs: number }>();
+  /** Ids by name. */
+  readonly #names = new Map<string, string>();
+  readonly #images = new Map<string, number>();
+
+  get size(): number {
+    return this.#containers.size;
+  }
+
+  /** How many containers use each image, by its id. */
+  get images(): ReadonlyMap<string, number> {
+    return this.#images;
+  }
+
+  add(container: EngineContainer, createdAtMs: number): void {
+    this.#containers.set(container.id, { container, createdAtMs });
+  }
+
+  delete(named: Named): void {
+    this.#containers.delete(named.id);
+    this.releaseName(named);
+  }
+
+  countImage(imageId: string, change: 1 | -1): void {
+    const count = (this.#images.get(imageId) ?? 0) + change;
+    if (count === 0) this.#images.delete(imageId);
+    else this.#images.set(imageId, count);
+  }
+
+  isFree(name: string): boolean {
+    return !this.#names.has(name);
+  }
+
+  freeName(random: Random): string {
+    let name = randomName(random);
+    while (!this.isFree(name)) name += String(random.int(0, 10));
+    return name;
+  }
+
+  /** Throws AlreadyExists. */
+  claimName({ id, name }: Named): void {
+    const other = this.#names.get(name);
+    if (other !== undefined)
+      throw new SwarmError(
+        "AlreadyExists",
+        `Conflict. The container name "/${name}" is already in use by container "${other}". You have to remove (or rename) that container to be able to reuse that name.`,
+      );
+    this.#names.set(name, id);
+  }
+
+  releaseName({ id, name }: Named): void {
+    if (this.#names.get(name) === id) this.#names.delete(name);
+  }
+
+  find(ref: string): EngineContainer {
+    if (ref === "") throw invalid('invalid name or ID supplied: ""');
+    const exact = this.#containers.get(ref) ?? this.#containers.get(this.#names.get(ref.replace(/^\//, "")) ?? "");
+    if (exact !== undefined) return exact.container;
+    const [first, second] = this.#containers.values().filter(({ container }) => container.id.startsWith(ref));
+    if (second !== undefined) throw invalid(`multiple IDs found with provided prefix: ${ref}`);
+    if (first === undefined) throw noSuchContainer(ref);
+    return first.container;
+  }
+
+  /** Newest first. */
+  list(): readonly EngineContainer[] {
+    const all = [...this.#containers.values()].sort((a, b) => a.createdAtMs - b.createdAtMs);
+    return all.map(({ container }) => container).reverse();
+  }
+}
+
+interface Named {
+  readonly id: string;
+  readonly name: string;
+}

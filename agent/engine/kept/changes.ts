@@ -1,0 +1,95 @@
+// Changes of a kept container, running or not: its name, its limits and restart rule, its networks. Each is made in the container's turn,
+// in the kernel first and then on the disk.
+
+import { SwarmError } from "../../../proto/base/errors.ts";
+import type { NetworkPlace } from "../../../proto/gen/containers.ts";
+import { composeContainer } from "../../container/make.ts";
+import { changedResources } from "../../container/spec-limits.ts";
+import type { Reservation } from "../../network/request.ts";
+import { peerOf } from "../config.ts";
+import { checkName } from "../directory.ts";
+import { conflict, invalid } from "../errors.ts";
+import type { WholeConfig } from "../types.ts";
+import type { Kept } from "./kept.ts";
+import { withPlaces } from "./places.ts";
+import { type Stored, hasRestartRule } from "./records.ts";
+import { networkRequestOf, requestOf } from "./request.ts";
+
+export async function rename(kept: Kept, name: string): Promise<void> {
+  const { live, parts, stored: before } = kept;
+  const after = { ...before, name: checkName(name) };
+  if (after.name === before.name) throw invalid("Renaming a container with the same name as its current name");
+  parts.directory.claimName(after);
+  try {
+    await rewire(kept, after);
+  } finally {
+    parts.directory.releaseName(kept.stored === after ? before : after);
+  }
+  live.publish("rename", { oldName: `/${before.name}` });
+}
+
+export async function update(kept: Kept, { description, limits, options, restart }: WholeConfig): Promise<void> {
+  const after = { ...kept.stored, config: { ...kept.stored.config, description, limits, options, restart } };
+  if (after.config.autoRemove && hasRestartRule(after))
+    throw conflict("Restart policy cannot be updated because AutoRemove is enabled for the container");
+  const resources = changedResources({ before: kept.stored.config, after: after.config });
+  kept.live.running?.update(resources);
+  await kept.store(after);
+  // A new rule asks for the state after a power cut.
+  await kept.save();
+  kept.live.publish("update");
+}
+
+export async function connect(kept: Kept, place: NetworkPlace): Promise<void> {
+  const { live, parts, stored } = kept;
+  const { networkMode, places } = stored.config;
+  if (peerOf(networkMode) !== undefined)
+    throw invalid(
+      "container sharing network namespace with another container or host cannot be connected to any other network",
+    );
+  const { id, name } = await parts.network.resolve(place.network, parts.signal);
+  const others = places.filter(({ network }) => stored.networkNames[network] !== name);
+  if (others.length < places.length && live.running !== undefined)
+    throw new SwarmError("PermissionDenied", `endpoint with name ${stored.name} already exists in network ${name}`);
+  await rewriteFiles(kept, await rewire(kept, await withPlaces(parts, stored, [...others, place])));
+  if (live.running !== undefined) live.publishNetwork("connect", { networkId: id, name });
+}
+
+/** Also by the name of a network that is there no more. */
+export async function disconnect(kept: Kept, ref: string): Promise<void> {
+  const { live, parts, stored } = kept;
+  const name = parts.network.nameOf(ref) ?? ref;
+  const left = kept.view().networks.find((each) => each.networkId === ref || each.name === name);
+  if (left === undefined) throw conflict(`container ${stored.id} is not connected to network ${name}`);
+  const places = stored.config.places.filter(({ network }) => network !== left.networkId);
+  await rewriteFiles(kept, await rewire(kept, { ...stored, config: { ...stored.config, places } }));
+  if (live.running !== undefined) live.publishNetwork("disconnect", left);
+}
+
+/** Answers what it has of its networks now; undefined where it does not run on any of its own. */
+async function rewire(kept: Kept, after: Stored): Promise<Reservation | undefined> {
+  const { id, live, parts } = kept;
+  const wire = async (stored: Stored): Promise<Reservation | undefined> => {
+    if (live.running === undefined || peerOf(stored.config.networkMode) !== undefined) return undefined;
+    return parts.network.change(
+      { containerId: id, pid: live.running.pid, network: networkRequestOf(stored) },
+      parts.signal,
+    );
+  };
+  const reservation = await wire(after);
+  try {
+    await kept.store(after);
+  } catch (error) {
+    await wire(kept.stored);
+    throw error;
+  }
+  return reservation;
+}
+
+/** Its hosts and resolv.conf follow its networks. */
+async function rewriteFiles({ dir, parts, stored }: Kept, reservation: Reservation | undefined): Promise<void> {
+  if (reservation === undefined) return;
+  const whole = await requestOf(parts, stored);
+  const request = { ...whole, spec: { ...whole.spec, mounts: [] } };
+  await composeContainer({ parts, request, dir, image: await parts.image(stored.imageId) }, reservation);
+}

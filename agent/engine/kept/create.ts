@@ -1,0 +1,119 @@
+// Makes a kept container: its name, its configuration, its volumes and its record. Nothing of it is in the kernel until it is started.
+
+import { mkdir } from "node:fs/promises";
+import { join } from "node:path";
+import { removeTree } from "../../../native/index.ts";
+import { diskError } from "../../../proto/base/disk-full.ts";
+import { syncFolder } from "../../../proto/base/durable.ts";
+import { SwarmError } from "../../../proto/base/errors.ts";
+import { StoredState } from "../../../proto/gen/containers.ts";
+import { checkSource } from "../../container/compose.ts";
+import type { ContainerImage } from "../../container/parts.ts";
+import { specMounts } from "../../container/spec-mounts.ts";
+import { namedMounts, withVolumes } from "../../container/volumes.ts";
+import { checkConfig, peerOf, wholeConfig, withImage } from "../config.ts";
+import { checkName } from "../directory.ts";
+import { type EngineParts, longId } from "../parts.ts";
+import type { CreateRequest, EngineContainer, WholeConfig } from "../types.ts";
+import { enlist } from "./enlist.ts";
+import { withFirstPlaces } from "./places.ts";
+import { type Stored, isLasting, writeStored } from "./records.ts";
+import { giveUpVolumes, keepVolumes, withMountsFrom } from "./volumes.ts";
+
+const CONTAINERS_MAX = 100_000;
+
+export async function createContainer(
+  parts: EngineParts,
+  request: CreateRequest,
+  signal: AbortSignal,
+): Promise<EngineContainer> {
+  const { clock, directory, random } = parts;
+  if (directory.size >= CONTAINERS_MAX)
+    throw new SwarmError(
+      "ResourceExhausted",
+      `this node has ${CONTAINERS_MAX} containers; remove some with "tsswarm container prune"`,
+    );
+  const image = await parts.image(request.config.container?.image ?? "");
+  const id = longId(random);
+  const asked: Stored = {
+    id,
+    name: request.name === "" ? directory.freeName(random) : checkName(request.name),
+    createdAtMs: clock.now(),
+    imageId: image.id,
+    config: configOf(parts, { id, image, request }),
+    isOfBuild: request.owner === "build",
+    networkNames: {},
+  };
+  checkConfig(asked.config);
+  directory.claimName(asked);
+  directory.countImage(image.id, 1);
+  try {
+    const stored = await withFirstPlaces(parts, asked);
+    await readyMounts(parts, { stored, image }, signal);
+    await makeFolder(parts, stored);
+    enlist(parts, { stored, state: StoredState.create() }, image.config.config ?? {}).kept.live.publish("create");
+    return directory.find(id);
+  } catch (error) {
+    directory.releaseName(asked);
+    directory.countImage(image.id, -1);
+    await removeTree(join(parts.dir, id));
+    await giveUpVolumes(parts, asked, { remove: true });
+    throw diskError(error, parts.dir);
+  }
+}
+
+function configOf(
+  parts: EngineParts,
+  { id, image, request }: { readonly id: string; readonly image: ContainerImage; readonly request: CreateRequest },
+): WholeConfig {
+  const config = wholeConfig(request.config);
+  const { config: imageConfig = {} } = image.config;
+  const byId = (mode: string): string => {
+    const ref = peerOf(mode);
+    return ref === undefined ? mode : `container:${parts.directory.find(ref).id}`;
+  };
+  const mounts = namedMounts(
+    id,
+    withMountsFrom(parts, config.container.mounts, request.volumesFrom ?? []),
+    imageConfig,
+  );
+  const hostname = config.container.hostname || (sharedHostname(parts, config) ?? id.slice(0, 12));
+  return {
+    ...config,
+    container: { ...withImage(config.container, imageConfig), mounts, hostname },
+    networkMode: byId(config.networkMode || "bridge"),
+    options: { ...config.options, pid: byId(config.options.pid), ipc: byId(config.options.ipc) },
+  };
+}
+
+function sharedHostname(
+  { directory, hostname }: EngineParts,
+  { networkMode, options }: WholeConfig,
+): string | undefined {
+  if (networkMode === "host" || options.uts === "host") return hostname;
+  const peer = peerOf(networkMode);
+  return peer === undefined ? undefined : directory.find(peer).view().config.container.hostname;
+}
+
+/** Volumes are filled now: another container may take them over although this one never runs. */
+async function readyMounts(
+  parts: EngineParts,
+  { image, stored }: { readonly stored: Stored; readonly image: ContainerImage },
+  signal: AbortSignal,
+): Promise<void> {
+  const { volumes } = parts;
+  const { id, config } = stored;
+  keepVolumes(parts, stored, { hasEnded: true });
+  const { spec } = await withVolumes({ id, title: id, spec: config.container }, { image, volumes }, signal);
+  await volumes.release(id, signal);
+  // For what it refuses.
+  specMounts({ spec, options: config.options }, []);
+  for (const mount of spec.mounts) if (!mount.bindCreateSrc) await checkSource(mount);
+}
+
+async function makeFolder(parts: EngineParts, stored: Stored): Promise<void> {
+  const dir = join(parts.dir, stored.id);
+  await mkdir(dir, { mode: 0o700 });
+  await writeStored(dir, stored);
+  if (isLasting(stored)) await syncFolder(parts.dir);
+}

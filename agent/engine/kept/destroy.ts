@@ -1,0 +1,44 @@
+// Removes a kept container that does not run. One rename ends it; its files go by and by, or at the daemon's next start.
+
+import { rename } from "node:fs/promises";
+import { removeTree } from "../../../native/index.ts";
+import { diskErrorCode } from "../../../proto/base/disk.ts";
+import { syncFolder } from "../../../proto/base/durable.ts";
+import { errorText } from "../../../proto/base/errors.ts";
+import { logged } from "../errors.ts";
+import type { EngineParts } from "../parts.ts";
+import type { Kept } from "./kept.ts";
+import { GONE, hasRestartRule } from "./records.ts";
+import { giveUpVolumes } from "./volumes.ts";
+
+/** In its turn. When it rejects the container is "dead", and can be removed again. */
+export async function destroy(kept: Kept, { volumes }: { readonly volumes: boolean }): Promise<void> {
+  const { dir, id, live, parts, stored } = kept;
+  kept.phase = "removing";
+  try {
+    await kept.untilReleased();
+    // Its end may have failed to.
+    await parts.network.detach(id, parts.signal);
+    await rename(dir, `${dir}${GONE}`).catch(async (error: unknown) => {
+      if (diskErrorCode(error) === "ENOSPC") await removeTree(dir);
+      else if (diskErrorCode(error) !== "ENOENT") throw error;
+    });
+    if (hasRestartRule(stored)) await syncFolder(parts.dir);
+    await giveUpVolumes(parts, stored, { remove: volumes });
+  } catch (error) {
+    kept.phase = "dead";
+    kept.note({ error: errorText(error) });
+    live.notRemoved();
+    throw error;
+  }
+  parts.directory.countImage(stored.imageId, -1);
+  live.removed();
+  live.publish("destroy");
+  clearAway(parts, `${dir}${GONE}`);
+}
+
+export function clearAway(parts: EngineParts, dir: string): void {
+  parts.clearing
+    .run(() => removeTree(dir), parts.signal)
+    .catch(logged(parts, { id: dir, what: "delete the files of a removed container" }));
+}

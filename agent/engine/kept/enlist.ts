@@ -1,0 +1,34 @@
+// Puts a kept container together from its records, and into the directory. Its name and image are claimed there already.
+
+import type { ImageConfig } from "../../container/spec-process.ts";
+import { handleOf } from "../live/handle.ts";
+import type { EngineParts } from "../parts.ts";
+import { connect, disconnect, rename, update } from "./changes.ts";
+import { Kept } from "./kept.ts";
+import { Life } from "./life.ts";
+import { type Records, hasRestartRule } from "./records.ts";
+
+export function enlist(parts: EngineParts, records: Records, imageConfig: ImageConfig): Life {
+  const kept = new Kept(parts, records, imageConfig);
+  const life = new Life(kept);
+  const handle = handleOf(kept.live, {
+    id: kept.id,
+    view: () => kept.view(),
+    start: (options) => life.start(options?.size),
+    stop: (options) => life.stop(options),
+    restart: (options) => life.restart(options),
+    kill: (number) => life.kill(number),
+    remove: (options) => life.remove(options),
+    hold: (signal) => kept.hold(signal),
+    rename: (name) => kept.inTurn(() => rename(kept, name)),
+    connect: (place) => kept.inTurn(() => connect(kept, place)),
+    disconnect: (network) => kept.inTurn(() => disconnect(kept, network)),
+    update: (change) =>
+      kept.inTurn(async () => {
+        await update(kept, change(kept.stored.config));
+        if (!hasRestartRule(kept.stored)) life.callOffRestart();
+      }),
+  });
+  parts.directory.add(handle, records.stored.createdAtMs);
+  return life;
+}

@@ -1,0 +1,149 @@
+// What is known of one kept container, in memory and on the disk, and whose turn it is to change it. It decides nothing.
+
+import { join } from "node:path";
+import { Notice } from "../../../proto/base/notice.ts";
+import { Slots } from "../../../proto/base/slots.ts";
+import type { StoredState } from "../../../proto/gen/containers.ts";
+import type { ImageConfig } from "../../container/spec-process.ts";
+import { logged, noSuchContainer } from "../errors.ts";
+import { holdFiles } from "../live/hold.ts";
+import { Live } from "../live/live.ts";
+import type { EngineParts } from "../parts.ts";
+import type { ContainerState, ContainerView, HeldContainer } from "../types.ts";
+import { healthView, viewOf } from "../view.ts";
+import type { HealthWatch } from "./health.ts";
+import { type Records, type Stored, writeState, writeStored } from "./records.ts";
+
+/** What goes on between runs. */
+type Phase = "restarting" | "removing" | "dead" | undefined;
+
+export class Kept {
+  readonly id: string;
+  readonly dir: string;
+  readonly parts: EngineParts;
+  readonly imageConfig: ImageConfig;
+  readonly live: Live;
+  /** Of its latest run under this daemon. */
+  health: HealthWatch | undefined;
+  readonly #turn = new Slots(1);
+  readonly #saving = new Slots(1);
+  readonly #holders = new Set<object>();
+  readonly #released = new Notice();
+  #stored: Stored;
+  #state: StoredState;
+  #phase: Phase;
+  /** Its view while it does not run and nothing changes. */
+  #still: ContainerView | undefined;
+
+  constructor(parts: EngineParts, { state, stored }: Records, imageConfig: ImageConfig) {
+    this.id = stored.id;
+    this.dir = join(parts.dir, stored.id);
+    this.parts = parts;
+    this.imageConfig = imageConfig;
+    this.live = new Live(parts, () => this.view());
+    this.#stored = stored;
+    this.#state = state;
+  }
+
+  get stored(): Stored {
+    return this.#stored;
+  }
+
+  get state(): StoredState {
+    return this.#state;
+  }
+
+  get phase(): Phase {
+    return this.#phase;
+  }
+
+  set phase(phase: Phase) {
+    this.#phase = phase;
+    this.#still = undefined;
+  }
+
+  /** One change at a time. Rejects with NotFound when it was removed meanwhile. */
+  inTurn<T>(change: () => Promise<T>): Promise<T> {
+    return this.#turn.run(
+      () => (this.live.isRemoved ? Promise.reject(noSuchContainer(this.id)) : change()),
+      this.parts.signal,
+    );
+  }
+
+  /** Counts only once it is on the disk. */
+  async store(stored: Stored): Promise<void> {
+    await writeStored(this.dir, stored);
+    this.#stored = stored;
+    this.#still = undefined;
+  }
+
+  /** Counts at once; `save` writes it. */
+  note(change: Partial<StoredState>): void {
+    this.#state = { ...this.#state, ...change };
+    this.#still = undefined;
+  }
+
+  /** False: it is not written. It never rejects, for containers must stop and be removed on a full disk too. */
+  async save(change: Partial<StoredState> = {}): Promise<boolean> {
+    this.note(change);
+    try {
+      await this.saveAhead({});
+      return true;
+    } catch (error) {
+      this.logged("write down how a container ran")(error);
+      return false;
+    }
+  }
+
+  /** Writes a change that does not count yet. */
+  saveAhead(change: Partial<StoredState>): Promise<void> {
+    const write = (): Promise<void> =>
+      writeState(this.dir, { stored: this.#stored, state: { ...this.#state, ...change } });
+    return this.#saving.run(write, this.parts.signal);
+  }
+
+  logged(what: string): (error: unknown) => undefined {
+    return (error) => (this.live.isRemoved ? undefined : logged(this.parts, { id: this.id, what })(error));
+  }
+
+  hold(signal: AbortSignal): Promise<HeldContainer> {
+    return this.inTurn(async () => {
+      const held = await holdFiles(this.parts, this.view(), signal);
+      this.#holders.add(held);
+      const release = (): Promise<void> =>
+        held.release().finally(() => {
+          this.#holders.delete(held);
+          this.#released.raise();
+        });
+      return { ...held, running: this.live.running, release };
+    });
+  }
+
+  /** In its turn, so that nobody begins to hold it meanwhile. */
+  async untilReleased(): Promise<void> {
+    while (this.#holders.size > 0) await this.#released.wait(this.parts.signal);
+  }
+
+  view(): ContainerView {
+    if (this.live.running !== undefined) return this.#viewNow();
+    this.#still ??= this.#viewNow();
+    return this.#still;
+  }
+
+  #viewNow(): ContainerView {
+    const { isOfBuild, networkNames, ...facts } = this.#stored;
+    const { dir, imageConfig } = this;
+    const owner = isOfBuild ? "build" : "person";
+    return viewOf(this.parts, { ...facts, dir, imageConfig, owner, state: this.#stateNow() }, networkNames);
+  }
+
+  #stateNow(): ContainerState {
+    const { error, exitCode, finishedAtMs, health, oomKilled, restarts, startedAtMs } = this.#state;
+    return {
+      ...{ error, exitCode, finishedAtMs, oomKilled, restarts, startedAtMs },
+      status: this.live.status ?? this.#phase ?? (startedAtMs === 0 ? "created" : "exited"),
+      pid: this.live.running?.pid ?? 0,
+      health: healthView({ health, failures: this.health?.failures ?? 0 }, this.health?.log.results ?? []),
+    };
+  }
+}

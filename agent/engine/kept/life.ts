@@ -1,0 +1,195 @@
+// When a kept container runs: people's starts, stops and removals, and what follows an end by itself, a restart or the removal. A stop
+// waits for the end outside the container's turn, so that a kill can overtake it.
+
+import type { ContainerUnit } from "../../container/unit.ts";
+import { conflict } from "../errors.ts";
+import { SIGKILL, SIGTERM } from "../live/live.ts";
+import type { StopOptions, TerminalSize } from "../types.ts";
+import { destroy } from "./destroy.ts";
+import type { Kept } from "./kept.ts";
+import { hasRestartRule } from "./records.ts";
+import { isRestarted, nextDelayMs } from "./restart-rule.ts";
+import { adoptRun, beginRun, closeRun, followRun } from "./run.ts";
+
+const SIGINT = 2;
+
+export class Life {
+  readonly kept: Kept;
+  /** Before the latest restart. */
+  #delayMs = 0;
+  /** Invariant: set while a restart is planned and has not begun. */
+  #cancelRestart: (() => void) | undefined;
+  /** Restarts by hand under way: the end that they bring removes nothing. */
+  #restarts = 0;
+  #isDoomed = false;
+
+  constructor(kept: Kept) {
+    this.kept = kept;
+  }
+
+  /** Finds the run that an earlier daemon left. */
+  async adopt(): Promise<void> {
+    const unit = await adoptRun(this.kept);
+    if (unit !== undefined) this.#follow(unit);
+  }
+
+  /** What is due at the daemon's start, once every container is known. */
+  async resume(): Promise<void> {
+    const { live, phase, state, stored } = this.kept;
+    if (stored.isOfBuild) return this.remove({ force: true, volumes: true });
+    if (live.running !== undefined || phase !== undefined) return;
+    if (stored.config.autoRemove && state.startedAtMs > 0) return this.remove({ force: false, volumes: true });
+    if (isRestarted(stored.config.restart, state, "daemon-start")) this.#planRestart(0);
+  }
+
+  start(size: TerminalSize | undefined): Promise<boolean> {
+    const { kept } = this;
+    return kept.inTurn(async () => {
+      if (kept.live.status === "paused") throw conflict("cannot start a paused container, try unpause instead");
+      if (this.#isDoomed || kept.phase === "dead")
+        throw conflict("container is marked for removal and cannot be started");
+      if (this.#isActive()) return false;
+      this.#delayMs = 0;
+      kept.note({ restarts: 0 });
+      try {
+        await this.#run(size);
+      } catch (error) {
+        if (kept.stored.config.autoRemove && !kept.parts.signal.aborted) await destroy(kept, { volumes: true });
+        throw error;
+      }
+      return true;
+    });
+  }
+
+  async stop(options: StopOptions): Promise<boolean> {
+    const wasActive = await this.#keepDown();
+    await this.kept.live.stop(options);
+    return wasActive;
+  }
+
+  async restart(options: StopOptions): Promise<void> {
+    this.#restarts++;
+    try {
+      await this.stop(options);
+      await this.start(undefined);
+    } finally {
+      this.#restarts--;
+    }
+    this.kept.live.publish("restart");
+  }
+
+  /** A signal that asks for the end counts as a stop; after any other, such as HUP, the restart rule holds on. */
+  async kill(number: number): Promise<void> {
+    const { live } = this.kept;
+    const wasStopped = [SIGKILL, SIGTERM, SIGINT, live.stopSignal].includes(number) && (await this.#keepDown());
+    if (!wasStopped || live.running !== undefined) await live.kill(number);
+  }
+
+  async remove({ force, volumes }: { readonly force: boolean; readonly volumes: boolean }): Promise<void> {
+    const { kept } = this;
+    await kept.inTurn(async () => {
+      // Its shim did not answer at the daemon's start.
+      if (kept.phase === "dead" && kept.state.isRunning && !this.#isActive()) await this.adopt();
+      this.#doom(force);
+    });
+    try {
+      if (this.#isActive()) await this.#keepDown();
+      if (kept.live.running !== undefined) await kept.live.kill(SIGKILL);
+      await kept.inTurn(() => destroy(kept, { volumes: volumes || kept.stored.config.autoRemove }));
+    } finally {
+      this.#isDoomed = false;
+    }
+  }
+
+  /** In its turn. */
+  callOffRestart(): void {
+    if (this.kept.phase !== "restarting") return;
+    this.#cancelRestart?.();
+    this.#cancelRestart = undefined;
+    this.kept.phase = undefined;
+    this.kept.live.dismiss();
+    this.kept.live.ended();
+  }
+
+  #isActive(): boolean {
+    return this.kept.live.running !== undefined || this.kept.phase === "restarting";
+  }
+
+  #doom(force: boolean): void {
+    const { name, state } = this.kept.view();
+    if (this.#isDoomed) throw conflict(`removal of container ${name} is already in progress`);
+    if (this.#isActive() && !force) {
+      const fix =
+        state.status === "paused"
+          ? " and must be unpaused first"
+          : ": stop the container before removing or force remove";
+      throw conflict(`cannot remove container "${name}": container is ${state.status}${fix}`);
+    }
+    this.#isDoomed = true;
+  }
+
+  /** No restart follows its end. False: it is down already. */
+  #keepDown(): Promise<boolean> {
+    const { kept } = this;
+    return kept.inTurn(async () => {
+      if (!this.#isActive()) return false;
+      kept.note({ wasStopped: true });
+      if (hasRestartRule(kept.stored)) await kept.save();
+      this.callOffRestart();
+      return true;
+    });
+  }
+
+  async #run(size: TerminalSize | undefined): Promise<void> {
+    await this.kept.untilReleased();
+    this.kept.note({ wasStopped: false });
+    const unit = await beginRun(this.kept, size);
+    this.kept.phase = undefined;
+    this.#follow(unit);
+  }
+
+  #follow(unit: ContainerUnit): void {
+    const { kept } = this;
+    followRun(kept, unit)
+      .then((end) => kept.inTurn(() => this.#ended(end)))
+      .catch(kept.logged("finish with a container that has ended"));
+  }
+
+  async #ended(end: Partial<Kept["state"]>): Promise<void> {
+    const { kept } = this;
+    kept.note(end);
+    const { state, stored } = kept;
+    if (isRestarted(stored.config.restart, state, "end")) this.#planRestart(state.finishedAtMs - state.startedAtMs);
+    kept.live.ended();
+    if (stored.config.autoRemove && this.#restarts === 0 && !this.#isDoomed) await destroy(kept, { volumes: true });
+    else await closeRun(kept);
+  }
+
+  #planRestart(ranMs: number): void {
+    const { kept } = this;
+    this.#delayMs = nextDelayMs({ lastMs: this.#delayMs, ranMs });
+    kept.phase = "restarting";
+    const cancel = kept.parts.clock.after(this.#delayMs, () => {
+      kept
+        .inTurn(async () => {
+          if (this.#cancelRestart === cancel) await this.#runAgain();
+        })
+        .catch(kept.logged("restart a container"));
+    });
+    this.#cancelRestart = cancel;
+  }
+
+  /** One that fails is tried again: after a reboot, a network or another container that it needs may not be there yet. */
+  async #runAgain(): Promise<void> {
+    const { kept } = this;
+    this.#cancelRestart = undefined;
+    kept.note({ restarts: kept.state.restarts + 1 });
+    try {
+      await this.#run(undefined);
+    } catch (error) {
+      if (isRestarted(kept.stored.config.restart, kept.state, "end")) this.#planRestart(0);
+      else this.callOffRestart();
+      throw error;
+    }
+  }
+}

@@ -1,0 +1,27 @@
+// Whether a container is started again, and when: Docker's rules. Pure.
+
+import { type RestartRule, RestartRule_Condition, type StoredState } from "../../../proto/gen/containers.ts";
+
+const FIRST_DELAY_MS = 100;
+const DELAY_MS_MAX = 60_000;
+/** After a run of this length the delays begin anew. */
+const STEADY_MS = 10_000;
+
+/** Of one that does not run. "always" forgets a stop by hand when the daemon starts. */
+export function isRestarted(rule: RestartRule, state: StoredState, occasion: "end" | "daemon-start"): boolean {
+  if (state.startedAtMs === 0) return false;
+  switch (rule.condition) {
+    case RestartRule_Condition.NO:
+      return false;
+    case RestartRule_Condition.ALWAYS:
+      return !state.wasStopped || occasion === "daemon-start";
+    case RestartRule_Condition.UNLESS_STOPPED:
+      return !state.wasStopped;
+    case RestartRule_Condition.ON_FAILURE:
+      return !state.wasStopped && state.exitCode !== 0 && (rule.maxRetries === 0 || state.restarts < rule.maxRetries);
+  }
+}
+
+export function nextDelayMs({ lastMs, ranMs }: { readonly lastMs: number; readonly ranMs: number }): number {
+  return lastMs === 0 || ranMs >= STEADY_MS ? FIRST_DELAY_MS : Math.min(2 * lastMs, DELAY_MS_MAX);
+}

@@ -1,0 +1,59 @@
+// The volumes of a kept container. Those without a name get one at its making and are volumes like any other from then on: no sweep takes
+// them, of this release or an earlier one, but only a removal that asks for it.
+
+import { posix } from "node:path";
+import { isSwarmError } from "../../../proto/base/errors.ts";
+import { type Mount, Mount_Type } from "../../../proto/gen/specs.ts";
+import { ANONYMOUS_LABEL } from "../../volume/local.ts";
+import { invalid } from "../errors.ts";
+import type { EngineParts } from "../parts.ts";
+import type { Stored } from "./records.ts";
+
+/** Its own mounts, and those of the other containers ("name[:ro|rw]") that they do not cover. */
+export function withMountsFrom(
+  { directory }: EngineParts,
+  own: readonly Mount[],
+  others: readonly string[],
+): readonly Mount[] {
+  const taken = new Map<string, Mount>();
+  for (const other of others) {
+    const [ref = "", mode = "rw"] = other.split(/:(.*)/s);
+    const words = mode.split(",");
+    if (!words.every((word) => ["ro", "rw", "z", "Z"].includes(word))) throw invalid(`invalid mode: ${mode}`);
+    for (const { mount } of directory.find(ref).view().mounts) {
+      const readOnly = mount.readOnly || words.includes("ro");
+      if (mount.type !== Mount_Type.TMPFS)
+        taken.set(posix.resolve("/", mount.target), { ...mount, readOnly, volumeNoCopy: true });
+    }
+  }
+  for (const { target } of own) taken.delete(posix.resolve("/", target));
+  return [...taken.values(), ...own];
+}
+
+/** They are in use from now until `giveUpVolumes`. */
+export function keepVolumes(
+  { volumes }: EngineParts,
+  stored: Stored,
+  { hasEnded }: { readonly hasEnded: boolean },
+): void {
+  const names = volumeMounts(stored).map(({ source }) => source);
+  if (names.length > 0) volumes.keep({ containerId: stored.id, task: stored.id, volumes: names, hasEnded });
+}
+
+/** `remove`: those that nobody gave a name go, unless another container has them. */
+export async function giveUpVolumes(
+  { signal, volumes }: EngineParts,
+  stored: Stored,
+  { remove }: { readonly remove: boolean },
+): Promise<void> {
+  await volumes.forget(stored.id, signal);
+  if (!remove) return;
+  for (const { source } of volumeMounts(stored).filter(({ volumeLabels }) => ANONYMOUS_LABEL in volumeLabels))
+    await volumes.remove(source, signal).catch((error: unknown) => {
+      if (!isSwarmError(error, "NotFound", "FailedPrecondition")) throw error;
+    });
+}
+
+function volumeMounts({ config }: Stored): readonly Mount[] {
+  return config.container.mounts.filter(({ type }) => type === Mount_Type.VOLUME);
+}

@@ -1,0 +1,105 @@
+// One command in a running container. It is made, started once, and asked for its exit code, in three calls.
+
+import { PassThrough, Readable } from "node:stream";
+import type { Container, ExecSession } from "../../../native/index.ts";
+import { errorText } from "../../../proto/base/errors.ts";
+import { conflict, programFault } from "../errors.ts";
+import type { Attachment, EngineContainer, EngineExec, ExecConfig, TerminalSize } from "../types.ts";
+
+/** Of a command that went with its container. */
+const KILLED = 137;
+const CANNOT_RUN = 126;
+
+export interface ExecOptions {
+  readonly id: string;
+  readonly containerId: string;
+  readonly config: ExecConfig;
+  /** Throws where no command can run now. */
+  readonly container: () => Container;
+  readonly publish: EngineContainer["publish"];
+}
+
+export class Exec implements EngineExec {
+  readonly id: string;
+  readonly containerId: string;
+  readonly config: ExecConfig;
+  readonly #options: ExecOptions;
+  #isStarted = false;
+  #session: ExecSession | undefined;
+  #pid = 0;
+  #exitCode: number | undefined;
+  /** Clients resize without waiting for the start. */
+  #size: TerminalSize | undefined;
+
+  constructor(options: ExecOptions) {
+    this.#options = options;
+    this.id = options.id;
+    this.containerId = options.containerId;
+    this.config = options.config;
+  }
+
+  view(): ReturnType<EngineExec["view"]> {
+    return { isRunning: this.#isStarted && this.#exitCode === undefined, exitCode: this.#exitCode, pid: this.#pid };
+  }
+
+  async start(options: { readonly size?: TerminalSize | undefined }, signal: AbortSignal): Promise<Attachment> {
+    const { config, id, publish } = this.#options;
+    if (this.#isStarted)
+      throw conflict(`exec command ${id} ${this.#exitCode === undefined ? "is already running" : "has already run"}`);
+    const container = this.#options.container();
+    this.#isStarted = true;
+    publish(`exec_start: ${config.args.join(" ")}`, { execID: id });
+    try {
+      return this.#follow(
+        await container.exec({ ...config, size: options.size ?? config.size, outlivesSession: true }, signal),
+      );
+    } catch (error) {
+      this.#end(programFault(error) ?? CANNOT_RUN);
+      signal.throwIfAborted();
+      return saying(`exec failed: unable to start container process: ${errorText(error)}\r\n`);
+    }
+  }
+
+  resize(size: TerminalSize): void {
+    this.#size = size;
+    this.#session?.resize(size);
+  }
+
+  #follow(session: ExecSession): Attachment {
+    this.#session = session;
+    this.#pid = session.pid;
+    if (this.#size !== undefined) session.resize(this.#size);
+    void session.wait().then(
+      (code) => this.#end(code),
+      () => this.#end(KILLED),
+    );
+    return {
+      stdout: session.stdout.pipe(new PassThrough()),
+      stderr: session.stderr.pipe(new PassThrough()),
+      write: (data) => session.write(data),
+      endInput: () => session.endInput(),
+      close: () => {
+        session.endInput();
+        for (const stream of [session.stdout, session.stderr]) stream.unpipe().resume();
+      },
+    };
+  }
+
+  #end(exitCode: number): void {
+    this.#exitCode = exitCode;
+    this.#session = undefined;
+    this.#options.publish("exec_die", { execID: this.id, exitCode: String(exitCode) });
+  }
+}
+
+/** In place of a command that could not be run. */
+function saying(text: string): Attachment {
+  const nothing = (): undefined => undefined;
+  return {
+    stdout: Readable.from([Buffer.from(text)], { objectMode: false }),
+    stderr: Readable.from([], { objectMode: false }),
+    write: () => Promise.resolve(),
+    endInput: nothing,
+    close: nothing,
+  };
+}

@@ -1,0 +1,21 @@
+// A container as callers get it: the calls that are its owner's, and those that are the same for all.
+
+import type { EngineContainer } from "../types.ts";
+import type { Live } from "./live.ts";
+
+type Common = "pause" | "unpause" | "wait" | "attach" | "resize" | "logs" | "createExec" | "running" | "publish";
+
+export function handleOf(live: Live, own: Omit<EngineContainer, Common>): EngineContainer {
+  return {
+    ...own,
+    pause: () => live.pause(),
+    unpause: () => live.unpause(),
+    wait: (condition, signal) => live.wait(condition, signal),
+    attach: (options) => live.attach(options),
+    resize: (size) => Promise.try(() => live.resize(size)),
+    logs: (options, signal) => live.logs(options, signal),
+    createExec: (config) => live.createExec(config),
+    running: () => live.running,
+    publish: (action, attributes) => live.publish(action, attributes),
+  };
+}

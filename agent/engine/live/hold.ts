@@ -1,0 +1,35 @@
+// A container's files for somebody who copies them. Its volumes are held in a name of their own, so that they stay mounted when the
+// container ends meanwhile.
+
+import { mkdir } from "node:fs/promises";
+import { join } from "node:path";
+import { ROOT_PARTS } from "../../container/files.ts";
+import { withVolumes } from "../../container/volumes.ts";
+import { type EngineParts, longId } from "../parts.ts";
+import type { ContainerView, HeldContainer } from "../types.ts";
+
+export async function holdFiles(
+  parts: EngineParts,
+  { config, dir, id: title, imageId }: ContainerView,
+  signal: AbortSignal,
+): Promise<Omit<HeldContainer, "running">> {
+  const { random, volumes } = parts;
+  const image = await parts.image(imageId);
+  for (const part of ROOT_PARTS) await mkdir(join(dir, part), { recursive: true, mode: 0o755 });
+  const id = longId(random);
+  const release = (): Promise<void> => volumes.forget(id, parts.signal);
+  volumes.keep({ containerId: id, task: title, volumes: [], hasEnded: true });
+  // What somebody has emptied is not filled again by a look at it.
+  const mounts = config.container.mounts.map((mount) => ({ ...mount, volumeNoCopy: true }));
+  try {
+    const { spec } = await withVolumes(
+      { id, title, spec: { ...config.container, mounts } },
+      { image, volumes },
+      signal,
+    );
+    return { dir, image, mounts: spec.mounts, release };
+  } catch (error) {
+    await release();
+    throw error;
+  }
+}

@@ -1,0 +1,272 @@
+// What can be done with a container whoever runs it: signals, pausing, streams, commands, waiting; and its events. Its owner tells when it
+// starts, ends and is removed.
+
+import type { Container, LogLineRecord } from "../../../native/index.ts";
+import { withDeadline } from "../../../proto/base/abort.ts";
+import { isSwarmError } from "../../../proto/base/errors.ts";
+import { signalNumber } from "../../../proto/base/signals.ts";
+import { Mount_Type } from "../../../proto/gen/specs.ts";
+import { DEFAULTS } from "../../../proto/model/defaults.ts";
+import { CLEANUP_MS_MAX } from "../../container/unit.ts";
+import { conflict, invalid, noSuchContainer } from "../errors.ts";
+import { type EngineParts, longId } from "../parts.ts";
+import type {
+  Attachment,
+  ContainerView,
+  EngineExec,
+  ExecConfig,
+  LogsOptions,
+  StopOptions,
+  TerminalSize,
+  WaitCondition,
+  WaitResult,
+} from "../types.ts";
+import { Attached } from "./attachment.ts";
+import { Exec } from "./exec.ts";
+import { logsUntil } from "./logs.ts";
+import { Waiters } from "./waiters.ts";
+
+export const SIGKILL = 9;
+export const SIGTERM = 15;
+/** Of a container that nobody saw end, as with Docker. */
+export const LOST_EXIT_CODE = 255;
+/** How long a container waits for a reader that takes nothing. One who was there before the start is who the output is for. */
+const PATIENCE_MS = { early: 3_600_000, late: 30_000 } as const;
+/** A timer takes no more; a longer grace is one without end. */
+const TIMER_MS_MAX = 2 ** 31 - 1;
+
+export class Live {
+  readonly #parts: EngineParts;
+  readonly #view: () => ContainerView;
+  readonly #ends = new Waiters();
+  readonly #removal = new Waiters();
+  /** They wait for the next run. */
+  readonly #early = new Set<Attached>();
+  #running: Container | undefined;
+  #isPaused = false;
+  #isRemoved = false;
+
+  constructor(parts: EngineParts, view: () => ContainerView) {
+    this.#parts = parts;
+    this.#view = view;
+  }
+
+  get running(): Container | undefined {
+    return this.#running;
+  }
+
+  /** Undefined: it does not run. */
+  get status(): "running" | "paused" | undefined {
+    if (this.#running === undefined) return undefined;
+    return this.#isPaused ? "paused" : "running";
+  }
+
+  get isRemoved(): boolean {
+    return this.#isRemoved;
+  }
+
+  get stopSignal(): number {
+    return signalNumber(this.#view().config.container.stopSignal) ?? SIGTERM;
+  }
+
+  /** Joins those who attached early to a container whose program is about to run. */
+  async connect(container: Container): Promise<void> {
+    const patienceMs = this.#running === undefined ? PATIENCE_MS.early : PATIENCE_MS.late;
+    for (const attached of this.#early) {
+      this.#early.delete(attached);
+      await container.attach({ stdin: true, patienceMs }, this.#parts.signal).then(
+        (session) => attached.connect(session),
+        () => attached.close(),
+      );
+    }
+  }
+
+  /** The run that they waited for does not come. */
+  dismiss(): void {
+    for (const attached of this.#early) attached.close();
+  }
+
+  /** An earlier daemon started it. */
+  adopted(container: Container): void {
+    this.#running = container;
+    this.#isPaused = container.isPaused();
+  }
+
+  started(container: Container): void {
+    this.#running = container;
+    // Who came during the start.
+    void this.connect(container);
+    this.#publishUses({ network: "connect", volume: "mount" });
+    this.publish("start");
+  }
+
+  /** Its view has the exit code by now. Also for a restart that is called off. */
+  ended(): void {
+    const hasRun = this.#running !== undefined;
+    this.#running = undefined;
+    this.#isPaused = false;
+    const { state } = this.#view();
+    this.#ends.tell(state);
+    if (!hasRun) return;
+    if (state.oomKilled) this.publish("oom");
+    this.#publishUses({ network: "disconnect", volume: "unmount" });
+    const seconds = Math.max(0, Math.floor((state.finishedAtMs - state.startedAtMs) / 1_000));
+    this.publish("die", { exitCode: String(state.exitCode), execDuration: String(seconds) });
+  }
+
+  removed(): void {
+    const view = this.#view();
+    this.#isRemoved = true;
+    this.#parts.directory.delete(view);
+    this.#parts.execs.forget(view.id);
+    this.dismiss();
+    this.#ends.tell(view.state);
+    this.#removal.tell(view.state);
+  }
+
+  /** Those who wait for its removal hear why it does not come. */
+  notRemoved(): void {
+    this.#removal.tell(this.#view().state);
+  }
+
+  healthChanged(): void {
+    this.publish(`health_status: ${this.#view().state.health?.status ?? "none"}`);
+  }
+
+  publish(action: string, more: Readonly<Record<string, string>> = {}): void {
+    const { config, id, name } = this.#view();
+    const attributes = { ...config.container.labels, image: config.container.image, name, ...more };
+    this.#parts.events.publish({ type: "container", action, id, attributes });
+  }
+
+  publishNetwork(action: string, { name, networkId }: { readonly name: string; readonly networkId: string }): void {
+    const attributes = { container: this.#view().id, name };
+    this.#parts.events.publish({ type: "network", action, id: networkId, attributes });
+  }
+
+  wait(condition: WaitCondition, signal: AbortSignal): Promise<WaitResult> {
+    const { error, exitCode, status } = this.#view().state;
+    const isStill = this.#running === undefined && status !== "restarting";
+    if (this.#isRemoved || (condition === "not-running" && isStill)) return Promise.resolve({ exitCode, error });
+    return (condition === "removed" ? this.#removal : this.#ends).wait(signal);
+  }
+
+  /** Settles when this run has ended. */
+  async stop(options: StopOptions): Promise<void> {
+    const container = this.#running;
+    if (container === undefined) return;
+    const graceMs = options.graceMs ?? this.#view().config.container.stopGraceMs ?? DEFAULTS.stopGraceMs;
+    await this.#send(container, options.signalNumber ?? this.stopSignal);
+    await this.thaw();
+    try {
+      await this.#untilEnded(container, graceMs);
+    } catch (error) {
+      if (!isSwarmError(error, "DeadlineExceeded")) throw error;
+      if (this.#running === container) await this.kill(SIGKILL);
+    }
+    this.publish("stop");
+  }
+
+  async kill(number: number): Promise<void> {
+    const container = this.need();
+    await this.#send(container, number);
+    if (number === SIGKILL || number === this.stopSignal) await this.thaw();
+    if (number === SIGKILL) await this.#untilEnded(container, CLEANUP_MS_MAX);
+  }
+
+  async pause(): Promise<void> {
+    const container = this.need();
+    if (this.#isPaused) throw conflict(`container ${container.id} is already paused`);
+    await container.pause(this.#parts.signal);
+    this.#isPaused = this.#running === container;
+    this.publish("pause");
+  }
+
+  async unpause(): Promise<void> {
+    if (!this.#isPaused) throw conflict(`Container ${this.#view().id} is not paused`);
+    await this.thaw();
+    this.publish("unpause");
+  }
+
+  /** One that is paused takes no signal. */
+  async thaw(): Promise<void> {
+    if (!this.#isPaused) return;
+    await this.#running?.unpause(this.#parts.signal);
+    this.#isPaused = false;
+  }
+
+  async attach(wanted: { readonly stdin: boolean }): Promise<Attachment> {
+    const { config, id } = this.#view();
+    if (this.#isRemoved) throw noSuchContainer(id);
+    if (this.#isPaused) throw conflict(`container ${id} is paused, unpause the container before attach`);
+    const stdin = wanted.stdin && config.options.openStdin;
+    const endsInput = stdin && config.options.stdinOnce && !config.container.tty;
+    const attached: Attached = new Attached({ stdin, endsInput, onClose: () => void this.#early.delete(attached) });
+    this.#early.add(attached);
+    this.publish("attach");
+    if (this.#running !== undefined) await this.connect(this.#running);
+    return attached;
+  }
+
+  resize(size: TerminalSize): void {
+    this.need().resize(size);
+    this.publish("resize", { height: String(size.rows), width: String(size.columns) });
+  }
+
+  logs(options: LogsOptions, signal: AbortSignal): AsyncIterable<LogLineRecord> {
+    const path = this.#view().logPath;
+    if (path === "") throw conflict("configured logging driver does not support reading");
+    const run = this.#running;
+    const follow = options.follow && run !== undefined;
+    return logsUntil(
+      { ...options, path, follow, clock: this.#parts.clock, ended: () => this.#running !== run },
+      signal,
+    );
+  }
+
+  createExec(config: ExecConfig): EngineExec {
+    const container = (): Container => {
+      if (this.#isPaused) throw conflict(`Container ${this.#view().id} is paused, unpause the container before exec`);
+      return this.need();
+    };
+    const containerId = container().id;
+    if (config.args.length === 0) throw invalid("No exec command specified");
+    const id = longId(this.#parts.random);
+    const exec = new Exec({ id, containerId, config, container, publish: this.publish.bind(this) });
+    this.#parts.execs.add(exec);
+    this.publish(`exec_create: ${config.args.join(" ")}`, { execID: id });
+    return exec;
+  }
+
+  /** Throws FailedPrecondition unless it runs. */
+  need(): Container {
+    if (this.#running !== undefined) return this.#running;
+    const { id, state } = this.#view();
+    if (state.status === "restarting")
+      throw conflict(`Container ${id} is restarting, wait until the container is running`);
+    throw conflict(`container ${id} is not running`);
+  }
+
+  #send(container: Container, number: number): Promise<void> {
+    this.publish("kill", { signal: String(number) });
+    return container.kill(number, this.#parts.signal);
+  }
+
+  async #untilEnded(container: Container, ms: number): Promise<void> {
+    const { clock, signal: parent } = this.#parts;
+    if (this.#running !== container) return;
+    const what = `the end of container ${container.id}`;
+    if (ms < 0 || ms > TIMER_MS_MAX) await this.#ends.wait(parent);
+    else await withDeadline({ clock, ms, what, parent }, (soon) => this.#ends.wait(soon));
+  }
+
+  #publishUses(actions: { readonly network: string; readonly volume: string }): void {
+    const { config, id, networks } = this.#view();
+    for (const network of networks) this.publishNetwork(actions.network, network);
+    for (const { readOnly, source, target, type } of config.container.mounts) {
+      if (type !== Mount_Type.VOLUME) continue;
+      const attributes = { container: id, driver: "local", destination: target, "read/write": String(!readOnly) };
+      this.#parts.events.publish({ type: "volume", action: actions.volume, id: source, attributes });
+    }
+  }
+}

@@ -1,0 +1,19 @@
+// Those who wait for a container's end or for its removal.
+
+import { abortable } from "../../../proto/base/abort.ts";
+import type { WaitResult } from "../types.ts";
+
+export class Waiters {
+  readonly #waiting = new Set<(result: WaitResult) => void>();
+
+  /** Until the next `tell`. */
+  wait(signal: AbortSignal): Promise<WaitResult> {
+    const { promise, resolve } = Promise.withResolvers<WaitResult>();
+    this.#waiting.add(resolve);
+    return abortable(promise, signal).finally(() => this.#waiting.delete(resolve));
+  }
+
+  tell({ error, exitCode }: WaitResult): void {
+    for (const resolve of this.#waiting) resolve({ error, exitCode });
+  }
+}

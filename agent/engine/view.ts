@@ -1,0 +1,47 @@
+// What is shown of a container beside its own facts: its networks and ports, and where its mounts and its log lie.
+
+import { join } from "node:path";
+import { NetworkPlace } from "../../proto/gen/containers.ts";
+import { ContainerStatus_Health as Health } from "../../proto/gen/objects.ts";
+import { Mount_Type } from "../../proto/gen/specs.ts";
+import { LOG_FILE } from "../container/files.ts";
+import type { HealthState } from "../container/health-state.ts";
+import type { EngineParts } from "./parts.ts";
+import type { ContainerView, HealthView } from "./types.ts";
+
+const UNCONNECTED = { id: "", address: "", addressV6: "", gateway: "", gatewayV6: "", mac: "", dnsNames: [] };
+
+const HEALTH = { [Health.STARTING]: "starting", [Health.HEALTHY]: "healthy", [Health.UNHEALTHY]: "unhealthy" } as const;
+
+export function healthView({ failures, health }: HealthState, log: HealthView["log"]): HealthView | undefined {
+  return health === Health.NONE ? undefined : { status: HEALTH[health], failingStreak: failures, log };
+}
+
+export function viewOf(
+  { execs, network, volumes }: EngineParts,
+  facts: Omit<ContainerView, "networks" | "ports" | "mounts" | "execIds" | "logPath">,
+  networkNames: Readonly<Record<string, string>>,
+): ContainerView {
+  const { config, dir, id } = facts;
+  const { endpoints, ports } = network.connectionsOf(id);
+  const connected = endpoints.map(({ networkName: name, ...endpoint }) => {
+    const place = config.places.find((each) => each.network === endpoint.networkId);
+    return { ...endpoint, name, place: place ?? NetworkPlace.create({ network: endpoint.networkId }) };
+  });
+  const others = config.places
+    .filter((place) => !connected.some((each) => each.place === place))
+    .map((place) => {
+      const name = networkNames[place.network] ?? network.nameOf(place.network) ?? place.network;
+      return { ...UNCONNECTED, name, networkId: place.network, place };
+    });
+  return {
+    ...facts,
+    networks: [...connected, ...others],
+    ports,
+    mounts: config.container.mounts.map((mount) => {
+      return { mount, path: mount.type === Mount_Type.VOLUME ? volumes.folderOf(mount.source) : mount.source };
+    }),
+    execIds: execs.idsOf(id),
+    logPath: config.container.logDriver === "none" ? "" : join(dir, LOG_FILE),
+  };
+}

@@ -1,0 +1,32 @@
+// A task's container as the engine shows it: with the name and the labels that Docker gives, which people's filters and tools look for.
+
+import { ContainerConfig, NetworkPlace } from "../../proto/gen/containers.ts";
+import type { WholeTask } from "../../proto/model/objects.ts";
+import { taskName } from "../../proto/model/task-name.ts";
+import { wholeConfig } from "../engine/config.ts";
+import type { Guest } from "../engine/guest.ts";
+import type { WholeConfig } from "../engine/types.ts";
+import { type NodeFacts, filledIn } from "./fill-in.ts";
+
+export function guestOf(task: WholeTask, node: NodeFacts): Omit<Guest, "unit" | "health" | "quiesce"> {
+  const name = `${taskName(task)}.${task.id}`;
+  const { createdAtMs } = task.meta;
+  const startedAtMs = task.runningAtMs || task.status.atMs;
+  return { name, createdAtMs, startedAtMs, config: () => configOf(filledIn(task, node), name) };
+}
+
+function configOf(task: WholeTask, name: string): WholeConfig {
+  const { container, limits } = task.spec;
+  const labels = {
+    ...container.labels,
+    "com.docker.swarm.node.id": task.nodeId,
+    "com.docker.swarm.service.id": task.serviceId,
+    "com.docker.swarm.service.name": task.serviceName,
+    "com.docker.swarm.task": "",
+    "com.docker.swarm.task.id": task.id,
+    "com.docker.swarm.task.name": name,
+  };
+  const places = task.networks.map(({ networkId }) => NetworkPlace.create({ network: networkId }));
+  const plain = ContainerConfig.create({ networkMode: "bridge" });
+  return wholeConfig({ ...plain, container: { ...container, labels }, limits, places });
+}

@@ -1,0 +1,162 @@
+// People's containers from their making to their removal, on the real kernel.
+
+import assert from "node:assert/strict";
+import { existsSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { text } from "node:stream/consumers";
+import { after, test } from "node:test";
+import { openCgroups } from "../../native/index.ts";
+import { RestartRule_Condition as Condition } from "../../proto/gen/containers.ts";
+import { HealthConfig, Mount, Mount_Type } from "../../proto/gen/specs.ts";
+import { eventually } from "../support/eventually.ts";
+import { NEVER, exec, execOf, logOf, openEngine } from "./support/engine.ts";
+import { makeTestBed } from "./support/tiny-root.ts";
+
+const bed = makeTestBed();
+const { close, create, engine, run, volumes } = await openEngine(bed, "state");
+const FORCE = { force: true, volumes: true };
+const IDLE = "exec sleep 600";
+
+after(async () => {
+  await Promise.all(engine.list().map((container) => container.remove(FORCE)));
+  close();
+  await openCgroups().removeTree(bed.cgroupParent, NEVER);
+  bed.remove();
+  assert.deepEqual([...engine.imagesInUse()], []);
+});
+
+function actionsOf({ id }: { readonly id: string }): string {
+  return engine.events
+    .past()
+    .filter((event) => event.id === id)
+    .map(({ action }) => action)
+    .join(" ");
+}
+
+test("who attaches and waits before the start misses nothing of a container that removes itself", async () => {
+  const options = { openStdin: true, stdinOnce: true };
+  const container = await create("echo $FROM; cat; echo bad >&2; exit 3", { autoRemove: true, options });
+  const attached = await container.attach({ stdin: true }, NEVER);
+  const written = attached.write(Buffer.from("in")).then(() => attached.endInput());
+  const removed = container.wait("removed", NEVER);
+  await Promise.all([container.start(), written]);
+  assert.deepEqual(await Promise.all([text(attached.stdout), text(attached.stderr)]), ["image\nin", "bad\n"]);
+  assert.deepEqual(await removed, { exitCode: 3, error: "" });
+  assert.throws(() => engine.find(container.id), /No such container/);
+  assert.equal(actionsOf(container), "create attach start die destroy");
+  assert.equal(existsSync(container.view().dir), false);
+});
+
+test("files and log stay from one run to the next, and the image stays in use", async () => {
+  const container = await run("echo x >> /runs; wc -l < /runs");
+  await container.wait("not-running", NEVER);
+  assert.deepEqual(await Promise.all([container.start(), container.start()]), [true, false]);
+  assert.deepEqual(await logOf(container), ["1", "2"]);
+  assert.equal(await container.stop({}), false);
+  assert.equal(container.view(), container.view());
+  assert.equal(engine.imagesInUse().get("sha256:1"), engine.list().length);
+});
+
+test("a start that fails says why and lets go of who attached", async () => {
+  const container = await create("", { container: { args: ["nothing"] } });
+  const { stdout } = await container.attach({ stdin: false }, NEVER);
+  await assert.rejects(container.start(), { code: "InvalidArgument", message: /executable file not found/ });
+  assert.equal(await text(stdout), "");
+  assert.partialDeepStrictEqual(container.view().state, { status: "created", exitCode: 127 });
+});
+
+test("a name is given once, and is free after a refusal, a renaming and a removal", async () => {
+  const mounts = [
+    Mount.create({ type: Mount_Type.VOLUME, target: "/v" }),
+    Mount.create({ source: join(bed.base, "none"), target: "/b" }),
+  ];
+  await assert.rejects(create("", { name: "one", container: { mounts } }), /bind source path does not exist/);
+  assert.deepEqual(volumes.list(), []);
+  const [first] = await Promise.all([
+    create("", { name: "/one" }),
+    assert.rejects(create("", { name: "one" }), /already in use/),
+  ]);
+  await assert.rejects(first.rename("a b"), /Invalid container name/);
+  await first.rename("two");
+  const second = await create("", { name: "one" });
+  await assert.rejects(second.rename("two"), /already in use/);
+  await first.remove(FORCE);
+  await second.rename("two");
+  for (const ref of ["two", "/two", second.id.slice(0, 12)]) assert.equal(engine.find(ref), second);
+});
+
+test("a kill overtakes a stop without end, and a paused container can be stopped", async () => {
+  const container = await run(IDLE);
+  await assert.rejects(container.remove({ force: false, volumes: false }), /container is running/);
+  await Promise.all([container.stop({ graceMs: -1 }), container.kill(9)]);
+  await assert.rejects(container.kill(9), /is not running/);
+  await container.start();
+  await container.pause();
+  assert.throws(() => container.createExec(execOf("true")), /is paused/);
+  await container.stop({ graceMs: 0 });
+  assert.partialDeepStrictEqual(container.view().state, { status: "exited", exitCode: 137, pid: 0 });
+});
+
+test("a restart does not remove a container that removes itself", async () => {
+  const container = await run(IDLE, { autoRemove: true });
+  assert.equal(await exec(container, "sh", "-c", "echo kept > /note; exit 4"), "4");
+  await container.restart({ graceMs: 0 });
+  assert.equal(await exec(container, "cat", "/note"), "0 kept");
+  assert.match(await exec(container, "nothing"), /^127 exec failed: .*not found/);
+});
+
+test("on-failure gives up after its retries, and a stop ends the restarts of always", async () => {
+  const failing = await run("echo ran; exit 1", { restart: { condition: Condition.ON_FAILURE, maxRetries: 2 } });
+  const always = await run("true", { restart: { condition: Condition.ALWAYS, maxRetries: 0 } });
+  await eventually(() => failing.view().state.status === "exited" && always.view().state.restarts > 1);
+  assert.deepEqual(await logOf(failing), ["ran", "ran", "ran"]);
+  assert.equal(await always.stop({}), true);
+  assert.equal(always.view().state.status, "exited");
+});
+
+test("an unhealthy container runs on and recovers", async () => {
+  const healthcheck = HealthConfig.create({
+    test: ["CMD", "cat", "/well"] as readonly string[],
+    intervalMs: 20,
+    retries: 2,
+  });
+  const container = await run(IDLE, { container: { healthcheck } });
+  await eventually(() => container.view().state.health?.status === "unhealthy");
+  await exec(container, "touch", "/well");
+  await eventually(() => container.view().state.health?.status === "healthy");
+  assert.match(actionsOf(container), /health_status: unhealthy .* health_status: healthy/);
+  await container.remove(FORCE);
+});
+
+test("a volume without a name goes with the last container that has it, and only when that is asked", async () => {
+  const mounts = [{ target: "/own" }, { source: "named", target: "/named" }].map((each) =>
+    Mount.create({ ...each, type: Mount_Type.VOLUME }),
+  );
+  const first = await run("echo data > /own/file", { container: { mounts } });
+  await first.wait("not-running", NEVER);
+  await volumes.reconcile(new Set(), NEVER);
+  await assert.rejects(volumes.remove("named", NEVER), /in use/);
+  const second = await create("cat /own/file; touch /own/file", { volumesFrom: [`${first.id}:ro`] });
+  await first.remove(FORCE);
+  await second.start();
+  assert.deepEqual((await logOf(second)).toSorted(), ["data", "touch: /own/file: Read-only file system"]);
+  await second.remove(FORCE);
+  assert.deepEqual(
+    volumes.list().map(({ name }) => name),
+    ["named"],
+  );
+  await (await create("", { container: { mounts } })).remove({ force: false, volumes: false });
+  assert.equal(volumes.list().length, 2);
+});
+
+test("a removal waits for who holds the files", async () => {
+  const container = await run("echo here > /file");
+  await container.wait("not-running", NEVER);
+  const held = await container.hold(NEVER);
+  const removing = container.remove(FORCE);
+  await eventually(() => container.view().state.status === "removing");
+  assert.equal(readFileSync(join(held.dir, "upper/file"), "utf8"), "here\n");
+  await held.release();
+  await removing;
+  await assert.rejects(container.start(), /No such container/);
+});

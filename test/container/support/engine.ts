@@ -1,0 +1,104 @@
+// An engine on a test's ground: the real runtime and volumes, one image, and no network, which has tests of its own.
+
+import { join } from "node:path";
+import { text } from "node:stream/consumers";
+import {
+  ContainerEngine,
+  type EngineContainer,
+  type EngineOptions,
+  EventBus,
+  type ExecConfig,
+  LocalVolumes,
+  createCompose,
+} from "../../../agent/index.ts";
+import { openContainerRuntime } from "../../../native/index.ts";
+import { systemClock as clock } from "../../../proto/base/clock.ts";
+import { silentLogger as logger } from "../../../proto/base/log.ts";
+import { systemRandom as random } from "../../../proto/base/random.ts";
+import { ContainerConfig } from "../../../proto/gen/containers.ts";
+import { noNetwork } from "./executor.ts";
+import type { TestBed } from "./tiny-root.ts";
+
+export const NEVER: AbortSignal = new AbortController().signal;
+
+const network: EngineOptions["network"] = {
+  ...noNetwork,
+  resolve: (name) => Promise.resolve({ id: name, name, driver: "bridge" }),
+  check: (places) => Promise.resolve(places),
+  nameOf: (id) => id,
+  change: (wires, signal) => noNetwork.reserve(wires, signal),
+  connectionsOf: () => ({ endpoints: [], ports: [] }),
+  hostGateway: () => Promise.resolve("192.0.2.1"),
+};
+
+type Asked = Partial<Omit<ContainerConfig, "container" | "options">> & {
+  readonly name?: string;
+  readonly volumesFrom?: readonly string[];
+  readonly owner?: "build";
+  readonly container?: Partial<ContainerConfig["container"]>;
+  readonly options?: Partial<ContainerConfig["options"]>;
+};
+
+export interface TestEngine {
+  readonly engine: ContainerEngine;
+  readonly volumes: LocalVolumes;
+  readonly create: (script: string, asked?: Asked) => Promise<EngineContainer>;
+  readonly run: (script: string, asked?: Asked) => Promise<EngineContainer>;
+  /** As when the daemon ends. */
+  readonly close: () => void;
+}
+
+/** With the same `state`, as the daemon's next start. */
+export async function openEngine(bed: TestBed, state: string): Promise<TestEngine> {
+  const stopping = new AbortController();
+  const image = { id: "sha256:1", config: { config: { Env: ["FROM=image"] } }, layers: [bed.layer] };
+  const volumes = new LocalVolumes({ dir: join(bed.base, state, "volumes"), clock, random, logger });
+  const engine = new ContainerEngine({
+    ...{ clock, logger, network, random, volumes },
+    runtime: openContainerRuntime({ clock }),
+    images: { provide: () => Promise.resolve(image) },
+    image: () => Promise.resolve(image),
+    compose: createCompose({}),
+    hostname: "w1",
+    dir: join(bed.base, state, "engine"),
+    runDir: bed.runDir,
+    cgroupParent: bed.cgroupParent,
+    events: new EventBus(clock),
+    signal: stopping.signal,
+  });
+  await volumes.open();
+  await engine.open();
+  const create: TestEngine["create"] = (script, asked = {}) => {
+    const container = { image: "tiny", args: ["sh", "-c", script], ...asked.container };
+    const config = ContainerConfig.create({ ...asked, container } as ContainerConfig);
+    return engine.create({ name: "", ...asked, config }, NEVER);
+  };
+  const run: TestEngine["run"] = async (script, asked) => {
+    const container = await create(script, asked);
+    await container.start();
+    return container;
+  };
+  return { engine, volumes, create, run, close: () => stopping.abort() };
+}
+
+/** All of it, once this run has ended. */
+export async function logOf(container: EngineContainer): Promise<readonly string[]> {
+  const all = { follow: true, tail: undefined, sinceMs: 0, untilMs: 0, stdout: true, stderr: true };
+  const lines: string[] = [];
+  for await (const record of container.logs(all, NEVER))
+    lines.push(record.kind === "line" ? record.data.toString() : "lost");
+  return lines;
+}
+
+export function execOf(...args: string[]): ExecConfig {
+  const streams = { tty: false, stdin: false, stdout: true, stderr: true, size: undefined };
+  return { ...streams, args, env: [], cwd: "", user: "", privileged: false, detachKeys: "" };
+}
+
+/** Exit code and output. */
+export async function exec(container: EngineContainer, ...args: string[]): Promise<string> {
+  const made = container.createExec(execOf(...args));
+  const { stderr, stdout } = await made.start({}, NEVER);
+  const said = await Promise.all([text(stdout), text(stderr)]);
+  return `${made.view().exitCode} ${said.join("")}`.trim();
+}
