@@ -6,7 +6,7 @@ import type { ContainerSpec } from "../gen/specs.ts";
 
 /** "local" keeps what "json-file" keeps, in the same form. */
 export const LOG_DRIVERS: readonly string[] = ["json-file", "local", "none"];
-const OPTIONS: readonly string[] = ["max-size", "max-file"];
+export const LOG_OPTIONS: readonly string[] = ["max-size", "max-file"];
 const SIZE_BYTES = { default: 10_485_760, min: 65_536, max: 2 ** 40 } as const;
 const FILES = { default: 5, max: 1_000 } as const;
 
@@ -26,11 +26,11 @@ export function logBounds({ logDriver, logOptions }: Spec): LogBounds | undefine
   if (!LOG_DRIVERS.includes(driver))
     throw invalid(`log driver "${driver}" is not known: there are ${LOG_DRIVERS.join(", ")}`);
   for (const key of Object.keys(logOptions))
-    if (!OPTIONS.includes(key) || driver === "none")
+    if (!LOG_OPTIONS.includes(key) || driver === "none")
       throw invalid(
         driver === "none"
           ? `log driver none takes no options, and "${key}" was given`
-          : `unknown log opt "${key}" for ${driver} log driver: there are ${OPTIONS.join(", ")}`,
+          : `unknown log opt "${key}" for ${driver} log driver: there are ${LOG_OPTIONS.join(", ")}`,
       );
   if (driver === "none") return undefined;
   const { "max-file": files, "max-size": size } = logOptions;

@@ -1,0 +1,20 @@
+// `stack config`: compose files after merging and interpolation.
+// It needs no daemon.
+
+import type { Command } from "commander";
+import { type Context, print, warn } from "../context.ts";
+import { type FileOptions, addFileOptions, readProject } from "./files.ts";
+
+export function addConfig(stack: Command, context: Context): void {
+  addFileOptions(stack.command("config"))
+    .description("Outputs the final config file, after doing merges and interpolations")
+    .option("--skip-interpolation", "Skip interpolation and output only merged config")
+    .action(async (options: FileOptions) => {
+      const project = await readProject(context, options);
+      const { printProject } = await import("../../compose/print.ts");
+      const { dialect, doubts, warnings } = project.reading;
+      // `docker stack config` is silent about variables that are not set; Compose is not.
+      for (const line of [...warnings.lines(), ...(dialect === "compose" ? doubts.lines() : [])]) warn(context, line);
+      print(context, printProject(project));
+    });
+}

@@ -1,0 +1,53 @@
+// The flags that name a stack's files, and what the verbs get of them. The reader of compose files, and the yaml package with it, is
+// loaded only when a verb reads.
+
+import { resolve } from "node:path";
+import { addAbortSignal } from "node:stream";
+import type { Command } from "commander";
+import type { StackSpec } from "../../../proto/gen/stacks.ts";
+import type { Project } from "../../compose/load.ts";
+import { type Context, warn } from "../context.ts";
+import { collect } from "../options.ts";
+import { diskFiles, readInput } from "./disk.ts";
+
+export interface FileOptions {
+  readonly composeFile?: readonly string[];
+  readonly envFile?: readonly string[];
+  readonly profile?: readonly string[];
+  readonly skipInterpolation?: boolean;
+}
+
+export function addFileOptions(command: Command): Command {
+  return command
+    .option("-c, --compose-file <strings>", 'Path to a Compose file, or "-" to read from stdin', collect)
+    .option("--env-file <list>", "Read variables for interpolation from a file, such as .env", collect)
+    .option("--profile <strings>", "Take the services of a profile too", collect);
+}
+
+export async function readProject(context: Context, options: FileOptions, name?: string): Promise<Project> {
+  const { loadProject } = await import("../../compose/load.ts");
+  const parted = (given: readonly string[] = []): readonly string[] => given.flatMap((each) => each.split(","));
+  const paths = parted(options.composeFile).filter((path) => path !== "");
+  const stdin = paths.includes("-") ? await readInput(addAbortSignal(context.signal, context.stdin)) : undefined;
+  return loadProject({
+    paths,
+    envFiles: options.envFile ?? [],
+    profiles: parted(options.profile),
+    interpolates: options.skipInterpolation !== true,
+    name,
+    cwd: resolve(),
+    env: context.env,
+    files: diskFiles(stdin),
+  });
+}
+
+/** Prints what cannot be honoured. Throws SwarmError, which names the file and the line. */
+export async function readStack(context: Context, name: string, options: FileOptions): Promise<StackSpec> {
+  const project = await readProject(context, options, name);
+  // First: a variable that is not set is often why the rest fails.
+  for (const doubt of project.reading.doubts.lines()) warn(context, doubt);
+  const { stackOf } = await import("../../compose/stack/stack.ts");
+  const { spec, notes } = stackOf(project, name);
+  for (const note of notes) warn(context, note);
+  return spec;
+}

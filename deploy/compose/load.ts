@@ -1,0 +1,81 @@
+// Compose files as a project. They are read by the rules of `docker stack`; what those refuse is read again by the rules of today's
+// Compose, whose error is the one that the user sees. It knows nothing of specs.
+
+import { basename, dirname, resolve } from "node:path";
+import { SwarmError, isSwarmError } from "../../proto/base/errors.ts";
+import { Notes } from "./notes.ts";
+import { refusal, said } from "./place.ts";
+import { type Combining, combineForCompose, combineForStack } from "./project/combine.ts";
+import { withEnvFiles } from "./project/environment.ts";
+import { checkProject, settleResources } from "./project/references.ts";
+import { type Source, Sources } from "./project/sources.ts";
+import type { Dialect, Files, Reading, Variables } from "./reading.ts";
+import { member } from "./schema/field.ts";
+import { text } from "./schema/values.ts";
+import type { Model } from "./types.ts";
+
+export interface Request {
+  /** As they were typed; "-" is the standard input. */
+  readonly paths: readonly string[];
+  readonly envFiles: readonly string[];
+  readonly profiles: readonly string[];
+  readonly interpolates: boolean;
+  /** Of the stack, where one is named. */
+  readonly name?: string | undefined;
+  readonly cwd: string;
+  readonly env: Variables;
+  readonly files: Files;
+}
+
+export interface Project {
+  readonly model: Model;
+  readonly reading: Reading;
+}
+
+const VALUES_MAX = 500_000;
+
+/** Throws SwarmError, which names the file and the line. */
+export function loadProject(request: Request): Project {
+  if (request.paths.length === 0) throw refusal(undefined, "Specify a Compose file (with --compose-file)");
+  const sources = new Sources(request.files, request.cwd);
+  const files = request.paths.map((path) => ({ path: path === "-" ? path : resolve(request.cwd, path) }));
+  try {
+    const how = begin(request, sources, "stack");
+    return { model: settleResources(combineForStack(files, how), { keepsUnused: true }), reading: how.reading };
+  } catch (error) {
+    if (!isSwarmError(error, "InvalidArgument", "NotFound")) throw error;
+  }
+  const how = begin(request, sources, "compose");
+  const env = { COMPOSE_PROJECT_NAME: request.name ?? projectName(files, how), ...how.reading.env };
+  const reading = { ...how.reading, env };
+  const model = combineForCompose(files, { ...how, reading });
+  checkProject(model);
+  return { model: settleResources(model, { keepsUnused: false }), reading };
+}
+
+function begin(request: Request, sources: Sources, dialect: Dialect): Combining {
+  const { cwd, files, interpolates } = request;
+  const folder = dirname(resolve(cwd, request.paths[0] ?? "-"));
+  const notes = { warnings: new Notes(), doubts: new Notes() };
+  const reading = { dialect, files, env: request.env, interpolates, folder, ...notes, spend: budget() };
+  const envFiles = request.envFiles.map((path) => ({ path, absolute: resolve(cwd, path) }));
+  const env = withEnvFiles(envFiles, reading);
+  const profiles = request.profiles.length > 0 ? request.profiles : (env["COMPOSE_PROFILES"]?.split(",") ?? []);
+  return { sources, reading: { ...reading, env }, profiles: profiles.map((name) => name.trim()), above: [] };
+}
+
+function budget(): Reading["spend"] {
+  let left = VALUES_MAX;
+  return (at, values) => {
+    left -= values;
+    if (left >= 0) return;
+    const sentence = `with aliases, ranges, variables and includes written out, the files have more than ${VALUES_MAX} values`;
+    throw new SwarmError("ResourceExhausted", said(at, sentence));
+  };
+}
+
+function projectName(files: readonly Source[], { sources, reading }: Combining): string {
+  const roots = files.flatMap((file) => sources.roots(file, reading));
+  const written = roots.flatMap((root) => member(root, "name") ?? []).at(-1);
+  return (written === undefined ? basename(reading.folder) : text(written)).toLowerCase().replace(/[^\w-]/g, "");
+}

@@ -1,0 +1,70 @@
+// A project as `docker stack config` prints it: long forms, names sorted, and nothing that is empty, zero or false unless that differs
+// from not being said. Files of today's Compose are printed with $ as $$, as Compose does, so that they can be read again.
+
+import { stringify } from "yaml";
+import type { Project } from "./load.ts";
+import { ORIGIN, isMapping, mapNamed, sortedBy } from "./place.ts";
+import type { Reading } from "./reading.ts";
+import { SERVICE_KEYS } from "./schema/service.ts";
+import type { Service } from "./types.ts";
+
+const TOP_KEYS = ["version", "name", "services", "networks", "volumes", "secrets", "configs"];
+
+/** Ends of the paths at which an empty value is printed. */
+const ALWAYS = new RegExp(
+  `(${[
+    "^\\.services",
+    "\\.x-.*",
+    "\\.(init|replicas|parallelism|max_attempts|stop_grace_period|healthcheck|logging|limits|reservations)",
+    "\\.(update_config|rollback_config|restart_policy|discrete_resource_spec)",
+    "\\.healthcheck\\.(timeout|interval|retries|start_period|start_interval)",
+    "\\.restart_policy\\.(delay|window)",
+    "\\.(secrets|configs)\\.mode",
+    "\\.volumes\\.(bind|volume|tmpfs)",
+  ].join("|")})$`,
+);
+const WITH_COMPOSE =
+  /\.(command|entrypoint|required|content|scale|soft|hard|mem_swappiness|create_host_path|enable_ipv4)$/;
+/** What a deploy heeds, and `docker stack config` leaves out. */
+const ONLY_WITH_COMPOSE = /\.(host_ip|bind\.(create_host_path|recursive|selinux)|volume\.labels|tmpfs\.mode)$/;
+
+export function printProject({ model, reading }: Project): string {
+  const services = mapNamed(model.services, (service: Service) =>
+    inOrder({ ...service, env_file: service.env_file?.map(({ path }) => path) }, SERVICE_KEYS),
+  );
+  const document = shown(inOrder({ ...model, services }, TOP_KEYS), "", reading);
+  return stringify(document, { compat: "yaml-1.1", lineWidth: 0, aliasDuplicateObjects: false, blockQuote: "literal" });
+}
+
+/** Merging puts new keys at the end. */
+function inOrder(mapping: object, keys: readonly string[]): object {
+  return { ...Object.fromEntries(keys.map((key) => [key, undefined])), ...mapping };
+}
+
+function shown(value: unknown, path: string, reading: Reading): unknown {
+  const isCompose = reading.dialect === "compose";
+  if (typeof value === "string") return isCompose && reading.interpolates ? value.split("$").join("$$") : value;
+  if (Array.isArray(value)) return value.map((item) => shown(item, path, reading));
+  if (!isMapping(value)) return value;
+  const entries = Object.entries(value).filter(([, each]) => each !== undefined);
+  if (value[ORIGIN]?.kind !== "fields")
+    return new Map(
+      sortedBy(entries, ([name]) => name).map(([name, each]) => [name, shown(each, `${path}.*`, reading)]),
+    );
+  const kept = new Map<string, unknown>();
+  for (const [key, each] of entries) {
+    const at = `${path}.${key}`;
+    if (!isCompose && ONLY_WITH_COMPOSE.test(at)) continue;
+    const inner = shown(each, at, reading);
+    if (!isEmpty(inner, key) || ALWAYS.test(at) || (isCompose && WITH_COMPOSE.test(at))) kept.set(key, inner);
+  }
+  return kept;
+}
+
+function isEmpty(value: unknown, key: string): boolean {
+  if (value instanceof Map) return value.size === 0;
+  if (Array.isArray(value)) return value.length === 0;
+  if (key === "memory") return value === "0";
+  if (key === "delay" || key === "monitor") return value === "0s";
+  return value === "" || value === 0 || value === false || value === null;
+}

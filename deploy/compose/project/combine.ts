@@ -1,0 +1,86 @@
+// Several files as one model, in each dialect's order of work. `docker stack` settles the variables of services in each file and then
+// merges; Compose follows `include` and `extends`, merges, and settles them last.
+
+import { dirname, join } from "node:path";
+import { ORIGIN, mapNamed, placeOf, refusal } from "../place.ts";
+import { type Reading, absolutePath } from "../reading.ts";
+import { LATEST_VERSION, readModel } from "../schema/model.ts";
+import type { Include, Model, Service } from "../types.ts";
+import { settleEnvironments, withEnvFiles } from "./environment.ts";
+import { resolveExtends } from "./extends.ts";
+import { mergeModels } from "./merge.ts";
+import type { Source, Sources } from "./sources.ts";
+
+export interface Combining {
+  readonly sources: Sources;
+  readonly reading: Reading;
+  /** "*": all. */
+  readonly profiles: readonly string[];
+  /** Paths of the files that include these. */
+  readonly above: readonly string[];
+}
+
+const INCLUDE_DEPTH_MAX = 32;
+/** An include counts as so many values, so that files which include each other twice over come to an end. */
+const INCLUDE_VALUES = 500;
+
+export function combineForStack(files: readonly Source[], { sources, reading }: Combining): Model {
+  const models = files
+    .flatMap((file) => sources.roots(file, reading))
+    .map((root): Model => ({ version: LATEST_VERSION, ...settleEnvironments(readModel(root), reading) }));
+  return models.reduce((base, over) => {
+    if (base.version !== over.version) throw refusal(placeOf(over, "version"), "the versions of the files differ");
+    return mergeModels({ base, over }, "stack");
+  });
+}
+
+export function combineForCompose(files: readonly Source[], how: Combining): Model {
+  const { sources, reading, profiles } = how;
+  const models = files.flatMap((file) =>
+    sources.roots(file, reading).flatMap((root) => {
+      const { include = [], version: _version, ...model } = readModel(root);
+      const parts = include.map((entry) => included(entry, { ...how, above: [...how.above, file.path] }));
+      return [...parts, resolveExtends(model, { path: file.path, reading, sources })];
+    }),
+  );
+  const model = models.reduce((base, over) => mergeModels({ base, over }, "compose"));
+  const isOn = ({ profiles: own = [] }: Service): boolean =>
+    own.length === 0 || [...own, "*"].some((profile) => profiles.includes(profile));
+  // Env files of the other services need not be there. A file that includes them may still switch them on.
+  const on = settleEnvironments(
+    { ...model, services: mapNamed(model.services, (each) => (isOn(each) ? each : undefined)) },
+    reading,
+  );
+  return how.above.length === 0 ? on : { ...on, services: { ...model.services, ...on.services } };
+}
+
+/** A project of its own, with its own folder and its own .env. */
+function included(entry: Include, how: Combining): Model {
+  const { reading, above, sources } = how;
+  const from = placeOf(entry);
+  if (entry.path?.some((path) => /^(\w+:\/\/|git@)/.test(path)) === true)
+    throw refusal(from, "include takes files of this machine only: fetch the file, and name its path");
+  const paths = (entry.path ?? []).map((path) => absolutePath(path, reading));
+  if (paths[0] === undefined) throw refusal(from, "include: path is required");
+  const again = paths.find((path) => above.includes(path));
+  if (again !== undefined)
+    throw refusal(
+      from,
+      `include goes in a circle: ${[...above, again].map((path) => sources.nameOf(path)).join(" -> ")}`,
+    );
+  if (above.length > INCLUDE_DEPTH_MAX) throw refusal(from, `includes are nested more than ${INCLUDE_DEPTH_MAX} deep`);
+  reading.spend(from, INCLUDE_VALUES);
+  const folder = absolutePath(entry.project_directory ?? dirname(paths[0]), reading);
+  const envFiles = entry.env_file?.map((path) => ({
+    path,
+    absolute: absolutePath(path, reading),
+    [ORIGIN]: entry[ORIGIN],
+  }));
+  const env = withEnvFiles(envFiles ?? [{ absolute: join(folder, ".env"), required: false }], reading);
+  const files = paths.map((path) => ({ path, from }));
+  const { services, networks, volumes, secrets, configs } = combineForCompose(files, {
+    ...how,
+    reading: { ...reading, folder, env },
+  });
+  return { services, networks, volumes, secrets, configs };
+}

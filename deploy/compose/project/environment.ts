@@ -1,0 +1,55 @@
+// The variables of services, from their env files, their `environment` and the shell; and those of a project, from .env files.
+// The syntax of such files is in text/env-file.ts.
+
+import { isSwarmError } from "../../../proto/base/errors.ts";
+import { mapNamed, own, placeOf, within } from "../place.ts";
+import { CHARACTERS_PER_VALUE, type Reading, type Variables } from "../reading.ts";
+import { dotEnvEntries, rawEntries } from "../text/env-file.ts";
+import type { EnvFile, Model, Service } from "../types.ts";
+
+/** The variables for interpolation: what is set already wins over the files, a later file over an earlier one. */
+export function withEnvFiles(files: readonly EnvFile[], reading: Reading): Variables {
+  return { ...entriesOf(files, { ...reading, dialect: "compose" }), ...reading.env };
+}
+
+export function settleEnvironments(model: Model, reading: Reading): Model {
+  return { ...model, services: mapNamed(model.services, (service) => settled(service, reading)) };
+}
+
+function settled(service: Service, reading: Reading): Service {
+  const isStack = reading.dialect === "stack";
+  const { env_file: envFiles = [], label_file: labelFiles = [] } = service;
+  const env = isStack
+    ? reading.env
+    : { ...mapNamed(service.environment, (value) => value ?? undefined), ...reading.env };
+  const environment = mapNamed({ ...entriesOf(envFiles, { ...reading, env }), ...service.environment }, (value, name) =>
+    value === null || (isStack && value === "") ? (own(reading.env, name) ?? value) : value,
+  );
+  if (isStack) return { ...service, environment };
+  const labels = { ...entriesOf(labelFiles, reading), ...service.labels };
+  return { ...service, environment, labels, env_file: undefined, label_file: undefined };
+}
+
+function entriesOf(files: readonly EnvFile[], reading: Reading): Readonly<Record<string, string>> {
+  let all: Readonly<Record<string, string>> = {};
+  for (const file of files) {
+    const text = textOf(file, reading);
+    const isRaw = reading.dialect === "stack" || file.format === "raw";
+    const source = { file: file.path ?? file.absolute, text };
+    const entries = isRaw
+      ? rawEntries(source, reading)
+      : dotEnvEntries(source, { ...reading, env: { ...all, ...reading.env } });
+    all = { ...all, ...Object.fromEntries(entries) };
+    reading.spend(placeOf(file), Object.keys(all).length + text.length / CHARACTERS_PER_VALUE);
+  }
+  return all;
+}
+
+function textOf(file: EnvFile, { files }: Reading): string {
+  try {
+    return within(placeOf(file), "env file", () => files.text(file.absolute));
+  } catch (error) {
+    if (file.required === false && isSwarmError(error, "NotFound")) return "";
+    throw error;
+  }
+}

@@ -1,0 +1,44 @@
+// `extends`: a service over another one, of its own file or of another. Only that service is read of the other file, and its paths begin
+// at that file's folder.
+
+import { dirname } from "node:path";
+import { mapNamed, placeOf, refusal } from "../place.ts";
+import { type Reading, absolutePath } from "../reading.ts";
+import { member } from "../schema/field.ts";
+import { service as readService } from "../schema/service.ts";
+import type { Model, Service } from "../types.ts";
+import { mergeServices } from "./merge.ts";
+import type { Sources } from "./sources.ts";
+
+interface Home {
+  /** Of the file that the service stands in. */
+  readonly path: string;
+  readonly reading: Reading;
+  readonly sources: Sources;
+}
+
+const CHAIN_MAX = 64;
+
+export function resolveExtends(model: Model, home: Home): Model {
+  const file = home.sources.nameOf(home.path);
+  return { ...model, services: mapNamed(model.services, (each, name) => extended(each, home, [`${name} in ${file}`])) };
+}
+
+function extended({ extends: link, ...service }: Service, home: Home, chain: readonly string[]): Service {
+  if (link === undefined) return service;
+  const from = placeOf(link);
+  if (link.service === undefined) throw refusal(from, "extends: service is required");
+  const { sources } = home;
+  const path = link.file === undefined ? home.path : absolutePath(link.file, home.reading);
+  const reading = link.file === undefined ? home.reading : { ...home.reading, folder: dirname(path) };
+  const step = `${link.service} in ${sources.nameOf(path)}`;
+  if (chain.includes(step)) throw refusal(from, `extends goes in a circle: ${[...chain, step].join(" -> ")}`);
+  if (chain.length > CHAIN_MAX) throw refusal(from, `extends leads through more than ${CHAIN_MAX} services`);
+  for (const root of sources.roots({ path, from }, reading)) {
+    const found = member(member(root, "services"), link.service);
+    if (found === undefined) continue;
+    const base = extended(readService(found), { path, reading, sources }, [...chain, step]);
+    return mergeServices({ base, over: service });
+  }
+  throw refusal(from, `cannot extend: there is no service ${step}`);
+}

@@ -1,0 +1,83 @@
+// What services refer to at the top of the file. Compose checks that when it reads, and forgets what nobody uses; `docker stack` checks
+// it only when it deploys.
+
+import { type Named, type Place, mapNamed, own, placeOf, refusal } from "../place.ts";
+import { dependenciesOf, networksOf } from "../schema/model.ts";
+import type { Model, Resource, Service } from "../types.ts";
+
+type Kind = "network" | "volume" | "secret" | "config";
+
+interface Reference {
+  readonly kind: Kind;
+  readonly key: string;
+  readonly at: Place | undefined;
+}
+
+function referencesOf(service: Service): readonly Reference[] {
+  const volumes = (service.volumes ?? []).filter(({ type, source = "" }) => type === "volume" && source !== "");
+  const lists = [
+    ["volume", volumes],
+    ["secret", service.secrets],
+    ["config", service.configs],
+  ] as const;
+  return [
+    ...networksOf(service).map((key): Reference => ({
+      kind: "network",
+      key,
+      at: placeOf(service.networks ?? service, key),
+    })),
+    ...lists.flatMap(([kind, uses = []]) => uses.map((use) => ({ kind, key: use.source ?? "", at: placeOf(use) }))),
+  ];
+}
+
+/** Throws InvalidArgument for the first thing that is used and not declared. */
+export function checkReferences(model: Model): void {
+  for (const [name, service] of Object.entries(model.services ?? {}))
+    for (const { kind, key, at } of referencesOf(service)) {
+      if (own<unknown>(model[`${kind}s`], key) !== undefined || (kind === "network" && key === "default")) continue;
+      const orPath = kind === "volume" ? ", or begin a path with ./" : "";
+      throw refusal(
+        at,
+        `service ${name}: undefined ${kind} "${key}": declare it under the top-level ${kind}s${orPath}`,
+      );
+    }
+}
+
+/** What Compose asks of a whole project. Throws InvalidArgument. */
+export function checkProject(model: Model): void {
+  for (const [name, service] of Object.entries(model.services ?? {})) {
+    if ((service.image ?? "") === "" && service.build === undefined && service.provider === undefined)
+      throw refusal(placeOf(service), `service ${name} has neither an image nor a build context specified`);
+    if ((service.network_mode ?? "") !== "" && Object.keys(service.networks ?? {}).length > 0)
+      throw refusal(placeOf(service, "network_mode"), `service ${name} has both network_mode and networks: keep one`);
+    const dependencies = dependenciesOf(service);
+    for (const [other, { required }] of Object.entries(dependencies))
+      if (required !== false && own(model.services, other) === undefined)
+        throw refusal(
+          placeOf(dependencies, other),
+          `service ${name} depends on undefined service "${other}": declare it, or switch it on with --profile`,
+        );
+  }
+  checkReferences(model);
+}
+
+/** What is external and has no name gets its key for one. */
+export function settleResources(model: Model, { keepsUnused }: { readonly keepsUnused: boolean }): Model {
+  const used = new Set(
+    Object.values(model.services ?? {})
+      .flatMap(referencesOf)
+      .map(({ kind, key }) => `${kind} ${key}`),
+  );
+  const settled = <T extends Resource>(kind: Kind, all: Named<T> | undefined): Named<T> =>
+    mapNamed(all, (each, key) => {
+      if (!keepsUnused && !used.has(`${kind} ${key}`)) return undefined;
+      return each.external === true && (each.name ?? "") === "" ? { ...each, name: key } : each;
+    });
+  return {
+    ...model,
+    networks: settled("network", model.networks),
+    volumes: settled("volume", model.volumes),
+    secrets: settled("secret", model.secrets),
+    configs: settled("config", model.configs),
+  };
+}

@@ -1,0 +1,57 @@
+// The compose files of a project as documents. Each is read and parsed once, however often it is included or extended, and in whichever
+// dialect.
+
+import { relative } from "node:path";
+import { type Place, refusal, within } from "../place.ts";
+import type { Files, Reading } from "../reading.ts";
+import type { Field } from "../schema/field.ts";
+import { type YamlDocument, documentsOf } from "../text/tree.ts";
+
+export interface Source {
+  /** Absolute, or "-". */
+  readonly path: string;
+  /** Where another file names it. */
+  readonly from?: Place | undefined;
+}
+
+export class Sources {
+  readonly #documents = new Map<string, readonly YamlDocument[]>();
+  readonly #files: Files;
+  readonly #cwd: string;
+
+  constructor(files: Files, cwd: string) {
+    this.#files = files;
+    this.#cwd = cwd;
+  }
+
+  /** For messages. */
+  nameOf(path: string): string {
+    if (path === "-") return "stdin";
+    const near = relative(this.#cwd, path);
+    return near.startsWith("../") ? path : near;
+  }
+
+  /** One at least. `docker stack` reads the first document alone. */
+  roots(source: Source, reading: Reading): readonly Field[] {
+    const all = this.#parsed(source);
+    const [first, second] = all;
+    if (first === undefined)
+      throw refusal(
+        { file: this.nameOf(source.path), line: 1 },
+        "top-level object must be a mapping: the file is empty",
+      );
+    const isCut = reading.dialect === "stack" && second !== undefined;
+    if (isCut) reading.doubts.add(second.at, "what follows --- is ignored: make it a file of its own");
+    return (isCut ? [first] : all).map((document) => ({ node: document.root(), path: [], reading }));
+  }
+
+  #parsed({ path, from }: Source): readonly YamlDocument[] {
+    const known = this.#documents.get(path);
+    if (known !== undefined) return known;
+    const read = (): string => this.#files.text(path);
+    const text = from === undefined ? read() : within(from, "compose file", read);
+    const documents = documentsOf({ file: this.nameOf(path), text }).filter(({ isEmpty }) => !isEmpty);
+    this.#documents.set(path, documents);
+    return documents;
+  }
+}

@@ -1,0 +1,131 @@
+// The pieces that the format is described with. A reader checks one node of the tree and gives its value in the long form.
+// Errors have Docker's words, after the file and the line.
+
+import type { SwarmError } from "../../../proto/base/errors.ts";
+import { type Named, ORIGIN, type Origin, type Place, type Placed, own, refusal } from "../place.ts";
+import type { Reading } from "../reading.ts";
+import type { Node } from "../text/tree.ts";
+import type { Said } from "../types.ts";
+
+export interface Field {
+  readonly node: Node;
+  /** Keys and indexes from the top of the file. */
+  readonly path: readonly string[];
+  readonly reading: Reading;
+}
+
+export type Reader<T> = (field: Field) => T;
+
+const DEPTH_MAX = 100;
+
+export function pathOf({ path }: Field): string {
+  return path.length === 0 ? "(root)" : path.join(".");
+}
+
+export function wrong(field: Field, words: string): SwarmError {
+  return refusal(field.node.at, `${pathOf(field)} ${words}`);
+}
+
+/** Says that `docker stack` refuses this. Nobody sees the error: the files are then read by the rules of Compose. */
+export function needCompose(field: Field): void {
+  if (field.reading.dialect === "stack") throw wrong(field, "is of today's Compose format");
+}
+
+export function composeOnly<T>(read: Reader<T>): Reader<T> {
+  return (field) => {
+    needCompose(field);
+    return read(field);
+  };
+}
+
+/** For keys that `docker stack` passes over, and Compose reads. */
+export function skippedByStack<T>(read: Reader<T>): Reader<T | undefined> {
+  return (field) => (field.reading.dialect === "stack" ? undefined : read(field));
+}
+
+export function orNull<T>(read: Reader<T>): Reader<T | undefined> {
+  return (field) => (field.node.kind === "null" ? undefined : read(field));
+}
+
+function child({ path, reading }: Field, key: string, node: Node): Field {
+  const field = { node, path: [...path, key], reading };
+  if (path.length > DEPTH_MAX) throw refusal(node.at, `values are nested more than ${DEPTH_MAX} deep`);
+  reading.spend(node.at, 1);
+  if (node.at.tag !== undefined) needCompose(field);
+  return field;
+}
+
+/** The value of one key, unread; undefined where there is none. */
+export function member(field: Field | undefined, key: string): Field | undefined {
+  const node = field?.node.kind === "mapping" ? field.node.entries.get(key) : undefined;
+  return field === undefined || node === undefined ? undefined : child(field, key, node);
+}
+
+export function list<T>(read: Reader<T>): Reader<readonly T[]> {
+  return (field) => {
+    if (field.node.kind !== "list") throw wrong(field, "must be a list");
+    const items = field.node.items.map((node, index) => child(field, String(index), node));
+    return items.filter(({ node }) => node.at.tag !== "!reset").map(read);
+  };
+}
+
+export function oneOrList<T>(read: Reader<T>): Reader<readonly T[]> {
+  return (field) => (field.node.kind === "list" ? list(read)(field) : [read(field)]);
+}
+
+/** A mapping whose keys are the user's. */
+export function named<T>(read: (field: Field, key: string) => T | undefined): Reader<Named<T>> {
+  return (field) => {
+    if (field.node.kind !== "mapping") throw wrong(field, "must be a mapping");
+    const keys = new Map<string, Place>();
+    const entries: (readonly [string, T])[] = [];
+    for (const [key, node] of field.node.entries) {
+      const entry = child(field, key, node);
+      const value = node.at.tag === "!reset" ? undefined : read(entry, key);
+      keys.set(key, node.at);
+      if (value !== undefined) entries.push([key, value]);
+    }
+    return { ...Object.fromEntries(entries), [ORIGIN]: { at: field.node.at, keys, kind: "names" } };
+  };
+}
+
+/** Services, networks and the like, by their names. */
+export function objects<T>(read: Reader<T>): Reader<Named<T>> {
+  return named((entry, name) => {
+    if (/^[\w.-]+$/.test(name)) return read(entry);
+    throw additional(entry, ": a name has only letters, digits, '.', '_' and '-'");
+  });
+}
+
+type Shape = Readonly<Record<string, Reader<unknown>>>;
+type Fields<S extends Shape> = Said<{ [K in keyof S]: ReturnType<S[K]> }>;
+
+/** Refuses a key that the format does not have, unless it begins with "x-". */
+export function extension<T>(read: Reader<T>): Reader<T> {
+  return (field) => {
+    if (field.path.at(-1)?.startsWith("x-") !== true) throw additional(field);
+    return read(field);
+  };
+}
+
+/** A mapping with the keys of `shape`, in its order; `other` reads the rest. */
+export function fields<S extends Shape>(shape: S, other: Reader<unknown> = extension(needCompose)): Reader<Fields<S>> {
+  const read = named((entry, key) => (own(shape, key) ?? other)(entry));
+  const order = Object.keys(shape);
+  return (field) => {
+    const found = read(field);
+    const known = order.filter((key) => key in found).map((key) => [key, found[key]] as const);
+    return placed(field, { ...Object.fromEntries(known), ...found }, found[ORIGIN]?.keys) as Fields<S>;
+  };
+}
+
+/** Gives the long form of something the place of its short one. */
+export function placed<T extends object>(field: Field, value: T, keys: Origin["keys"] = new Map()): T & Placed {
+  return { ...value, [ORIGIN]: { at: field.node.at, keys, kind: "fields" } };
+}
+
+function additional(field: Field, why = ""): SwarmError {
+  const key = field.path.at(-1) ?? "";
+  const cause = /[^\S ]|\p{Cf}/u.test(key) ? ": it holds a no-break space or another invisible character" : why;
+  return wrong({ ...field, path: field.path.slice(0, -1) }, `Additional property ${key} is not allowed${cause}`);
+}

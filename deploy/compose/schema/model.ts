@@ -1,0 +1,53 @@
+// The top of a compose file, read into the model.
+// Other files, and what they add, are for project/.
+
+import { type Named, isMapping, refusal } from "../place.ts";
+import type { Dependency, Model, Service } from "../types.ts";
+import { type Field, composeOnly, extension, fields, list, needCompose, objects } from "./field.ts";
+import { config, network, secret, volume } from "./resources.ts";
+import { shortFor } from "./service-forms.ts";
+import { service } from "./service.ts";
+import { anything, text, textOrTexts } from "./values.ts";
+
+/** The newest that `docker stack` knows, and what a file without a version has. */
+export const LATEST_VERSION = "3.13";
+
+function version(field: Field): string {
+  const written = text(field);
+  if (written === "" || written === "3") return LATEST_VERSION;
+  if (!/^3\.(\d|1[0-3])$/.test(written)) needCompose(field);
+  return written;
+}
+
+const include = shortFor("path", fields({ path: textOrTexts, env_file: textOrTexts, project_directory: text }));
+
+const top = fields(
+  {
+    version,
+    name: composeOnly(text),
+    include: composeOnly(list(include)),
+    services: objects(service),
+    networks: objects(network),
+    volumes: objects(volume),
+    secrets: objects(secret),
+    configs: objects(config),
+    models: composeOnly(anything),
+  },
+  extension(anything),
+);
+
+export function readModel(field: Field): Model {
+  if (field.node.kind !== "mapping") throw refusal(field.node.at, "top-level object must be a mapping");
+  return top(field);
+}
+
+/** In either dialect. */
+export function dependenciesOf({ depends_on: written = [] }: Service): Named<Dependency> {
+  return isMapping(written) ? written : Object.fromEntries(written.map((name) => [name, {}]));
+}
+
+/** Keys of the networks that a service is on. */
+export function networksOf({ networks = {} }: Service): readonly string[] {
+  const keys = Object.keys(networks);
+  return keys.length === 0 ? ["default"] : keys;
+}

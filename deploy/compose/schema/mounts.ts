@@ -1,0 +1,73 @@
+// A service's `volumes`: the short form "[SOURCE:]TARGET[:OPTIONS]" and the long one, which the model has.
+// Sources of binds become absolute here, where the file's folder is known.
+
+import { absolutePath } from "../reading.ts";
+import type { ServiceMount } from "../types.ts";
+import { type Field, composeOnly, fields, placed, wrong } from "./field.ts";
+import { anything, fileMode, flag, labels, oneOf, passedOver, size, text, word } from "./values.ts";
+
+const longMount = fields({
+  type: text,
+  source: text,
+  target: text,
+  read_only: flag,
+  consistency: text,
+  bind: fields(
+    {
+      propagation: text,
+      create_host_path: flag,
+      recursive: oneOf("enabled", "disabled", "writable", "readonly"),
+      selinux: text,
+    },
+    passedOver,
+  ),
+  volume: fields({ nocopy: flag, subpath: text, labels }, passedOver),
+  tmpfs: fields({ size: (field) => Number(size(word)(field)), mode: fileMode }, passedOver),
+  image: composeOnly(anything),
+});
+
+const WINDOWS_PATH = /^([a-z]:[\\/]|\\\\)/i;
+/** A letter and a colon begin a path of Windows. */
+const SECTION = /((?:\p{L}:)?[^:]*)(?::|$)/guy;
+
+export function mount(field: Field): ServiceMount {
+  const read = field.node.kind === "mapping" ? longMount(required(field)) : shortMount(field);
+  const { type, source = "" } = read;
+  if (type !== "bind" || WINDOWS_PATH.test(source)) return read;
+  if (source === "") throw wrong(field, 'invalid mount config for type "bind": field Source must not be empty');
+  return { ...read, source: absolutePath(source, field.reading) };
+}
+
+function required(field: Field): Field {
+  if (field.node.kind === "mapping" && field.node.entries.has("type")) return field;
+  throw wrong(field, "type is required; the short form is SOURCE:TARGET, without a blank after the colon");
+}
+
+function shortMount(field: Field): ServiceMount {
+  const written = text(field);
+  const sections = sectionsOf(written);
+  if (sections.length === 0 || sections.includes("") || written.endsWith(":"))
+    throw wrong(field, `invalid spec: ${written}: empty section between colons`);
+  if (sections.length > 3) throw wrong(field, `invalid spec: ${written}: too many colons`);
+  const [source = "", target, flags = ""] = sections;
+  if (target === undefined) return placed(field, { type: "volume", target: source });
+  const isBind = /^([./~]|\\\\|\p{L}:)/u.test(source);
+  const last = (pattern: RegExp): string | undefined => flags.split(",").findLast((each) => pattern.test(each));
+  const propagation = last(/^r?(private|shared|slave)$/);
+  const ofCompose = isBind && field.reading.dialect === "compose";
+  const bind = ofCompose ? { propagation, create_host_path: true, selinux: last(/^z$/i) } : { propagation };
+  return placed(field, {
+    type: isBind ? "bind" : "volume",
+    source,
+    target,
+    read_only: last(/^r[ow]$/) === "ro",
+    bind: ofCompose || propagation !== undefined ? placed(field, bind) : undefined,
+    volume: last(/^nocopy$/) === undefined ? undefined : placed(field, { nocopy: true }),
+  });
+}
+
+function sectionsOf(written: string): readonly string[] {
+  // "d:/data" and "d:/data:ro" name the volume d: as a drive it would leave no target.
+  if (/^[a-z]:\/[^:]*(:[a-z,]+)?$/i.test(written)) return written.split(":");
+  return [...written.matchAll(SECTION)].slice(0, -1).map(([, section = ""]) => section);
+}

@@ -1,0 +1,72 @@
+// A service's `ports`: the short form "[ADDRESS:][PUBLISHED:]TARGET[/PROTOCOL]" with its ranges, and the long one, which the model has.
+// Whether a port can be published is not asked here.
+
+import { isIP } from "node:net";
+import { sortedBy } from "../place.ts";
+import type { Port } from "../types.ts";
+import { type Field, composeOnly, fields, list, needCompose, placed, wrong } from "./field.ts";
+import { count, text, word } from "./values.ts";
+
+const longPort = fields({
+  name: composeOnly(text),
+  mode: text,
+  host_ip: composeOnly(text),
+  target: count,
+  published,
+  protocol: text,
+  app_protocol: composeOnly(text),
+});
+
+const SHORT = /^(?:(?:(\[[^\]]*\]|.*):)?([\d-]*):)?([\d-]+)(?:\/(tcp|udp|sctp|))?$/i;
+
+export function ports(field: Field): readonly Port[] {
+  const items = list((item) => (item.node.kind === "mapping" ? [longPort(item)] : shortPorts(item)))(field).flat();
+  if (field.reading.dialect === "stack") return items;
+  return items.map((port) => ({ mode: "ingress", ...port, protocol: port.protocol ?? "tcp" }));
+}
+
+/** A number; of Compose also a range, any one port of which will do. */
+function published(field: Field): number | string {
+  const value = field.node.kind === "string" ? text(field) : "0";
+  if (value !== "" && !/^\d+-\d+$/.test(value)) return count(field);
+  needCompose(field);
+  return value === "" ? 0 : value;
+}
+
+function shortPorts(field: Field): readonly Port[] {
+  const written = word(field);
+  const bad = (why: string): Error => wrong(field, `Does not match format 'ports': "${written.slice(0, 80)}": ${why}`);
+  const [, bracketed = "", outer = "", inner, suffix = ""] = (written.length > 200 ? null : SHORT.exec(written)) ?? [];
+  if (inner === undefined) throw bad("write [PUBLISHED:]TARGET[/PROTOCOL], such as 8080:80 or 53:53/udp");
+  const address = bracketed.replace(/^\[(.*)\]$/, "$1");
+  if (address !== "" && isIP(address) === 0) throw bad(`${address} is no IP address`);
+  const targets = range(inner);
+  const outers = outer === "" ? targets.map(() => 0) : range(outer);
+  if (targets.length === 0 || outers.length === 0) throw bad("ports go up to 65535, and a range from low to high");
+  if (targets.length > 1 && targets.length !== outers.length) throw bad("the two ranges must be of the same length");
+  field.reading.spend(field.node.at, outers.length * 2);
+  const protocol = suffix === "" ? "tcp" : suffix.toLowerCase();
+  const port = (from: number | string, index: number): Port =>
+    placed(field, {
+      mode: "ingress",
+      host_ip: address,
+      target: targets[index] ?? targets[0],
+      published: from,
+      protocol,
+    });
+  if (field.reading.dialect === "compose") return outers.length > targets.length ? [port(outer, 0)] : outers.map(port);
+  if (namesAddress({ host_ip: address }))
+    field.reading.warnings.add(field.node.at, `ignoring IP-address (${written}): services listen on all addresses`);
+  return sortedBy(outers.map(port), ({ target }) => String(target));
+}
+
+export function namesAddress({ host_ip: address = "" }: Port): boolean {
+  return !["", "0.0.0.0", "::"].includes(address);
+}
+
+/** Empty for what is no range of ports. */
+function range(written: string): readonly number[] {
+  const [, from, to = from] = /^(\d+)(?:-(\d+))?$/.exec(written) ?? [];
+  if (from === undefined || Number(to) > 65_535) return [];
+  return Array.from({ length: Number(to) - Number(from) + 1 }, (_, offset) => Number(from) + offset);
+}

@@ -1,0 +1,148 @@
+// The keys of a service that can be written in several forms, each read into the long one.
+// Ports and mounts have files of their own.
+
+import { resolve } from "node:path";
+import { type Named, sortedBy, within } from "../place.ts";
+import { absolutePath } from "../reading.ts";
+import { commandWords } from "../text/words.ts";
+import type { Attachment, Dependency, EnvFile, FileUse, Ulimit } from "../types.ts";
+import {
+  type Field,
+  type Reader,
+  composeOnly,
+  fields,
+  list,
+  named,
+  needCompose,
+  objects,
+  oneOrList,
+  pathOf,
+  placed,
+  skippedByStack,
+  wrong,
+} from "./field.ts";
+import {
+  anything,
+  fileMode,
+  flag,
+  integer,
+  labels,
+  listed,
+  number,
+  oneOf,
+  options,
+  passedOver,
+  text,
+  texts,
+  variables,
+} from "./values.ts";
+
+/** A mapping, or a text that stands for one of its keys. */
+export function shortFor<T>(key: string, read: Reader<T>): Reader<T> {
+  return (field) => {
+    const { node } = field;
+    if (node.kind === "mapping") return read(field);
+    if (node.kind !== "string") throw wrong(field, "must be a string or a mapping");
+    return read({ ...field, node: { kind: "mapping", at: node.at, entries: new Map([[key, node]]) } });
+  };
+}
+
+export function command(field: Field): readonly string[] | null {
+  if (field.node.kind === "list") return list(text)(field);
+  if (field.node.kind === "null") return composeOnly(() => null)(field);
+  const line = text(field);
+  return within(field.node.at, pathOf(field), () => commandWords(line, field.reading.dialect));
+}
+
+export function healthTest(field: Field): readonly string[] {
+  return field.node.kind === "list" ? list(text)(field) : ["CMD-SHELL", text(field)];
+}
+
+/** "NAME:ADDRESS" each. */
+export function hosts(field: Field): readonly string[] {
+  const entry = (written: string): readonly string[] => {
+    const at = written.indexOf(written.includes("=") ? "=" : ":");
+    if (at >= 0) return [`${written.slice(0, at)}:${written.slice(at + 1).replace(/^\[(.+)\]$/, "$1")}`];
+    field.reading.doubts.add(field.node.at, `extra host "${written}" is ignored: write NAME:ADDRESS`);
+    return [];
+  };
+  if (field.node.kind === "list") return texts(field).flatMap(entry);
+  const byName = Object.entries(named(oneOrList(text))(field));
+  const all = byName.flatMap(([name, addresses]) => addresses.flatMap((address) => entry(`${name}=${address}`)));
+  return sortedBy(all, String);
+}
+
+export const build: Reader<unknown> = shortFor(
+  "context",
+  fields(
+    {
+      context: text,
+      dockerfile: text,
+      args: variables,
+      labels,
+      cache_from: texts,
+      extra_hosts: hosts,
+      network: text,
+      target: text,
+    },
+    skippedByStack(anything),
+  ),
+);
+
+export const fileReference: Reader<FileUse> = shortFor(
+  "source",
+  fields({ source: text, target: text, uid: text, gid: text, mode: fileMode }, passedOver),
+);
+
+const longEnvFile = shortFor("path", fields({ path: text, required: flag, format: oneOf("raw") }));
+
+export function envFile(field: Field): EnvFile {
+  const { node, reading } = field;
+  if (node.kind === "mapping") needCompose(field);
+  const entry = longEnvFile(field);
+  const { path } = entry;
+  if (path === undefined) throw wrong(field, "path is required");
+  return {
+    ...entry,
+    absolute: reading.dialect === "stack" ? resolve(reading.folder, path) : absolutePath(path, reading),
+  };
+}
+
+const dependency = fields({
+  condition: oneOf("service_started", "service_healthy", "service_completed_successfully"),
+  restart: flag,
+  required: flag,
+});
+
+export function dependsOn(field: Field): readonly string[] | Named<Dependency> {
+  if (field.reading.dialect === "stack") return texts(field);
+  const usual = placed(field, { condition: "service_started", required: true } as const);
+  if (field.node.kind === "list") return listed(field, (name) => [name, usual]);
+  return objects((entry) => ({ ...usual, ...dependency(entry) }))(field);
+}
+
+const attachment = fields({
+  aliases: texts,
+  driver_opts: options,
+  ipv4_address: text,
+  ipv6_address: text,
+  interface_name: composeOnly(text),
+  link_local_ips: composeOnly(texts),
+  mac_address: composeOnly(text),
+  priority: composeOnly(number),
+  gw_priority: composeOnly(number),
+});
+
+export function attachments(field: Field): Named<Attachment | null> {
+  if (field.node.kind === "list") return listed(field, (name) => [name, null]);
+  return objects((entry) => (entry.node.kind === "null" ? null : attachment(entry)))(field);
+}
+
+const softAndHard = fields({ soft: integer, hard: integer });
+
+export function ulimit(field: Field): Ulimit {
+  if (field.node.kind !== "mapping") return integer(field);
+  const limit = softAndHard(field);
+  for (const key of ["soft", "hard"] as const) if (limit[key] === undefined) throw wrong(field, `${key} is required`);
+  return limit;
+}

@@ -1,0 +1,189 @@
+// Readers of single values and of simple collections. Variables are filled in here, as a text is read, so keys never have any.
+// What only today's Compose takes ("3" for a number, true for a label) is marked so.
+
+import { parseBytes } from "../../../proto/base/units.ts";
+import { type Named, ORIGIN, mapNamed, own, within } from "../place.ts";
+import { CHARACTERS_PER_VALUE } from "../reading.ts";
+import { durationNs, printNs } from "../text/duration.ts";
+import { interpolate } from "../text/interpolate.ts";
+import { type Field, type Reader, extension, list, named, needCompose, oneOrList, pathOf, wrong } from "./field.ts";
+
+export function text(field: Field): string {
+  const { node, reading } = field;
+  if (node.kind !== "string")
+    throw wrong(field, `must be a string${"written" in node && node.kind !== "null" ? ": put it in quotes" : ""}`);
+  const value = reading.interpolates && node.text.includes("$") ? filledIn(field, node.text) : node.text;
+  reading.spend(node.at, Math.max(value.length, node.text.length) / CHARACTERS_PER_VALUE);
+  return value;
+}
+
+function filledIn(field: Field, written: string): string {
+  const { dialect, env, doubts } = field.reading;
+  return within(field.node.at, `error while interpolating ${pathOf(field)}`, () =>
+    interpolate(written, {
+      dialect,
+      lookUp: (name) => own(env, name),
+      missing: (name) => doubts.add(field.node.at, `variable ${name} is not set, and is taken as empty`),
+    }),
+  );
+}
+
+/** A text or a number, as a text. */
+export function word(field: Field): string {
+  const { node, reading } = field;
+  if (node.kind !== "number" && node.kind !== "date") return text(field);
+  if (node.text !== node.written)
+    reading.doubts.add(node.at, `${node.written} is read as ${node.text}: put it in quotes to keep it`);
+  return node.text;
+}
+
+/** A number that `docker stack` wants in quotes. */
+export function quantity(field: Field): string {
+  if (field.node.kind !== "number") return text(field);
+  needCompose(field);
+  return field.node.text;
+}
+
+/** The text of a number or a boolean. `docker stack` takes a string for one only when a variable is in it. */
+function spelled(field: Field): string {
+  const { node } = field;
+  if (node.kind !== "string") return "text" in node ? node.text : "";
+  if (!node.text.includes("$")) needCompose(field);
+  return text(field);
+}
+
+function notA(field: Field, { kind, value }: { readonly kind: string; readonly value: string }): Error {
+  return wrong(field, `must be ${kind}${field.node.kind === "string" ? `, not "${value.slice(0, 60)}"` : ""}`);
+}
+
+export function flag(field: Field): boolean {
+  const value = spelled(field);
+  if (/^(true|yes|y|on)$/i.test(value)) return true;
+  if (/^(false|no|n|off)$/i.test(value)) return false;
+  throw notA(field, { kind: "a boolean", value });
+}
+
+export function number(field: Field): number {
+  const value = spelled(field);
+  if (/^[-+.\de]+$/i.test(value) && Number.isFinite(Number(value))) return Number(value);
+  throw notA(field, { kind: "a number", value });
+}
+
+export function integer(field: Field): number {
+  const value = number(field);
+  if (!Number.isInteger(value)) throw wrong(field, "must be an integer");
+  return value;
+}
+
+export function count(field: Field): number {
+  const value = integer(field);
+  if (value < 0 || value >= 2 ** 32) throw wrong(field, `must be from 0 to ${2 ** 32 - 1}`);
+  return value;
+}
+
+/** Permission bits. In a string they are octal to Compose, and decimal to `docker stack`. */
+export function fileMode(field: Field): number {
+  if (field.node.kind !== "string" || field.reading.dialect === "stack") return count(field);
+  const value = text(field);
+  if (!/^(0o)?[0-7]{1,6}$/.test(value)) throw notA(field, { kind: "an octal number such as 0440", value });
+  return Number.parseInt(value.replace("o", ""), 8);
+}
+
+export function duration(field: Field): string {
+  const value = field.node.kind === "number" ? "" : text(field);
+  const ns = durationNs(value);
+  if (ns === undefined) throw wrong(field, "Does not match format 'duration': write it as 10s, 1m30s or 500ms");
+  if (/[dw]/.test(value)) needCompose(field);
+  return printNs(ns);
+}
+
+/** A size, as the number of its bytes in a text. */
+export function size(read: Reader<string>): Reader<string> {
+  return (field) => {
+    const value = read(field);
+    if (value !== "-1") return String(within(field.node.at, pathOf(field), () => parseBytes(value)));
+    needCompose(field);
+    return value;
+  };
+}
+
+export function oneOf<const T extends string>(...choices: readonly T[]): Reader<T> {
+  return (field) => {
+    const value = text(field);
+    const choice = choices.find((each) => each === value);
+    if (choice === undefined) throw wrong(field, `must be one of the following: "${choices.join('", "')}"`);
+    return choice;
+  };
+}
+
+/** `docker stack` refuses a list that has something twice; Compose takes it once. */
+export function unique<T>(read: Reader<readonly T[]>): Reader<readonly T[]> {
+  return (field) => {
+    const all = read(field);
+    const once = [...new Set(all)];
+    if (once.length < all.length) needCompose(field);
+    return once;
+  };
+}
+
+export const texts: Reader<readonly string[]> = unique(list(text));
+export const textOrTexts: Reader<readonly string[]> = unique(oneOrList(text));
+
+/** A list of texts that is the short form of a mapping. */
+export function listed<T>(field: Field, entryOf: (text: string) => readonly [string, T]): Named<T> {
+  const items = list((item) => ({ at: item.node.at, entry: entryOf(text(item)) }))(field);
+  const keys = new Map(items.map(({ at, entry: [key] }) => [key, at]));
+  const entries = Object.fromEntries(items.map(({ entry }) => entry));
+  return { ...entries, [ORIGIN]: { at: field.node.at, keys, kind: "names" } };
+}
+
+const variablesByName = named((field): string | null => {
+  const { node } = field;
+  if (!("text" in node)) throw wrong(field, "must be a string, number, boolean or null");
+  if (node.kind !== "boolean") return node.kind === "null" ? null : word(field);
+  needCompose(field);
+  return node.text;
+});
+
+/** A mapping, or a list of KEY=VALUE. Null: a key without a value. */
+export function variables(field: Field): Named<string | null> {
+  if (field.node.kind !== "list") return variablesByName(field);
+  return listed(field, (entry) => {
+    const at = entry.indexOf("=");
+    return at < 0 ? [entry, null] : [entry.slice(0, at), entry.slice(at + 1)];
+  });
+}
+
+export function labels(field: Field): Named<string> {
+  return mapNamed(variables(field), (value) => value ?? "");
+}
+
+export const options: Reader<Named<string>> = named(word);
+
+/** What is printed and never looked into. */
+export function anything(field: Field): unknown {
+  const { node } = field;
+  switch (node.kind) {
+    case "mapping":
+      return named(anything)(field);
+    case "list":
+      return list(anything)(field);
+    case "string":
+      return text(field);
+    case "number":
+      return Number(node.text);
+    case "boolean":
+      return node.text === "true";
+    case "date":
+      return node.text.replace(/ (\S+) (...)(..) .*/, "T$1$2:$3").replace("+00:00", "Z");
+    case "null":
+      return null;
+  }
+}
+
+/** For the other keys of a mapping in which `docker stack` passes over what it does not know. */
+export function passedOver(field: Field): undefined {
+  if (field.reading.dialect === "compose") extension(anything)(field);
+  else field.reading.doubts.add(field.node.at, `${field.path.at(-1) ?? ""} is ignored: there is no such key here`);
+  return undefined;
+}

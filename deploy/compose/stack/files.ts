@@ -1,0 +1,43 @@
+// The secrets and configs of a stack with their contents, and the references of services to them.
+// Contents are taken byte for byte, and appear in no message.
+
+import { FileReference } from "../../../proto/gen/specs.ts";
+import { StackFile } from "../../../proto/gen/stacks.ts";
+import { own, placeOf, refusal, sortedBy, within } from "../place.ts";
+import type { Reading } from "../reading.ts";
+import type { FileObject, Service } from "../types.ts";
+import { type Scope, fullName, isSaid, make, stackLabels } from "./scope.ts";
+
+type Kind = "secret" | "config";
+
+export function stackFiles(kind: Kind, scope: Scope): readonly StackFile[] {
+  const declared = Object.entries<FileObject>(scope.model[`${kind}s`] ?? {}).filter(
+    ([, { external }]) => external !== true,
+  );
+  return sortedBy(declared, ([key]) => key).map(([key, each]) =>
+    make(StackFile, {
+      name: fullName(scope, key, each),
+      labels: stackLabels(scope, each.labels),
+      templateDriver: each.template_driver,
+      data: within(placeOf(each, "file"), `${kind} ${key}`, () => contentOf(each, scope.reading)),
+    }),
+  );
+}
+
+function contentOf({ file, environment, content, driver }: FileObject, { env, files, folder }: Reading): Uint8Array {
+  if (isSaid(driver)) throw refusal(undefined, "drivers are not supported: give a file, or make it external");
+  if (file === folder || [file, environment, content].filter((each) => each !== undefined).length !== 1)
+    throw refusal(undefined, "it needs exactly one of file, environment, external and, for a config, content");
+  if (file !== undefined) return files.bytes(file);
+  const text = environment === undefined ? content : own(env, environment);
+  if (text === undefined) throw refusal(undefined, `the variable ${environment ?? ""} is not set`);
+  return Buffer.from(text);
+}
+
+export function fileReferences(kind: Kind, service: Service, scope: Scope): readonly FileReference[] {
+  const references = (service[`${kind}s`] ?? []).map(({ source = "", target, uid = "0", gid = "0", mode = 0o444 }) => {
+    const name = fullName(scope, source, own<FileObject>(scope.model[`${kind}s`], source));
+    return make(FileReference, { name, target: isSaid(target) ? target : source, uid, gid, mode });
+  });
+  return sortedBy(references, ({ name }) => name);
+}

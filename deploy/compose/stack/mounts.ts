@@ -1,0 +1,84 @@
+// A service's `volumes` and `tmpfs` as mounts. A named volume is not made by the deploy: its driver options and labels travel in the
+// mount, and each node makes it when a task first needs it.
+
+import { posix } from "node:path";
+import { parseBytes } from "../../../proto/base/units.ts";
+import { Mount, Mount_Type } from "../../../proto/gen/specs.ts";
+import { checkVolumeDriver, volumeMount } from "../../../proto/model/volume.ts";
+import { type Place, own, placeOf, refusal, within } from "../place.ts";
+import type { Service, ServiceMount } from "../types.ts";
+import { type Scope, choice, fullName, ignore, make, stackLabels } from "./scope.ts";
+
+const TYPES = { bind: Mount_Type.BIND, volume: Mount_Type.VOLUME, tmpfs: Mount_Type.TMPFS };
+/** Every tmpfs has these. */
+const USUAL_TMPFS_OPTIONS: readonly string[] = ["", "rw", "noexec", "nosuid", "nodev"];
+
+export function mountsOf(service: Service, scope: Scope): readonly Mount[] {
+  const mounts = (service.volumes ?? []).map((each) => mountOf(each, scope));
+  const at = placeOf(service, "tmpfs");
+  const inMemory = (service.tmpfs ?? []).map((each) => within(at, `tmpfs ${each}`, () => tmpfsOf(each, at, scope)));
+  // Files for Docker, which drops `tmpfs`, often say the same again under `volumes`.
+  const targets = new Set(mounts.map(({ target }) => target));
+  return [...mounts, ...inMemory.filter(({ target }) => !targets.has(target))];
+}
+
+function mountOf(mount: ServiceMount, scope: Scope): Mount {
+  const { source = "", target = "", bind = {}, volume = {}, tmpfs = {} } = mount;
+  const type = choice(mount, "type", TYPES) ?? Mount_Type.VOLUME;
+  const isBind = type === Mount_Type.BIND;
+  for (const path of isBind ? [source, target] : [target])
+    if (!path.startsWith("/")) throw refusal(placeOf(mount), `invalid mount: "${path}" is no absolute path of Linux`);
+  ignore(scope, bind, { selinux: "files are not relabelled" });
+  if (bind.recursive === "writable") ignore(scope, bind, { recursive: "all below a read-only bind is read-only" });
+  return make(Mount, {
+    type,
+    source: isBind ? withoutDots(source) : source,
+    target: withoutDots(target),
+    readOnly: mount.read_only,
+    bindPropagation: bind.propagation,
+    bindCreateSrc: bind.create_host_path,
+    bindNonRecursive: bind.recursive === "disabled",
+    volumeNoCopy: volume.nocopy,
+    volumeSubpath: volume.subpath,
+    volumeLabels: volume.labels,
+    tmpfsSizeBytes: tmpfs.size,
+    tmpfsMode: tmpfs.mode,
+    ...(type === Mount_Type.VOLUME && source !== "" ? namedVolume(mount, scope) : {}),
+  });
+}
+
+/** For "${PWD}/../data". */
+function withoutDots(path: string): string {
+  return path.includes("/..") ? posix.normalize(path) : path;
+}
+
+function namedVolume({ source: key = "", volume }: ServiceMount, scope: Scope): Partial<Mount> {
+  const declared = own(scope.model.volumes, key) ?? {};
+  const source = fullName(scope, key, declared);
+  if (declared.external === true) return { source };
+  const { driver: volumeDriver = "", driver_opts: volumeOptions = {} } = declared;
+  within(placeOf(declared, "driver"), `volume ${key}`, () => checkVolumeDriver(volumeDriver));
+  within(placeOf(declared, "driver_opts"), `volume ${key}`, () => volumeMount(volumeOptions));
+  ignore(scope, declared, { "x-cluster-spec": "each node has its own volumes" });
+  return {
+    source,
+    volumeDriver,
+    volumeOptions,
+    volumeLabels: stackLabels(scope, { ...declared.labels, ...volume?.labels }),
+  };
+}
+
+/** "/run:size=64m,mode=700" */
+function tmpfsOf(written: string, at: Place | undefined, { notes }: Scope): Mount {
+  const [target, options = ""] = written.split(":");
+  let mount = make(Mount, { type: Mount_Type.TMPFS, target });
+  for (const option of options.split(",")) {
+    const [key, value = ""] = option.split("=");
+    if (key === "size") mount = { ...mount, tmpfsSizeBytes: parseBytes(value) };
+    else if (key === "mode" && /^[0-7]{1,5}$/.test(value)) mount = { ...mount, tmpfsMode: Number.parseInt(value, 8) };
+    else if (key === "ro") mount = { ...mount, readOnly: true };
+    else if (!USUAL_TMPFS_OPTIONS.includes(option))
+      notes.add(at, `tmpfs option ${option} is ignored: there are size, mode and ro`);
+  }
+  return mount;
+}

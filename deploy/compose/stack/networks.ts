@@ -1,0 +1,103 @@
+// The networks of a stack, and each service's places on them. As with Docker, only networks that a service uses are made, a service
+// without any is on "default", and its key in the file is its alias on each.
+
+import { NetworkAttachmentConfig, NetworkSpec } from "../../../proto/gen/specs.ts";
+import {
+  DATAPATH_OPTION,
+  OVERLAY_DRIVER,
+  PARENT_OPTION,
+  PREDEFINED_NETWORKS,
+} from "../../../proto/model/network-driver.ts";
+import { type Named, mapNamed, own, placeOf, refusal, sortedBy } from "../place.ts";
+import { networksOf } from "../schema/model.ts";
+import type { Attachment, Network, Service } from "../types.ts";
+import { type Scope, fullName, ignore, isSaid, make, stackLabels } from "./scope.ts";
+
+const OPTIONS: readonly string[] = ["com.docker.network.driver.mtu", DATAPATH_OPTION, PARENT_OPTION];
+const PROTECTING = /^(encrypted|secure)=|\.enable_icc=(false|0)$|\.host_binding_ipv4=(?!0\.0\.0\.0$)/;
+const NO_SETTING = "a service's place on a network does not have this setting";
+
+/** Of the networks with these names in the cluster, those that are the stack's own. */
+export function networkSpecs(used: ReadonlySet<string>, scope: Scope): readonly NetworkSpec[] {
+  const declared: Named<Network> = { default: {}, ...scope.model.networks };
+  const byName = new Map(Object.entries(declared).map(([key, network]) => [fullName(scope, key, network), network]));
+  const made = [...byName].filter(
+    ([name, { external }]) => used.has(name) && external !== true && !PREDEFINED_NETWORKS.includes(name),
+  );
+  return sortedBy(made, ([name]) => name).map(([name, network]) => networkSpec(name, network, scope));
+}
+
+function networkSpec(name: string, network: Network, scope: Scope): NetworkSpec {
+  const { ipam = {}, driver_opts: written = {} } = network;
+  const options = mapNamed(written, (value, key) => {
+    if (OPTIONS.includes(key)) return value;
+    const at = placeOf(written, key);
+    if (PROTECTING.test(`${key}=${value}`))
+      throw refusal(
+        at,
+        `network ${name}: the option ${key} is not supported: remove it to run without that protection`,
+      );
+    scope.notes.add(at, `network option ${key} is ignored: there are ${OPTIONS.join(", ")}`);
+    return undefined;
+  });
+  const byManagers = "the managers hand out addresses";
+  if (ipam.driver !== "default") ignore(scope, ipam, { driver: byManagers });
+  ignore(scope, ipam, { options: byManagers });
+  for (const each of ipam.config ?? []) ignore(scope, each, { aux_addresses: "keep them out with ip_range" });
+  if (network.enable_ipv4 === false)
+    scope.notes.add(placeOf(network, "enable_ipv4"), "enable_ipv4 is ignored: every network has IPv4");
+  return make(NetworkSpec, {
+    name,
+    labels: stackLabels(scope, network.labels),
+    driver: isSaid(network.driver) ? network.driver : OVERLAY_DRIVER,
+    options,
+    internal: network.internal,
+    attachable: network.attachable,
+    ipv6: network.enable_ipv6 ?? ipam.config?.some(({ subnet = "" }) => subnet.includes(":")),
+    ipam: ipam.config?.filter(isSaid).map(({ subnet, ip_range: ipRange, gateway }) => ({ subnet, ipRange, gateway })),
+  });
+}
+
+interface Member {
+  readonly key: string;
+  readonly service: Service;
+  /** Only such a service has slots to give addresses to. */
+  readonly isReplicated: boolean;
+}
+
+export function placesOf(member: Member, scope: Scope): readonly NetworkAttachmentConfig[] {
+  const { service } = member;
+  const alone = networkOfMode(service, scope);
+  if (alone !== undefined) return [make(NetworkAttachmentConfig, { target: alone })];
+  const places = networksOf(service).map((key) => {
+    const target = fullName(scope, key, own(scope.model.networks, key));
+    const place = own(service.networks, key) ?? {};
+    const unknown = ["driver_opts", "interface_name", "link_local_ips", "mac_address", "priority", "gw_priority"];
+    ignore(scope, place, Object.fromEntries(unknown.map((each) => [each, NO_SETTING])));
+    const aliases = [...(place.aliases ?? []), ...(PREDEFINED_NETWORKS.includes(target) ? [] : [member.key])];
+    return make(NetworkAttachmentConfig, { target, aliases, addresses: addressesOf(place, member, scope) });
+  });
+  return sortedBy(places, ({ target }) => target);
+}
+
+/** `docker stack` passes over network_mode, and its files rely on the default network. What isolates is not passed over. */
+function networkOfMode(service: Service, scope: Scope): string | undefined {
+  const { network_mode: mode = "" } = service;
+  if (mode === "none" || (mode === "host" && scope.reading.dialect === "compose")) return mode;
+  if (/^(service|container):/.test(mode))
+    throw refusal(
+      placeOf(service, "network_mode"),
+      `network_mode ${mode} is not supported: remove it to give the service a way out and addresses of its own`,
+    );
+  ignore(scope, service, { network_mode: "use networks; the node's own is the external network host" });
+  return undefined;
+}
+
+function addressesOf(place: Attachment, { isReplicated }: Member, scope: Scope): readonly string[] {
+  const reason = "reach the service by its name";
+  ignore(scope, place, { ipv6_address: reason });
+  const { ipv4_address: address = "" } = place;
+  if (address !== "" && isReplicated && scope.reading.dialect === "compose") return [address];
+  ignore(scope, place, { ipv4_address: reason });
+  return [];
+}

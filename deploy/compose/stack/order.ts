@@ -1,0 +1,58 @@
+// Who waits for whom: `depends_on` as dependencies of a stack. `docker stack` passes over that key, so its files name services of other
+// stacks and go in circles; there such entries are noted and left out.
+
+import { type StackDependency, StackDependency_Condition as Condition } from "../../../proto/gen/stacks.ts";
+import { own, placeOf, refusal } from "../place.ts";
+import { dependenciesOf } from "../schema/model.ts";
+import type { Model } from "../types.ts";
+import { type Scope, fullName, ignore } from "./scope.ts";
+
+const CONDITIONS = {
+  service_started: Condition.STARTED,
+  service_healthy: Condition.HEALTHY,
+  service_completed_successfully: Condition.COMPLETED,
+};
+const CHAIN_MAX = 1_000;
+
+/** Keys of the services whose end is waited for. */
+export function awaitedServices({ services = {} }: Model): ReadonlySet<string> {
+  return new Set(
+    Object.entries(services).flatMap(([key, service]) => [
+      ...(service["x-pre-deploy"] === true ? [key] : []),
+      ...Object.entries(dependenciesOf(service)).flatMap(([other, { condition }]) =>
+        condition === "service_completed_successfully" ? [other] : [],
+      ),
+    ]),
+  );
+}
+
+/** By the services' keys. Throws InvalidArgument for a circle in a file of today's Compose. */
+export function dependencies(scope: Scope): ReadonlyMap<string, readonly StackDependency[]> {
+  const { services = {} } = scope.model;
+  const found = new Map<string, readonly StackDependency[]>();
+  const follow = (key: string, chain: readonly string[]): void => {
+    if (found.has(key)) return;
+    const service = own(services, key) ?? {};
+    const at = placeOf(service, "depends_on");
+    if (chain.length > CHAIN_MAX) throw refusal(at, `depends_on leads through more than ${CHAIN_MAX} services`);
+    const kept = Object.entries(dependenciesOf(service)).flatMap(([other, entry]) => {
+      ignore(scope, entry, { restart: "a service restarts only when it has changed" });
+      if (own(services, other) === undefined) {
+        if (entry.required !== false)
+          scope.notes.add(at, `depends_on ${other} is ignored: the stack has no such service`);
+        return [];
+      }
+      if (chain.includes(other)) {
+        const circle = `goes in a circle: ${[...chain.slice(chain.indexOf(other)), other].join(" -> ")}`;
+        if (scope.reading.dialect === "compose") throw refusal(at, `depends_on ${circle}`);
+        scope.notes.add(at, `depends_on ${other} is ignored: it ${circle}`);
+        return [];
+      }
+      follow(other, [...chain, other]);
+      return [{ service: fullName(scope, other), condition: CONDITIONS[entry.condition ?? "service_started"] }];
+    });
+    found.set(key, kept);
+  };
+  for (const key of Object.keys(services)) follow(key, [key]);
+  return found;
+}

@@ -1,0 +1,69 @@
+// A project as the spec of a stack, with the names, labels and defaults that `docker stack deploy` gives. It asks no cluster: images are
+// not pinned, and whether external things exist is for the managers to say.
+
+import { ServiceSpec } from "../../../proto/gen/specs.ts";
+import { StackSpec } from "../../../proto/gen/stacks.ts";
+import type { Project } from "../load.ts";
+import { Notes } from "../notes.ts";
+import { sortedBy } from "../place.ts";
+import { checkReferences } from "../project/references.ts";
+import type { Service } from "../types.ts";
+import { containerOf } from "./container.ts";
+import { endpointOf } from "./endpoint.ts";
+import { stackFiles } from "./files.ts";
+import { networkSpecs, placesOf } from "./networks.ts";
+import { awaitedServices, dependencies } from "./order.ts";
+import { modeOf, placementOf, resourcesOf, restartOf, updateOf } from "./policies.ts";
+import { type Scope, fullName, ignore, make, stackLabels } from "./scope.ts";
+import { noteUnsupported } from "./unsupported.ts";
+
+const IMAGE_LABEL = "com.docker.stack.image";
+
+/** The notes say what cannot be honoured. Throws SwarmError, which names the file and the line. */
+export function stackOf(
+  project: Project,
+  name: string,
+): { readonly spec: StackSpec; readonly notes: readonly string[] } {
+  const { model } = project;
+  const scope = { ...project, stack: name, notes: new Notes() };
+  checkReferences(model);
+  const awaited = awaitedServices(model);
+  const waits = dependencies(scope);
+  const services = sortedBy(Object.entries(model.services ?? {}), ([key]) => key).map(([key, service]) => ({
+    spec: serviceSpec({ key, service, isAwaited: awaited.has(key) }, scope),
+    dependsOn: waits.get(key),
+    preDeploy: service["x-pre-deploy"],
+  }));
+  const used = new Set(services.flatMap(({ spec }) => spec.task?.networks ?? []).map(({ target }) => target));
+  const networks = networkSpecs(used, scope);
+  const files = { secrets: stackFiles("secret", scope), configs: stackFiles("config", scope) };
+  return { spec: make(StackSpec, { name, services, networks, ...files }), notes: scope.notes.lines() };
+}
+
+function serviceSpec(
+  { key, service, isAwaited }: { readonly key: string; readonly service: Service; readonly isAwaited: boolean },
+  scope: Scope,
+): ServiceSpec {
+  const { deploy = {} } = service;
+  const container = containerOf(key, service, scope);
+  noteUnsupported(service, scope);
+  const mode = modeOf(service, isAwaited);
+  const isJob = mode.$case.endsWith("Job");
+  const runsAgain = "a job is not updated, but run again";
+  if (isJob) ignore(scope, deploy, { update_config: runsAgain, rollback_config: runsAgain });
+  return make(ServiceSpec, {
+    name: fullName(scope, key),
+    labels: { ...stackLabels(scope, deploy.labels), [IMAGE_LABEL]: container.image },
+    mode,
+    task: {
+      container,
+      ...resourcesOf(service),
+      restart: restartOf(service, isAwaited),
+      placement: placementOf(service, mode.$case.startsWith("global")),
+      networks: placesOf({ key, service, isReplicated: mode.$case === "replicated" }, scope),
+    },
+    endpoint: endpointOf(service, scope),
+    update: updateOf(isJob ? undefined : deploy.update_config),
+    rollback: updateOf(isJob ? undefined : deploy.rollback_config),
+  });
+}

@@ -1,0 +1,90 @@
+// The keys of a service that have no effect here. Most are noted; those that would have confined the container, or kept its data, are
+// refused.
+
+import { placeOf, refusal } from "../place.ts";
+import type { Service } from "../types.ts";
+import { type Scope, ignore, isSaid } from "./scope.ts";
+
+const NOT_FOR_SERVICES = "services do not have this setting";
+const CPU = "use deploy.resources.limits.cpus";
+const DEVICES = "services get no devices of their node";
+const NAMESPACE = "each task has a namespace of its own";
+const LINKS = "services on one network find each other by name, and by their aliases there";
+const HOOK = "there are no hooks; a job with x-pre-deploy runs before the services";
+const PULL = "images are pulled when they are missing or their digest has changed (--resolve-image)";
+
+const IGNORED: Readonly<Record<string, string>> = {
+  annotations: "use labels",
+  blkio_config: NOT_FOR_SERVICES,
+  build: "a stack runs images that are built already",
+  cgroup: NAMESPACE,
+  cgroup_parent: NOT_FOR_SERVICES,
+  cgroupns_mode: NAMESPACE,
+  container_name: "containers are named after their tasks; for another host name use a network alias",
+  cpu_count: CPU,
+  cpu_percent: CPU,
+  cpu_period: CPU,
+  cpu_quota: CPU,
+  cpu_rt_period: CPU,
+  cpu_rt_runtime: CPU,
+  cpu_shares: CPU,
+  cpuset: CPU,
+  credential_spec: "it is for Windows",
+  develop: "files are not watched",
+  device_cgroup_rules: DEVICES,
+  devices: DEVICES,
+  domainname: "set the sysctl kernel.domainname",
+  expose: "services on one network reach each other on every port",
+  external_links: LINKS,
+  gpus: DEVICES,
+  ipc: NAMESPACE,
+  isolation: "it is for Windows",
+  links: LINKS,
+  mac_address: NOT_FOR_SERVICES,
+  models: NOT_FOR_SERVICES,
+  oom_kill_disable: "use oom_score_adj",
+  pid: NAMESPACE,
+  post_start: HOOK,
+  pre_start: HOOK,
+  pre_stop: HOOK,
+  privileged: "services are never privileged; use cap_add",
+  provider: NOT_FOR_SERVICES,
+  pull_policy: PULL,
+  pull_refresh_after: PULL,
+  shm_size: "mount a tmpfs of that size at /dev/shm",
+  stdin_open: "nobody attaches to a task",
+  storage_opt: NOT_FOR_SERVICES,
+  use_api_socket: "bind /var/run/docker.sock",
+  userns_mode: "there are no user namespaces",
+  uts: NAMESPACE,
+};
+
+/** Runtimes that confine no more than ours. */
+const PLAIN_RUNTIME = /^(|runc|crun|nvidia|io\.containerd\.runc\.v\d)$/;
+const NO_NEW_PRIVILEGES = /^no-new-privileges(?:[:=](true|false|1|0))?$/;
+const LOOSENING = /^((seccomp|apparmor|systempaths)[:=] ?unconfined|label[:=]disable|seccomp[:=]builtin)$/;
+
+/** Throws InvalidArgument for what must not be dropped. */
+export function noteUnsupported(service: Service, scope: Scope): void {
+  const { runtime = "", security_opt: options = [] } = service;
+  if (isSaid(service.volumes_from))
+    throw refusal(placeOf(service, "volumes_from"), "volumes_from is not supported: name the volumes in both services");
+  if (!PLAIN_RUNTIME.test(runtime))
+    throw refusal(
+      placeOf(service, "runtime"),
+      `runtime ${runtime} is not supported: remove it to run without that sandbox`,
+    );
+  const at = placeOf(service, "security_opt");
+  for (const option of options.filter((each) => !NO_NEW_PRIVILEGES.test(each))) {
+    if (!LOOSENING.test(option))
+      throw refusal(at, `security_opt ${option} is not supported: remove it to run with the default confinement`);
+    scope.notes.add(at, `security_opt ${option} is ignored: services run with the default confinement`);
+  }
+  ignore(scope, service, { ...IGNORED, runtime: "there is one runtime" });
+  ignore(scope, service.deploy?.resources?.reservations, { devices: DEVICES });
+}
+
+export function hasNoNewPrivileges({ security_opt: options = [] }: Service): boolean {
+  const last = options.findLast((option) => NO_NEW_PRIVILEGES.test(option));
+  return last !== undefined && !/(false|0)$/.test(last);
+}

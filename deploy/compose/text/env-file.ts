@@ -1,0 +1,76 @@
+// Files of variables, in their two syntaxes: Docker's, where all after the = is the value, and that of .env files, with quotes, comments
+// and variables. Messages name the line and never a value.
+
+import { type Place, own, refusal, within } from "../place.ts";
+import { CHARACTERS_PER_VALUE, type Reading } from "../reading.ts";
+import { interpolate } from "./interpolate.ts";
+
+interface EnvFile {
+  readonly file: string;
+  readonly text: string;
+}
+
+type Entries = ReadonlyMap<string, string>;
+type Surroundings = Pick<Reading, "env" | "doubts" | "spend">;
+
+const NAME = /(?:export[ \t]+)?([\p{L}\p{N}_.[\]-]+)[ \t]*(?:([=:])[ \t]*|(?=\n|$))/uy;
+const VALUE = /"([^"\\]*(?:\\.[^"\\]*)*)"|'([^'\\]*(?:\\.[^'\\]*)*)'|(?!["'])([^\n]*)/sy;
+const BLANK = /\s+|#[^\n]*/y;
+const ESCAPES: Readonly<Record<string, string>> = { n: "\n", r: "\r", t: "\t", '"': '"', "\\": "\\", $: "$$" };
+
+/** A name alone takes its value from `env`, or is left out. */
+export function rawEntries({ file, text }: EnvFile, { env }: Surroundings): Entries {
+  const entries = new Map<string, string>();
+  for (const [index, written] of text.split("\n").entries()) {
+    const line = written.trimStart();
+    if (line === "" || line.startsWith("#")) continue;
+    const [name = ""] = line.split("=", 1);
+    if (name === "" || /[ \t]/.test(name)) throw noVariable({ file, line: index + 1 });
+    const value = name === line ? own(env, name) : line.slice(name.length + 1);
+    if (value !== undefined) entries.set(name, value);
+  }
+  return entries;
+}
+
+/** Variables in values are those of `env`, then those of the lines before. */
+export function dotEnvEntries({ file, text }: EnvFile, around: Surroundings): Entries {
+  const entries = new Map<string, string>();
+  let offset = 0;
+  let line = 1;
+  const take = (pattern: RegExp): readonly (string | undefined)[] => {
+    pattern.lastIndex = offset;
+    const match = pattern.exec(text);
+    if (match === null) return [];
+    offset = pattern.lastIndex;
+    line += match[0].split("\n").length - 1;
+    return match;
+  };
+  while (offset < text.length) {
+    if (take(BLANK).length > 0) continue;
+    const at = { file, line };
+    const [, name, sign] = take(NAME);
+    if (name === undefined) throw noVariable(at);
+    const expand = (value: string): string =>
+      interpolate(value, {
+        dialect: "compose",
+        lookUp: (other) => own(around.env, other) ?? entries.get(other),
+        missing: () => around.doubts.add(at, "a $ begins a variable that is not set: use single quotes to keep it"),
+      });
+    const value = sign === undefined ? own(around.env, name) : within(at, name, () => valueOf(take(VALUE), expand));
+    if (value === undefined) continue;
+    around.spend(at, value.length / CHARACTERS_PER_VALUE);
+    entries.set(name, value);
+  }
+  return entries;
+}
+
+function valueOf([, double, single, bare]: readonly (string | undefined)[], expand: (text: string) => string): string {
+  if (single !== undefined) return single.replaceAll("\\'", "'");
+  if (double !== undefined) return expand(double.replace(/\\(.)/gs, (all, letter: string) => ESCAPES[letter] ?? all));
+  if (bare === undefined) throw refusal(undefined, "a quote is not closed");
+  return expand((bare.split(" #", 1)[0] ?? "").trimEnd());
+}
+
+function noVariable(at: Place): Error {
+  return refusal(at, "invalid env file: a line is NAME=VALUE, with a name that has no whitespaces");
+}

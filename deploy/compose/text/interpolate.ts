@@ -1,0 +1,79 @@
+// Variables in a text: $V, ${V}, ${V:-default}, ${V:?error}, ${V:+other}, each of the three also without the colon, and $$.
+// It knows neither files nor where the values come from.
+
+import { SwarmError } from "../../../proto/base/errors.ts";
+import type { Dialect } from "../reading.ts";
+
+export interface Scope {
+  readonly dialect: Dialect;
+  lookUp(name: string): string | undefined;
+  /** Told of a variable without value or default, which becomes an empty text. */
+  missing(name: string): void;
+}
+
+const NESTING_MAX = 32;
+const LENGTH_MAX = 16 * 1_048_576;
+const OPENING = /\$(?:(\$)|([a-z_]\w*)|\{([a-z_]\w*)(\}|:?[-?+]))?/iy;
+
+/** Throws InvalidArgument. Its message never holds the text, which may be a password. */
+export function interpolate(text: string, scope: Scope, depth = 0): string {
+  if (depth > NESTING_MAX) throw invalid(`variables are nested more than ${NESTING_MAX} deep`);
+  let result = "";
+  let from = 0;
+  for (let at = text.indexOf("$"); at >= 0; at = text.indexOf("$", from)) {
+    const { value, end } = expand(text, { at, depth }, scope);
+    result += text.slice(from, at) + value;
+    if (result.length > LENGTH_MAX) throw invalid(`its variables make it longer than ${LENGTH_MAX} characters`);
+    from = end;
+  }
+  return result + text.slice(from);
+}
+
+function expand(
+  text: string,
+  { at, depth }: { readonly at: number; readonly depth: number },
+  scope: Scope,
+): { readonly value: string; readonly end: number } {
+  OPENING.lastIndex = at;
+  const [opening = "", dollar, bare, name = bare, operator = "}"] = OPENING.exec(text) ?? [];
+  const end = at + opening.length;
+  const isStack = scope.dialect === "stack";
+  if (name === undefined) {
+    if (dollar === undefined && (isStack || text[end] === "{")) throw malformed(at);
+    return { value: "$", end };
+  }
+  const value = scope.lookUp(name);
+  if (operator === "}") {
+    if (value === undefined) scope.missing(name);
+    return { value: value ?? "", end };
+  }
+  const close = closing(text, end, scope.dialect);
+  if (close < 0 || (isStack && operator.endsWith("+"))) throw malformed(at);
+  const written = text.slice(end, close);
+  // To `docker stack` a default is plain text, and hashes of passwords stand there unescaped.
+  const word = (): string => (isStack && !written.includes("${") ? written : interpolate(written, scope, depth + 1));
+  const given = value === "" && operator.startsWith(":") ? undefined : value;
+  if (operator.endsWith("+")) return { value: given === undefined ? "" : word(), end: close + 1 };
+  if (operator.endsWith("?") && given === undefined)
+    throw invalid(`required variable ${name} is missing a value${written === "" ? "" : `: ${word()}`}`);
+  return { value: given ?? word(), end: close + 1 };
+}
+
+/** Where the brace is that ends a default; -1 without one. Today's Compose lets it hold pairs of braces: ${A:-{"a":1}}. */
+function closing(text: string, from: number, dialect: Dialect): number {
+  let open = 1;
+  for (let at = from; at < text.length; at += 1) {
+    if (text[at] === "{" && (dialect === "compose" || text[at - 1] === "$")) open += 1;
+    if (text[at] === "}") open -= 1;
+    if (open === 0) return at;
+  }
+  return -1;
+}
+
+function malformed(at: number): SwarmError {
+  return invalid(`invalid interpolation format at character ${at + 1}; you may need to escape any $ with another $`);
+}
+
+function invalid(sentence: string): SwarmError {
+  return new SwarmError("InvalidArgument", sentence);
+}

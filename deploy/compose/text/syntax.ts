@@ -1,0 +1,88 @@
+// YAML's syntax, as leniently as Docker reads it. The yaml package keeps to the standard, which wants every further line of a quoted text
+// or of a [list] indented, and a blank before a comment. Files in use have neither, so such places are mended and read again.
+
+import { type Document, LineCounter, isCollection, isScalar, parseAllDocuments, visit } from "yaml";
+
+export interface Parsed {
+  readonly documents: readonly Document.Parsed[];
+  lineOf(offset: number): number;
+}
+
+/** Characters that are read again, in all; past it the error stands. */
+const REREAD_MAX = 8_000_000;
+/** Quoted texts, comments and brackets. */
+const FLOW_TOKEN = /(?<!\w)(?:"[^"\\]*(?:\\.[^"\\]*)*"|(?:'[^']*')+)|(?<=\s)#[^\n]*|[[\]{}]/gs;
+
+/** Every scalar is a string, and aliases are left alone. Errors stay in the documents. */
+export function parseLeniently(written: string): Parsed {
+  let text = written;
+  let parsed = parse(text);
+  for (let reread = 0; reread < REREAD_MAX; reread += text.length) {
+    const next = mended(text, parsed);
+    if (next === undefined) break;
+    const again = parse(next.text);
+    if ((firstFault(again)?.offset ?? Infinity) < next.end) break;
+    [text, parsed] = [next.text, again];
+  }
+  return parsed;
+}
+
+function parse(text: string): Parsed {
+  const lineCounter = new LineCounter();
+  const options = { schema: "failsafe", resolveKnownTags: false, merge: false, uniqueKeys: false, prettyErrors: false };
+  const documents = parseAllDocuments(text, { ...options, lineCounter });
+  for (const document of documents)
+    document.errors = document.errors.filter(({ message }) => !message.startsWith("Comments must be separated"));
+  return { documents, lineOf: (offset) => lineCounter.linePos(offset).line };
+}
+
+function firstFault({ documents }: Parsed): { readonly document: Document; readonly offset: number } | undefined {
+  const document = documents.find(({ errors }) => errors.length > 0);
+  const error = document?.errors[0];
+  if (document === undefined || error === undefined || error.code === "RESOURCE_EXHAUSTION") return undefined;
+  return { document, offset: error.pos[0] };
+}
+
+/** The text with the quotes or brackets around its first error indented, and where they end in it. Lines keep their numbers. */
+function mended(text: string, parsed: Parsed): { readonly text: string; readonly end: number } | undefined {
+  const fault = firstFault(parsed);
+  if (fault === undefined) return undefined;
+  const start = lastOpening(fault.document, fault.offset);
+  const length = start === undefined ? 0 : flowLength(text.slice(start));
+  if (start === undefined || start + length <= fault.offset) return undefined;
+  const column = Math.min(start - text.lastIndexOf("\n", start), 100);
+  const indented = text.slice(start, start + length).replaceAll("\n", `\n${" ".repeat(column)}`);
+  if (indented.length > REREAD_MAX) return undefined;
+  // Nor does the standard know \' between double quotes.
+  const flow = indented.replace(FLOW_TOKEN, (token) =>
+    token.startsWith('"') ? token.replace(/\\./gs, (escape) => (escape === "\\'" ? "'" : escape)) : token,
+  );
+  return { text: text.slice(0, start) + flow + text.slice(start + length), end: start + flow.length + 1 };
+}
+
+function lastOpening(document: Document, before: number): number | undefined {
+  let opening: number | undefined;
+  visit(document, {
+    Node(_, node) {
+      const start = node.range?.[0] ?? 0;
+      if (start >= before) return visit.BREAK;
+      const isFlow = isCollection(node) ? node.flow : isScalar(node) && node.type?.startsWith("QUOTE");
+      if (isFlow !== true) return undefined;
+      opening = start;
+      return visit.SKIP;
+    },
+  });
+  return opening;
+}
+
+/** Of the quoted text or the brackets that the text begins with; 0 when they are never closed. */
+function flowLength(text: string): number {
+  let depth = 0;
+  for (const { 0: token, index } of text.matchAll(FLOW_TOKEN)) {
+    if (depth === 0 && index > 0) return 0;
+    if ("[{".includes(token)) depth += 1;
+    if ("]}".includes(token)) depth -= 1;
+    if (depth === 0) return index + token.length;
+  }
+  return 0;
+}

@@ -1,0 +1,101 @@
+// A YAML document as a tree whose nodes know their lines, with aliases and `<<` resolved. An alias shares the nodes of its anchor, so the
+// tree is small whatever it stands for; who walks it counts what it makes. It knows nothing of Compose but the tags !reset and !override.
+
+import { type Document, type ParsedNode, type Scalar as YamlScalar, type YAMLMap, isAlias, isMap, isSeq } from "yaml";
+import { type Place, refusal } from "../place.ts";
+import { type Scalar, plainScalar } from "./scalar.ts";
+import { parseLeniently } from "./syntax.ts";
+
+type Value =
+  | (Scalar & { readonly written: string })
+  | { readonly kind: "list"; readonly items: readonly Node[] }
+  | { readonly kind: "mapping"; readonly entries: ReadonlyMap<string, Node> };
+
+export type Node = Value & { readonly at: Place };
+
+interface Walk {
+  readonly anchors: Map<string, Node>;
+  placeAt(offset: number): Place;
+  /** Keys that `<<` may still copy. */
+  mergesLeft: number;
+}
+
+const MERGED_KEYS_MAX = 1_000_000;
+const NULL: Value = { kind: "null", text: "", written: "" };
+
+export interface YamlDocument {
+  readonly at: Place;
+  readonly isEmpty: boolean;
+  /** Throws InvalidArgument with the line. */
+  root(): Node;
+}
+
+/** A fault in one document leaves the others readable. */
+export function documentsOf({ file, text }: { readonly file: string; readonly text: string }): readonly YamlDocument[] {
+  const parsed = parseLeniently(text);
+  const placeAt = (offset: number): Place => ({ file, line: parsed.lineOf(offset) });
+  return parsed.documents.map((document) => {
+    let root: Node | undefined;
+    return {
+      at: placeAt(document.range[0]),
+      isEmpty: document.errors.length === 0 && document.contents?.range[0] === document.contents?.range[1],
+      root: () => (root ??= rootOf(document, { anchors: new Map(), placeAt, mergesLeft: MERGED_KEYS_MAX })),
+    };
+  });
+}
+
+function rootOf({ errors: [error], contents }: Document.Parsed, walk: Walk): Node {
+  if (error === undefined) return nodeOf(contents, walk);
+  const why = error.code === "RESOURCE_EXHAUSTION" ? "it is nested too deeply" : error.message.slice(0, 200);
+  throw refusal(walk.placeAt(error.pos[0]), `invalid YAML: ${why}`);
+}
+
+/** A value of a mapping stands where its key does. */
+function nodeOf(yaml: ParsedNode | null, walk: Walk, at = walk.placeAt(yaml?.range[0] ?? 0)): Node {
+  if (yaml === null) return { ...NULL, at };
+  if (isAlias(yaml)) {
+    const target = walk.anchors.get(yaml.source);
+    if (target === undefined)
+      throw refusal(at, `invalid YAML: no anchor &${yaml.source} ends before this; quote a text that begins with *`);
+    return { ...target, at: { ...target.at, ...at } };
+  }
+  const { tag, anchor } = yaml;
+  const value: Value = isMap(yaml)
+    ? { kind: "mapping", entries: entriesOf(yaml, walk) }
+    : isSeq(yaml)
+      ? { kind: "list", items: yaml.items.map((item) => nodeOf(item, walk)) }
+      : scalarOf(yaml);
+  const node: Node = { ...value, at: tag === "!reset" || tag === "!override" ? { ...at, tag } : at };
+  if (anchor !== undefined) walk.anchors.set(anchor, node);
+  return node;
+}
+
+function scalarOf({ source: written, tag, type }: YamlScalar.Parsed): Value {
+  const isTyped = tag === undefined || tag === "!override" ? type === "PLAIN" : /:(int|float|bool|null)$/.test(tag);
+  if (isTyped) return { ...plainScalar(written), written };
+  const text = tag === "tag:yaml.org,2002:binary" ? Buffer.from(written, "base64").toString() : written;
+  return { kind: "string", text, written };
+}
+
+function entriesOf(yaml: YAMLMap.Parsed, walk: Walk): ReadonlyMap<string, Node> {
+  const entries = new Map<string, Node>();
+  for (const pair of yaml.items) {
+    const key = nodeOf(pair.key, walk);
+    if (key.kind !== "string")
+      throw refusal(key.at, `non-string key: put ${"written" in key ? key.written : "the value"} in quotes`);
+    const earlier = entries.get(key.text);
+    if (earlier !== undefined)
+      throw refusal(key.at, `mapping key "${key.text}" already defined at line ${earlier.at.line}`);
+    entries.set(key.text, nodeOf(pair.value, walk, key.at));
+  }
+  const merged = entries.get("<<");
+  if (merged === undefined) return entries;
+  entries.delete("<<");
+  for (const source of merged.kind === "list" ? merged.items : [merged]) {
+    if (source.kind !== "mapping") throw refusal(merged.at, "<< takes a mapping or a list of mappings");
+    walk.mergesLeft -= source.entries.size + 1;
+    if (walk.mergesLeft < 0) throw refusal(merged.at, `<< copies more than ${MERGED_KEYS_MAX} keys`);
+    for (const [key, value] of source.entries) if (!entries.has(key)) entries.set(key, value);
+  }
+  return entries;
+}

@@ -1,0 +1,136 @@
+// The model: a compose file in its long forms, with its variables filled in. Merging, printing and the making of a stack work on it.
+// Keys are the file's. Durations are texts as Go prints them, sizes the number of bytes as a text. Keys that are only printed are not listed.
+
+import type { Named, Placed } from "./place.ts";
+
+/** A mapping of the format: every key may be missing. */
+export type Said<T> = { readonly [K in keyof T]?: T[K] | undefined } & Placed;
+
+type Texts = readonly string[];
+
+export type Model = Said<{
+  version: string;
+  include: readonly Include[];
+  services: Named<Service>;
+  networks: Named<Network>;
+  volumes: Named<Volume>;
+  secrets: Named<FileObject>;
+  configs: Named<FileObject>;
+}>;
+
+export type Include = Said<{ path: Texts; env_file: Texts; project_directory: string }>;
+
+export type Service = Said<
+  Record<"image" | "hostname" | "user" | "working_dir" | "restart" | "stop_signal" | "stop_grace_period", string> &
+    Record<
+      "network_mode" | "platform" | "runtime" | "cpus" | "mem_limit" | "mem_reservation" | "memswap_limit",
+      string
+    > &
+    Record<"cap_add" | "cap_drop" | "dns" | "dns_opt" | "dns_search" | "extra_hosts" | "group_add", Texts> &
+    Record<"profiles" | "security_opt" | "tmpfs" | "volumes_from", Texts> &
+    Record<"mem_swappiness" | "oom_score_adj" | "pids_limit" | "scale", number> &
+    Record<"init" | "read_only" | "tty" | "x-pre-deploy", boolean> & {
+      build: unknown;
+      provider: unknown;
+      command: Texts | null;
+      entrypoint: Texts | null;
+      /** A list to `docker stack`, a mapping to Compose. */
+      depends_on: Texts | Named<Dependency>;
+      deploy: Deploy;
+      /** Null: a name without a value. */
+      environment: Named<string | null>;
+      env_file: readonly EnvFile[];
+      label_file: readonly EnvFile[];
+      extends: Said<{ service: string; file: string }>;
+      healthcheck: Health;
+      labels: Named<string>;
+      logging: Said<{ driver: string; options: Named<string> }>;
+      networks: Named<Attachment | null>;
+      ports: readonly Port[];
+      secrets: readonly FileUse[];
+      configs: readonly FileUse[];
+      sysctls: Named<string>;
+      ulimits: Named<Ulimit>;
+      volumes: readonly ServiceMount[];
+    }
+>;
+
+export type Attachment = Said<{ aliases: Texts; ipv4_address: string }>;
+export type Dependency = Said<{
+  condition: "service_started" | "service_healthy" | "service_completed_successfully";
+  required: boolean;
+}>;
+export type EnvFile = Said<{ path: string; required: boolean; format: "raw" }> & { readonly absolute: string };
+export type FileUse = Said<{ source: string; target: string; uid: string; gid: string; mode: number }>;
+export type Ulimit = number | Said<{ soft: number; hard: number }>;
+
+type Health = Said<
+  Record<"timeout" | "interval" | "start_period" | "start_interval", string> & {
+    test: Texts;
+    retries: number;
+    disable: boolean;
+  }
+>;
+
+export type Port = Said<{
+  name: string;
+  mode: string;
+  host_ip: string;
+  target: number;
+  /** A text is a range, any one port of which will do. */
+  published: number | string;
+  protocol: string;
+}>;
+
+export type ServiceMount = Said<{
+  type: string;
+  source: string;
+  target: string;
+  read_only: boolean;
+  bind: Said<{ propagation: string; create_host_path: boolean; recursive: string }>;
+  volume: Said<{ nocopy: boolean; subpath: string; labels: Named<string> }>;
+  tmpfs: Said<{ size: number; mode: number }>;
+}>;
+
+export type Deploy = Said<{
+  mode: string;
+  replicas: number;
+  labels: Named<string>;
+  update_config: Update;
+  rollback_config: Update;
+  resources: Said<{ limits: Amounts; reservations: Amounts }>;
+  restart_policy: Said<{ condition: string; delay: string; max_attempts: number; window: string }>;
+  placement: Said<{
+    constraints: Texts;
+    preferences: readonly Said<{ spread: string }>[];
+    max_replicas_per_node: number;
+  }>;
+  endpoint_mode: string;
+}>;
+
+export type Update = Said<
+  Record<"delay" | "failure_action" | "monitor" | "order", string> & { parallelism: number; max_failure_ratio: number }
+>;
+
+type Amounts = Said<{
+  cpus: string;
+  memory: string;
+  pids: number;
+  generic_resources: readonly Said<{ discrete_resource_spec: Said<{ kind: string; value: number }> }>[];
+}>;
+
+/** What networks, volumes, secrets and configs have in common. */
+export type Resource = Said<{
+  name: string;
+  external: boolean;
+  labels: Named<string>;
+  driver: string;
+  driver_opts: Named<string>;
+}>;
+
+export type Volume = Resource;
+export type FileObject = Resource & Said<Record<"file" | "environment" | "content" | "template_driver", string>>;
+export type Network = Resource &
+  Said<Record<"internal" | "attachable" | "enable_ipv4" | "enable_ipv6", boolean> & { ipam: Ipam }>;
+
+type Ipam = Said<{ driver: string; config: readonly Said<{ subnet: string; gateway: string; ip_range: string }>[] }>;
