@@ -1,0 +1,67 @@
+// What a client said of a container that its configuration has no place for, or has in other words. It is kept as the configuration's
+// description, so that `inspect` gives back what makes the same container again.
+
+import type { ContainerConfig } from "../../../proto/gen/containers.ts";
+import { Fields } from "../fields.ts";
+import { type Json, mountJson } from "../spec.ts";
+import { readMount } from "./read-mounts.ts";
+import { readConsoleSize } from "./read-process.ts";
+
+export interface Asked {
+  readonly attach: { readonly AttachStdin: boolean; readonly AttachStdout: boolean; readonly AttachStderr: boolean };
+  readonly exposed: readonly string[];
+  readonly volumes: readonly string[];
+  readonly size: ReturnType<typeof readConsoleSize>;
+  /** By the name that was given; empty for a task's container. */
+  readonly networkMode: string;
+  readonly binds: readonly string[];
+  readonly mounts: readonly Json[];
+  readonly tmpfs: Readonly<Record<string, string>>;
+  readonly volumesFrom: readonly string[];
+  readonly volumeDriver: string;
+  readonly publishAll: boolean;
+  /** So many of the configuration's ports were asked for one by one; the rest come of `publishAll`. */
+  readonly bindings: number;
+  readonly extraHosts: readonly string[];
+  readonly links: readonly string[];
+  readonly securityOptions: readonly string[];
+  readonly logOptions: Readonly<Record<string, string>>;
+  readonly idFile: string;
+}
+
+export function readAsked(body: Fields, network: Pick<Asked, "networkMode" | "bindings">): Asked {
+  const host = body.object("HostConfig");
+  return {
+    ...network,
+    attach: {
+      AttachStdin: body.boolean("AttachStdin"),
+      AttachStdout: body.boolean("AttachStdout"),
+      AttachStderr: body.boolean("AttachStderr"),
+    },
+    exposed: Object.keys(body.object("ExposedPorts").json),
+    volumes: Object.keys(body.object("Volumes").json),
+    size: readConsoleSize(host),
+    binds: host.strings("Binds"),
+    mounts: host.objects("Mounts").map((given) => mountJson(readMount(given))),
+    tmpfs: host.stringMap("Tmpfs"),
+    volumesFrom: host.strings("VolumesFrom"),
+    volumeDriver: host.string("VolumeDriver"),
+    publishAll: host.boolean("PublishAllPorts"),
+    extraHosts: host.strings("ExtraHosts"),
+    links: host.strings("Links"),
+    securityOptions: host.strings("SecurityOpt"),
+    logOptions: host.object("LogConfig").stringMap("Config"),
+    idFile: host.string("ContainerIDFile"),
+  };
+}
+
+const NOTHING = readAsked(Fields.of({}), { networkMode: "", bindings: Infinity });
+
+/** Of a container that no client made, what one would have said. */
+export function askedOf({ description, container }: ContainerConfig): Asked {
+  if (description !== "") return { ...NOTHING, ...(JSON.parse(description) as Partial<Asked>) };
+  const { mounts = [], hosts = [], logOptions = {}, noNewPrivileges = false } = container ?? {};
+  const extraHosts = hosts.map((line) => line.replace(/^(\S+)\s+(.*)$/, "$2:$1"));
+  const securityOptions = noNewPrivileges ? ["no-new-privileges"] : [];
+  return { ...NOTHING, mounts: mounts.map(mountJson), extraHosts, logOptions, securityOptions };
+}

@@ -1,0 +1,96 @@
+// The body of POST /containers/create as the engine's configuration. What needs the machine (ids of networks, the image's ports) is left
+// to the route.
+
+import { SwarmError } from "../../../proto/base/errors.ts";
+import { type ContainerConfig, MachineOptions, RestartRule } from "../../../proto/gen/containers.ts";
+import { ContainerSpec, Resources } from "../../../proto/gen/specs.ts";
+import { logBounds } from "../../../proto/model/log-driver.ts";
+import type { Fields } from "../fields.ts";
+import { type Asked, readAsked } from "./asked.ts";
+import { readIsolation, readSecurity } from "./read-isolation.ts";
+import { type Limited, withLimits } from "./read-limits.ts";
+import { readMounts } from "./read-mounts.ts";
+import { readHostName, readNames, readPlace, readPorts } from "./read-network.ts";
+import { readProcess } from "./read-process.ts";
+import { checkUnsupported, discarded } from "./unsupported.ts";
+
+export interface Creation {
+  /** Its places are those of EndpointsConfig alone. */
+  readonly config: ContainerConfig & Limited & { readonly container: ContainerSpec };
+  readonly asked: Asked;
+  /** On the network of its mode; old clients say it so. */
+  readonly mac: string;
+  readonly warnings: readonly string[];
+}
+
+/** `logs --details` shows them. */
+const DETAIL_LOG_OPTIONS = ["labels", "env"];
+const IGNORED_LOG_OPTIONS = ["compress", "tag", "mode", "max-buffer-size", "labels-regex", "env-regex"];
+const NETWORKS_MAX = 256;
+
+export function readCreation(body: Fields): Creation {
+  const host = body.object("HostConfig");
+  const warnings = checkUnsupported(host);
+  const network = readNetworks(body);
+  const asked = readAsked(body, { networkMode: network.networkMode, bindings: network.ports.length });
+  const config = {
+    ...readContainer(body),
+    ...network,
+    limits: Resources.create(),
+    restart: RestartRule.create(),
+    autoRemove: host.boolean("AutoRemove"),
+    description: JSON.stringify(asked),
+  };
+  for (const key of IGNORED_LOG_OPTIONS) if (key in asked.logOptions) warnings.push(discarded(`the log option ${key}`));
+  return { config: withLimits(config, host), asked, mac: body.string("MacAddress"), warnings };
+}
+
+function readContainer(body: Fields): Pick<Creation["config"], "container" | "options"> {
+  const host = body.object("HostConfig");
+  const image = body.string("Image");
+  if (image === "") throw new SwarmError("InvalidArgument", "a container needs an Image");
+  const { mounts, tmpfsOptions } = readMounts(body);
+  const { seccomp, noNewPrivileges } = readSecurity(host);
+  const container = {
+    ...ContainerSpec.create(),
+    ...readProcess(body),
+    ...readNames(body),
+    ...readLogConfig(host.object("LogConfig")),
+    image,
+    mounts,
+    noNewPrivileges,
+    labels: body.stringMap("Labels"),
+    readOnly: host.boolean("ReadonlyRootfs"),
+    sysctls: host.stringMap("Sysctls"),
+  };
+  const options = {
+    ...MachineOptions.create(),
+    ...readIsolation(host),
+    seccomp,
+    tmpfsOptions,
+    openStdin: body.boolean("OpenStdin"),
+    stdinOnce: body.boolean("StdinOnce"),
+    domainName: readHostName(body, "Domainname"),
+  };
+  return { container, options };
+}
+
+function readNetworks(body: Fields): Pick<ContainerConfig, "networkMode" | "places" | "ports"> {
+  if (body.boolean("NetworkDisabled")) return { networkMode: "none", places: [], ports: [] };
+  const [host, networking] = [body.object("HostConfig"), body.object("NetworkingConfig")];
+  const named = (name: string): string => (name === "" || name === "default" ? "bridge" : name);
+  const places = networking.objectEntries("EndpointsConfig").map(([name, given]) => readPlace(named(name), given));
+  if (places.length > NETWORKS_MAX) throw networking.invalid("EndpointsConfig", `more than ${NETWORKS_MAX} networks`);
+  const mode = host.string("NetworkMode");
+  // Who names networks and no mode gets those networks alone.
+  const networkMode = named(mode) === mode ? mode : (places[0]?.network ?? "bridge");
+  return { networkMode, places, ports: readPorts(host) };
+}
+
+function readLogConfig(given: Fields): Pick<ContainerSpec, "logDriver" | "logOptions"> {
+  const options = Object.entries(given.stringMap("Config"));
+  const kept = options.filter(([key]) => !DETAIL_LOG_OPTIONS.includes(key) && !IGNORED_LOG_OPTIONS.includes(key));
+  const config = { logDriver: given.string("Type"), logOptions: Object.fromEntries(kept) };
+  logBounds(config);
+  return config;
+}
