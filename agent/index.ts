@@ -32,6 +32,8 @@ export { Macvlans } from "./network/device/macvlan.ts";
 export { Mesh, type MeshOptions } from "./network/mesh/mesh.ts";
 export { NodeNetwork, type NodeNetworkOptions, type TaskNetwork } from "./network/bridge/node-network.ts";
 export { NodeNetworks, type NodeNetworksOptions } from "./network/node-networks.ts";
+export { MachineNetworks } from "./network/machine/machine-networks.ts";
+export type { MachineNetwork } from "./network/machine/network.ts";
 export { NamesPart } from "./network/names/names.ts";
 export { Overlay } from "./network/overlay/overlay.ts";
 export { VirtualAddresses } from "./network/vip/vip.ts";

@@ -11,13 +11,16 @@ import type { DataPath } from "../../proto/gen/objects.ts";
 import type { NetworkEntry, NetworkTableMessage, NodeEntry } from "../../proto/gen/networks.ts";
 import { type PortConfig, PortConfig_PublishMode } from "../../proto/gen/specs.ts";
 import type { ProbeOpen, StreamFrame } from "../../proto/gen/streams.ts";
-import { HOST_DRIVER, NULL_DRIVER, isDirect } from "../../proto/model/network-driver.ts";
-import { DataPaths, type NodeAddress } from "./path/data-path.ts";
+import { HOST_DRIVER, NULL_DRIVER } from "../../proto/model/network-driver.ts";
+import type { GuestLink } from "../../proto/model/guest-link.ts";
+import { type OwnPort, ownPorts } from "../../proto/model/own-ports.ts";
+import type { Resolver } from "./names/resolvers.ts";
+import type { NodeAddress } from "./path/data-path.ts";
 import { isMacvlan } from "./device/macvlan.ts";
 import type { NodeNetwork } from "./bridge/node-network.ts";
 import { type NetworkPart, type TableChanges, type Wiring, isEnclosed } from "./part.ts";
-import { type ProbeFacts, Prober } from "./path/prober.ts";
-import type { ContainerWires, NetworkRequest, Reservation } from "./request.ts";
+import { Survey, type SurveyedNode } from "./path/survey.ts";
+import type { ContainerWires, NetworkRequest, Reservation, TaskWires } from "./request.ts";
 import { watchRules } from "./rules-watch.ts";
 import { TableFile } from "./table/table-file.ts";
 import { NetworkTableCopy } from "./table/table.ts";
@@ -27,7 +30,7 @@ export interface NodeNetworksOptions {
   readonly dir: string;
   readonly bridge: NodeNetwork;
   /** Made once the table says what this node is in it: where its packets go, and its address in the ingress network. */
-  readonly parts: (self: NodeEntry, listenAddr: string) => readonly NetworkPart[];
+  readonly parts: (self: NodeEntry) => readonly NetworkPart[];
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -37,22 +40,20 @@ export type Uplink = (taskId: string, signal: AbortSignal) => Promise<void>;
 
 /** How often the kernel is compared with the table. */
 const REPAIR_MS = 10_000;
-/** From when nodes became known until the paths to them are measured: many come together. */
-const MEASURE_MS = 1_000;
 /** Longest a container waits for the leader to tell of its networks. */
 const TABLE_MS_MAX = 10_000;
-/** Of what was mended last, for people. */
-const LAST_REPAIRS_MAX = 5;
 /** For packets that were on their way when the last node confirmed, and for clients that follow a service's tasks themselves. */
 const DRAIN_MS = 200;
 
 export class NodeNetworks {
   readonly #options: NodeNetworksOptions;
   readonly #file: TableFile;
-  readonly #table: NetworkTableCopy = new NetworkTableCopy();
+  #table: NetworkTableCopy = new NetworkTableCopy();
   /** One change at a time. */
   readonly #turn: Slots = new Slots(1);
   readonly #wired: Map<string, Wiring> = new Map();
+  /** Of tasks, by container. */
+  readonly #running: Map<string, Pick<TaskWires, "namespace" | "pid">> = new Map();
   /** Ids of containers that something leads to: their own ports, or networks. */
   readonly #reachable: Set<string> = new Set();
   /** Raised for each who waits for a newer table. */
@@ -63,30 +64,27 @@ export class NodeNetworks {
   #uplink: Uplink | undefined;
   /** Has the leader told of `programPorts`. */
   #tellPorts: (() => Promise<void>) | undefined;
+  #leader: GuestLink | undefined;
+  #onLeave: ((signal: AbortSignal) => Promise<void>) | undefined;
   #nodeId: string | undefined;
   #listenAddr = "";
   #address: NodeAddress = { advertised: "", dataPathAddr: "" };
   #stopRepairs: () => void = () => undefined;
   #stopWatch: () => void = () => undefined;
-  /** Undefined: nothing is about to be measured. */
-  #stopMeasuring: (() => void) | undefined;
-  #repairs = 0;
-  /** In words. */
-  readonly #lastRepairs: string[] = [];
-  readonly #prober: Prober;
-  readonly #paths: DataPaths;
+  readonly #survey: Survey;
 
   constructor(options: NodeNetworksOptions) {
     this.#options = options;
     const { bridge, clock, logger } = options;
-    this.#paths = new DataPaths({ worker: bridge.worker, clock, logger });
-    this.#prober = new Prober({ worker: bridge.worker, clock, facts: () => this.#probeFacts() });
+    const node = (): SurveyedNode => ({
+      id: this.#nodeId,
+      address: this.#address,
+      self: this.#self,
+      table: this.#table,
+      parts: this.#parts,
+    });
+    this.#survey = new Survey({ worker: bridge.worker, clock, logger, node });
     this.#file = new TableFile(options);
-  }
-
-  /** How many differences between kernel and table were mended since the start. */
-  get repairs(): number {
-    return this.#repairs;
   }
 
   async start(signal: AbortSignal): Promise<void> {
@@ -121,22 +119,19 @@ export class NodeNetworks {
   }
 
   /** How encapsulated packets reach this node, and what its networks may not overlap. Undefined: it belongs to no cluster. */
-  async dataPath(): Promise<DataPath | undefined> {
-    if (this.#nodeId === undefined) return undefined;
-    const peers = [...this.#table.nodes.values()]
-      .filter(({ id }) => id !== this.#nodeId)
-      .map((node) => node.dataPathAddr);
-    return this.#paths.describe({ ...this.#address, peers: peers.filter((addr) => addr !== "") });
+  dataPath(): Promise<DataPath | undefined> {
+    return this.#survey.dataPath();
   }
 
   /** Tries the ways to other nodes and answers theirs, as the frames of a manager ask for. Throws "Unavailable" without networks. */
   probe(open: ProbeOpen, input: AsyncIterable<StreamFrame>, signal: AbortSignal): AsyncIterable<StreamFrame> {
-    return this.#prober.run(open, input, signal);
+    return this.#survey.prober.run(open, input, signal);
   }
 
   /** Who to ask to lead a task's connections elsewhere; undefined: no manager is there. */
-  connect(uplink: Uplink | undefined, tellPorts?: () => Promise<void>): void {
+  connect(uplink: Uplink | undefined, tellPorts?: () => Promise<void>, leader?: GuestLink): void {
     this.#uplink = uplink;
+    this.#leader = leader;
     this.#tellPorts = tellPorts;
   }
 
@@ -154,7 +149,7 @@ export class NodeNetworks {
       const changes = this.#table.take(message);
       if (changes === undefined) return undefined;
       if (message.resultsIn > 0) this.#file.note(() => this.#table.encode());
-      if (changes.nodes.size > 0) this.#measureSoon();
+      if (changes.nodes.size > 0) this.#survey.measureSoon();
       const followed = await this.#follow(changes, signal);
       for (const notice of this.#newer) notice.raise();
       return followed ? this.#table.sequence : undefined;
@@ -181,14 +176,14 @@ export class NodeNetworks {
   /** Again, for a container that runs already: mends what is not as it should be. */
   async attach(wires: ContainerWires, signal: AbortSignal): Promise<void> {
     const { containerId, network, pid } = wires;
-    if ((await this.#namespaceOf(network, signal)) !== "own") return;
+    if (!(await this.#enter(wires, signal))) return;
     if (this.#isBridged(network)) await this.#options.bridge.attach(containerId, pid, signal);
     await this.#wire(wires, signal);
   }
 
   /** For a container of an earlier daemon: what it has of the bridge is known there. */
   async resume(wires: ContainerWires, signal: AbortSignal): Promise<void> {
-    if ((await this.#namespaceOf(wires.network, signal)) !== "own") return;
+    if (!(await this.#enter(wires, signal))) return;
     this.#note(wires.containerId, wires.network);
     await this.#wire(wires, signal);
   }
@@ -208,6 +203,7 @@ export class NodeNetworks {
 
   async detach(containerId: string, signal: AbortSignal): Promise<void> {
     this.#reachable.delete(containerId);
+    this.#running.delete(containerId);
     await this.#turn.run(async () => {
       if (!this.#wired.delete(containerId)) return;
       for (const part of [...this.#parts].reverse()) await part.detach(containerId, signal);
@@ -217,7 +213,7 @@ export class NodeNetworks {
 
   /** Gives back what belongs to none of these. */
   async reconcile(containerIds: ReadonlySet<string>, signal: AbortSignal): Promise<void> {
-    for (const id of this.#wired.keys()) if (!containerIds.has(id)) await this.detach(id, signal);
+    for (const id of this.#running.keys()) if (!containerIds.has(id)) await this.detach(id, signal);
     await this.#options.bridge.reconcile(containerIds, signal);
   }
 
@@ -225,17 +221,105 @@ export class NodeNetworks {
   async stop(options: { readonly remove: boolean }, signal: AbortSignal): Promise<void> {
     this.#stopRepairs();
     this.#stopWatch();
-    this.#stopMeasuring?.();
-    this.#stopMeasuring = undefined;
-    this.#paths.stop();
+    this.#survey.stop();
     await this.#turn.run(async () => {
       for (const part of [...this.#parts].reverse()) await part.stop(options, signal);
       this.#parts = [];
       this.#self = undefined;
     }, signal);
-    if (options.remove) this.#wired.clear();
+    if (options.remove) await this.#forget(signal);
     await this.#file.flush();
     await this.#options.bridge.stop(options, signal);
+  }
+
+  /** Those that this node has a part in. */
+  get networks(): ReadonlyMap<string, NetworkEntry> {
+    return this.#table.networks;
+  }
+
+  /** Also while a daemon that starts has not taken its cluster up yet. */
+  isInCluster(): boolean {
+    return this.#nodeId !== undefined || this.#file.exists();
+  }
+
+  /** Those that its cluster needs. */
+  ownPorts(imagePort: number): readonly OwnPort[] {
+    if (!this.isInCluster()) return [];
+    return ownPorts({ listeners: [this.#listenAddr], dataPathPort: this.#self?.dataPathPort ?? 0, imagePort });
+  }
+
+  onLeave(listener: (signal: AbortSignal) => Promise<void>): void {
+    this.#onLeave = listener;
+  }
+
+  hasLeader(): boolean {
+    return this.#leader !== undefined;
+  }
+
+  leader(signal: AbortSignal): Promise<GuestLink> {
+    return this.#until(() => this.#leader, "asking a manager for the network", signal);
+  }
+
+  /** Of the places that the leader knows people's containers here to have. */
+  guestIds(): ReadonlySet<string> {
+    const here = this.#table.endpoints
+      .values()
+      .filter(({ nodeId, serviceId }) => serviceId === "" && nodeId === this.#nodeId);
+    return new Set(here.map(({ taskId }) => taskId));
+  }
+
+  /** Puts a container that is no task on these networks and on no others. */
+  async wireGuest(wiring: Wiring, signal: AbortSignal): Promise<void> {
+    const ids = wiring.attachments.map(({ network }) => network.id);
+    if (ids.length > 0) await this.#untilKnown(ids, signal);
+    await this.detach(wiring.containerId, signal);
+    if (ids.length > 0) await this.resumeGuest(wiring, signal);
+  }
+
+  /** Waits for no table: parts that are made later take it up. */
+  resumeGuest(wiring: Wiring, signal: AbortSignal): Promise<void> {
+    return this.#turn.run(() => this.#attachParts(wiring, signal), signal);
+  }
+
+  resolverOf(containerId: string): Resolver | undefined {
+    const wiring = this.#wired.get(containerId);
+    return wiring && this.#parts.flatMap((part) => part.resolver?.(wiring) ?? [])[0];
+  }
+
+  taskWires(containerId: string): TaskWires | undefined {
+    const running = this.#running.get(containerId);
+    if (running === undefined) return undefined;
+    const bridged = this.#options.bridge.reservedFor(containerId) ?? { addresses: [], ports: [], gateway: "" };
+    const attachments = this.#wired.get(containerId)?.attachments ?? [];
+    const addresses = [bridged, ...attachments].flatMap((each) => each.addresses);
+    return {
+      ...running,
+      ...bridged,
+      addresses,
+      attachments,
+      hasNames: attachments.some(({ network }) => !network.ingress),
+    };
+  }
+
+  async #forget(signal: AbortSignal): Promise<void> {
+    this.#wired.clear();
+    this.#running.clear();
+    this.#nodeId = undefined;
+    this.#table = new NetworkTableCopy();
+    await this.#file.remove();
+    await this.#onLeave?.(signal);
+  }
+
+  /** Whether the container has a namespace to be wired. */
+  async #enter({ containerId, network, pid }: ContainerWires, signal: AbortSignal): Promise<boolean> {
+    const namespace = await this.#namespaceOf(network, signal);
+    this.#running.set(containerId, { namespace, pid });
+    return namespace === "own";
+  }
+
+  async #attachParts(wiring: Wiring, signal: AbortSignal): Promise<void> {
+    this.#wired.set(wiring.containerId, wiring);
+    for (const part of this.#parts) await part.attach(wiring, this.#table, signal);
   }
 
   #note(containerId: string, { networks, ports }: NetworkRequest): void {
@@ -277,22 +361,31 @@ export class NodeNetworks {
         if (entry === undefined) throw unknown(networkId);
         return { network: entry, addresses };
       });
-      const wiring: Wiring = { containerId, taskId, pid, attachments, dnsServers };
-      this.#wired.set(containerId, wiring);
-      for (const part of this.#parts) await part.attach(wiring, this.#table, signal);
+      await this.#attachParts({ containerId, taskId, pid, attachments, dnsServers }, signal);
     }, signal);
   }
 
   /** A task may be told of before its networks are. */
   async #untilKnown(networkIds: readonly string[], signal: AbortSignal): Promise<void> {
     const missing = (): string | undefined => networkIds.find((id) => !this.#table.networks.has(id));
+    const isKnown = (): true | undefined => (missing() === undefined && this.#self !== undefined) || undefined;
+    await this.#until(isKnown, "hearing of the task's networks from a manager", signal);
+  }
+
+  /** Looks again with each table that comes. */
+  async #until<T>(look: () => T | undefined, what: string, signal: AbortSignal): Promise<T> {
     const notice = new Notice();
     this.#newer.add(notice);
     try {
-      const what = "hearing of the task's networks from a manager";
-      await withDeadline({ clock: this.#options.clock, ms: TABLE_MS_MAX, what, parent: signal }, async (soon) => {
-        while (missing() !== undefined || this.#self === undefined) await notice.wait(soon);
-      });
+      return await withDeadline(
+        { clock: this.#options.clock, ms: TABLE_MS_MAX, what, parent: signal },
+        async (soon) => {
+          for (let found = look(); ; found = look()) {
+            if (found !== undefined) return found;
+            await notice.wait(soon);
+          }
+        },
+      );
     } finally {
       this.#newer.delete(notice);
     }
@@ -328,7 +421,7 @@ export class NodeNetworks {
 
   #make(self: NodeEntry): readonly NetworkPart[] {
     this.#self = self;
-    this.#parts = this.#options.parts(self, this.#listenAddr);
+    this.#parts = this.#options.parts(self);
     return this.#parts;
   }
 
@@ -355,39 +448,6 @@ export class NodeNetworks {
     };
   }
 
-  #measureSoon(): void {
-    this.#stopMeasuring ??= this.#options.clock.after(MEASURE_MS, () => {
-      this.#stopMeasuring = undefined;
-      this.dataPath().catch((error: unknown) => {
-        this.#options.logger.warn("the paths to other nodes cannot be measured", { error: errorText(error) });
-      });
-    });
-  }
-
-  async #probeFacts(): Promise<ProbeFacts> {
-    const self = this.#self;
-    const path = await this.dataPath();
-    if (self === undefined || path === undefined)
-      throw new SwarmError(
-        "Unavailable",
-        "this node has not heard of the cluster's networks yet; try again in a moment",
-      );
-    const tunnel = this.#parts.map((part) => part.tunnel?.()).find((each) => each !== undefined);
-    const overlays = [...this.#table.networks.values()].filter((each) => each.vni > 0 && !isDirect(each));
-    const ready = {
-      addr: self.dataPathAddr,
-      tunnelAddr: tunnel?.address ?? "",
-      deviceMtu: path.mtu,
-      tunnelMtu: tunnel?.mtu ?? 0,
-      networkMtu: Math.max(0, ...overlays.map(({ mtu }) => mtu)),
-      segmentsTunnels: path.segmentsTunnels,
-      repairs: this.#repairs,
-      lastRepairs: [...this.#lastRepairs],
-      dataPathPort: self.dataPathPort,
-    };
-    return { ready, tunnel };
-  }
-
   /** Changes of the table have their turn between the parts. */
   async #repair(signal: AbortSignal): Promise<void> {
     const before = this.programPorts().join();
@@ -396,9 +456,7 @@ export class NodeNetworks {
         async () => (this.#parts.includes(part) ? part.repair(this.#table, signal) : []),
         signal,
       );
-      this.#repairs += found.length;
-      this.#lastRepairs.push(...found);
-      this.#lastRepairs.splice(0, this.#lastRepairs.length - LAST_REPAIRS_MAX);
+      this.#survey.noteRepairs(found);
       for (const what of found)
         this.#options.logger.warn("part of a network was not as it should be; it is mended", {
           part: part.name,

@@ -3,6 +3,7 @@
 
 import { existsSync } from "node:fs";
 import type { EndpointEntry, NetworkEntry, NodeEntry, ServiceEntry } from "../../proto/gen/networks.ts";
+import type { Resolver } from "./names/resolvers.ts";
 
 /** What the leader tells of the networks that this node has a part in, whole. */
 export interface NetworkTable {
@@ -25,6 +26,8 @@ export interface Wiring {
   readonly attachments: readonly WiredNetwork[];
   /** Servers to ask for names that no network has; empty: this machine's. */
   readonly dnsServers: readonly string[];
+  /** It is no task: somebody made it on this machine, whose own networks give it its DNS server. */
+  readonly isGuest?: true;
 }
 
 export interface WiredNetwork {
@@ -69,6 +72,8 @@ export interface NetworkPart {
   repair(table: NetworkTable, signal: AbortSignal): Promise<readonly string[]>;
   /** Undefined: it is not there now. Absent: the part has none. */
   tunnel?(): Tunnel | undefined;
+  /** The names that the container knows. Absent: the part has none. */
+  resolver?(wiring: Wiring): Resolver;
   /** Published ports that programs of this node have, "22/tcp". Absent: the part publishes none. */
   programPorts?(): readonly string[];
   /** `remove` takes all of it away; without it, it serves on. */

@@ -3,6 +3,7 @@
 import type { NetworkPlace, PublishedPort } from "../../proto/gen/containers.ts";
 import type { NetworkAttachment } from "../../proto/gen/objects.ts";
 import type { PortConfig } from "../../proto/gen/specs.ts";
+import type { WiredNetwork } from "./part.ts";
 
 export interface NetworkRequest {
   /** What managers know it by; empty: they do not know it. */
@@ -36,6 +37,15 @@ export interface Reservation {
   readonly ports: readonly PortConfig[];
   /** Its networks have names, which a DNS server of its own knows. */
   readonly hasNames: boolean;
+}
+
+/** What the container of a task has while it runs. */
+export interface TaskWires extends Reservation {
+  readonly namespace: "own" | "host" | "none";
+  readonly pid: number;
+  /** Of the bridge; empty: it is not on it. */
+  readonly gateway: string;
+  readonly attachments: readonly WiredNetwork[];
 }
 
 export interface ContainerWires {

@@ -42,6 +42,12 @@ export const TRANSLATED: readonly Expression[] = [
   mask(R.A, STATUS_DNAT),
   compare(R.A, ZERO, COMPARE.NEQ),
 ];
+/** Only packets of connections that have been answered pass. */
+export const KNOWN: readonly Expression[] = [
+  conntrack(CT.STATE, R.A),
+  mask(R.A, STATE_KNOWN),
+  compare(R.A, ZERO, COMPARE.NEQ),
+];
 /** Only packets pass that neither came by a published port nor answer anything. */
 export const UNASKED: readonly Expression[] = [
   ...[conntrack(CT.STATUS, R.A), mask(R.A, STATUS_DNAT), compare(R.A, ZERO)],

@@ -6,6 +6,7 @@ import type { Clock } from "../../proto/base/clock.ts";
 import { isSwarmError } from "../../proto/base/errors.ts";
 import { HOST_TABLE } from "./mesh/mesh-rules.ts";
 import { TABLES } from "./bridge/rules.ts";
+import type { TableName } from "./rule-parts.ts";
 
 const LOOK_MS = 1_000;
 const WATCHED = [TABLES.v4, TABLES.v6, HOST_TABLE];
@@ -13,18 +14,20 @@ const WATCHED = [TABLES.v4, TABLES.v6, HOST_TABLE];
 export interface RulesWatchOptions {
   readonly worker: NetworkWorker;
   readonly clock: Clock;
+  /** Absent: those of the bridge and the mesh. */
+  readonly tables?: readonly TableName[];
   /** Puts them back. */
   readonly mend: () => Promise<void>;
 }
 
 /** Looks each second until the answer is called. What fails is found by the next round that compares everything. */
-export function watchRules({ clock, mend, worker }: RulesWatchOptions): () => void {
+export function watchRules({ clock, mend, tables = WATCHED, worker }: RulesWatchOptions): () => void {
   let there = new Set<string>();
   let cancel = (): void => undefined;
   let ended = false;
   const look = async (): Promise<void> => {
     const found = new Set<string>();
-    for (const table of WATCHED) if (await isThere(worker, table)) found.add(`${table.family} ${table.table}`);
+    for (const table of tables) if (await isThere(worker, table)) found.add(`${table.family} ${table.table}`);
     const isGone = [...there].some((name) => !found.has(name));
     there = found;
     if (isGone && !ended) await mend();
@@ -45,7 +48,7 @@ export function watchRules({ clock, mend, worker }: RulesWatchOptions): () => vo
   };
 }
 
-async function isThere(worker: NetworkWorker, table: (typeof WATCHED)[number]): Promise<boolean> {
+async function isThere(worker: NetworkWorker, table: TableName): Promise<boolean> {
   try {
     await worker.run([{ protocol: "nftables", messages: [nftables.getTable(table)] }]);
     return true;

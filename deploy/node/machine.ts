@@ -14,6 +14,7 @@ import {
   ImageProvider,
   ImageStore,
   LocalVolumes,
+  MachineNetworks,
   Macvlans,
   Mesh,
   NamesPart,
@@ -30,7 +31,6 @@ import {
   registryOrigin,
 } from "../../agent/index.ts";
 import { parseImageReference } from "../../proto/model/image-reference.ts";
-import { ownPorts } from "../../proto/model/own-ports.ts";
 import { openContainerRuntime } from "../../native/index.ts";
 import type { Clock } from "../../proto/base/clock.ts";
 import { isSwarmError } from "../../proto/base/errors.ts";
@@ -67,7 +67,10 @@ export interface Machine {
   /** To registries, as the cluster's managers give them. */
   readonly logins: ClusterLogins;
   readonly volumes: LocalVolumes;
+  /** Of tasks. */
   readonly network: NodeNetworks;
+  /** Of people's containers. */
+  readonly networks: MachineNetworks;
   readonly engine: Engine;
   readonly executor: ContainerExecutor;
   readonly describe: () => Promise<NodeDescription>;
@@ -88,10 +91,10 @@ export async function openMachine(surroundings: Surroundings, signal: AbortSigna
     });
   const networkOptions = { dir: join(stateDir, "network"), clock, logger: logger.child("network") };
   const bridge = new NodeNetwork(networkOptions);
-  const network = new NodeNetworks({
+  const network: NodeNetworks = new NodeNetworks({
     ...networkOptions,
     bridge,
-    parts: ({ id, dataPathAddr, dataPathPort }, listenAddr) => {
+    parts: ({ id, dataPathAddr, dataPathPort }) => {
       const { worker } = bridge;
       const dataPath = { addr: dataPathAddr, port: dataPathPort, mtu: ETHERNET_MTU };
       const services = new VirtualAddresses({ worker, nodeId: id });
@@ -104,10 +107,16 @@ export async function openMachine(surroundings: Surroundings, signal: AbortSigna
         new NamesPart({ ...networkOptions, nodeId: id, worker, random, machineServers, lead }),
         new Mesh({
           ...{ ...networkOptions, dir: join(runDir, "netns"), worker, nodeId: id, dataPath },
-          ownPorts: ownPorts({ listeners: [listenAddr], dataPathPort, imagePort: options.imagePort }),
+          ownPorts: network.ownPorts(options.imagePort),
         }),
       ];
     },
+  });
+  const networks = new MachineNetworks({
+    ...{ ...networkOptions, bridge, node: network, random, machineServers },
+    dir: join(stateDir, "networks"),
+    runDir: join(runDir, "endpoints"),
+    ownPorts: () => network.ownPorts(options.imagePort),
   });
   // The store asks the executor which images are in use, and the executor asks the store for images.
   const images: ImageStore = new ImageStore({
@@ -177,8 +186,9 @@ export async function openMachine(surroundings: Surroundings, signal: AbortSigna
   });
   await images.open(signal);
   await volumes.open();
+  await networks.open(signal);
   await engine.open();
-  return { images, logins, peers, transfers, registries, volumes, network, engine, executor, describe };
+  return { images, logins, peers, transfers, registries, volumes, network, networks, engine, executor, describe };
 }
 
 /** What root of this machine has logged in with. */

@@ -6,9 +6,10 @@ import type { AddressPool, IpamConfig, NetworkSpec } from "../../proto/gen/specs
 import type { Network } from "../../proto/gen/objects.ts";
 import { DEFAULTS } from "../../proto/model/defaults.ts";
 import type { IpRange } from "../../proto/model/ip-range.ts";
+import { complete, partsOf } from "../../proto/model/ipam.ts";
 import type { WholeNetwork, WholeNode } from "../../proto/model/objects.ts";
 import { MACVLAN_DRIVER } from "../../proto/model/network-driver.ts";
-import { networkOf, overlaps, parseCidr, printAddress, printCidr } from "../../proto/model/subnet.ts";
+import { networkOf, overlaps, parseCidr, printCidr } from "../../proto/model/subnet.ts";
 import type { ReadTx } from "../store/tx.ts";
 
 /**
@@ -73,13 +74,6 @@ export function allot(
   return { vni, ipam: all.sort((a, b) => bitsOf(a) - bitsOf(b)) };
 }
 
-/** With the range and the gateway that an empty field stands for. */
-export function complete({ subnet, ipRange, gateway }: IpamConfig): IpamConfig {
-  const range = parseCidr(subnet);
-  const first = range === undefined ? "" : printAddress({ ...range, address: networkOf(range).address + 1n });
-  return { subnet, ipRange: ipRange || subnet, gateway: gateway || first };
-}
-
 export function poolsOf(view: Pick<ReadTx, "clusters">): readonly AddressPool[] {
   const pools = view.clusters.all()[0]?.spec.addressPools ?? [];
   return pools.length > 0 ? pools : DEFAULTS.addressPools;
@@ -127,7 +121,7 @@ function fromPools(pools: readonly AddressPool[], choices: readonly (readonly Ho
   for (const holders of choices) {
     for (const { base, size } of pools) {
       const range = parseCidr(base);
-      const free = range === undefined ? undefined : firstFree(parts(range, size), holders);
+      const free = range === undefined ? undefined : firstFree(partsOf(range, size), holders);
       if (free !== undefined) return printCidr(free);
     }
   }
@@ -136,13 +130,6 @@ function fromPools(pools: readonly AddressPool[], choices: readonly (readonly Ho
     "ResourceExhausted",
     `could not find an available, non-overlapping address pool: ${names} are all in use by networks; name a --subnet of your own`,
   );
-}
-
-function* parts(range: IpRange, prefix: number): Generator<IpRange, void, undefined> {
-  const { address, bits } = networkOf(range);
-  const count = Math.min(TRIES_MAX, 2 ** (prefix - range.prefix));
-  for (let index = 0; index < count; index += 1)
-    yield { bits, prefix, address: address + (BigInt(index) << BigInt(bits - prefix)) };
 }
 
 function localSubnet(vni: number, holders: readonly Holder[]): string {

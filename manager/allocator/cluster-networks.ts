@@ -7,7 +7,8 @@ import type { IpRange } from "../../proto/model/ip-range.ts";
 import { HOST_DRIVER, NULL_DRIVER, OVERLAY_DRIVER } from "../../proto/model/network-driver.ts";
 import { type WholeNetwork, wholeNetwork } from "../../proto/model/objects.ts";
 import { printCidr } from "../../proto/model/subnet.ts";
-import { INGRESS_VNI, complete, firstFree, holdersOf, networkHolders } from "../addresses/subnets.ts";
+import { complete } from "../../proto/model/ipam.ts";
+import { INGRESS_VNI, firstFree, holdersOf, networkHolders } from "../addresses/subnets.ts";
 import type { NewId } from "../pass.ts";
 import type { ReadTx } from "../store/tx.ts";
 

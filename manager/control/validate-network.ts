@@ -2,22 +2,21 @@
 // what other networks and nodes have is looked at where the network is written.
 
 import { type IpamConfig, NetworkSpec } from "../../proto/gen/specs.ts";
-import type { IpRange } from "../../proto/model/ip-range.ts";
+import { ipamFault, mtuFault } from "../../proto/model/ipam.ts";
 import {
   BRIDGE_DRIVER,
   DATAPATHS,
   DATAPATH_OPTION,
   MACVLAN_DRIVER,
+  MTU_OPTION,
   OVERLAY_DRIVER,
   PARENT_OPTION,
   PREDEFINED_NETWORKS,
 } from "../../proto/model/network-driver.ts";
-import { covers, networkOf, overlaps, parseAddress, parseCidr, printCidr } from "../../proto/model/subnet.ts";
 import { type Field, checkList, checkMap, checkUnique, invalid, refused } from "./validate.ts";
 import { checkLabels, checkName } from "./validate-names.ts";
 import { SPEC_BYTES_MAX } from "./validate-service.ts";
 
-export const MTU_OPTION = "com.docker.network.driver.mtu";
 const ENCRYPTED_OPTION = "encrypted";
 const DRIVERS: readonly string[] = [OVERLAY_DRIVER, BRIDGE_DRIVER, MACVLAN_DRIVER];
 /** Of a driver, beside the MTU. */
@@ -25,23 +24,6 @@ const MORE_OPTIONS: ReadonlyMap<string, string> = new Map([
   [OVERLAY_DRIVER, DATAPATH_OPTION],
   [MACVLAN_DRIVER, PARENT_OPTION],
 ]);
-const MTU = { min: 576, max: 65_535 } as const;
-/** IPv6 has no smaller ones. */
-const MTU_MIN_IPV6 = 1_280;
-
-/** Bits of the largest and the smallest subnet. A smaller one has no room for a gateway, a service and a task. */
-const PREFIX = { 32: { min: 8, max: 29 }, 128: { min: 32, max: 125 } } as const;
-
-const NOBODYS: readonly (readonly [subnet: string, what: string])[] = [
-  ["0.0.0.0/8", "addresses that name no machine"],
-  ["127.0.0.0/8", "the addresses of a machine for itself"],
-  ["169.254.0.0/16", "link-local addresses, which nodes use inside"],
-  ["224.0.0.0/3", "multicast and reserved addresses"],
-  ["::/8", "reserved addresses"],
-  ["fd00:254::/32", "addresses that nodes use inside"],
-  ["fe80::/10", "link-local addresses"],
-  ["ff00::/8", "multicast addresses"],
-];
 
 /** Throws InvalidArgument for the first thing in the spec that cannot be. */
 export function validateNetworkSpec(spec: NetworkSpec): void {
@@ -112,12 +94,8 @@ function checkOptions(options: Field<Readonly<Record<string, string>>>, { driver
       const known = more === undefined ? `is ${MTU_OPTION}` : `are ${MTU_OPTION} and ${more}`;
       throw refused(field.path, `option ${JSON.stringify(key)} is not known: there ${known}`);
     }
-    const min = ipv6 ? MTU_MIN_IPV6 : MTU.min;
-    if (!/^\d{1,5}$/.test(value) || Number(value) < min || Number(value) > MTU.max)
-      throw invalid(
-        field,
-        `it must be a whole number from ${min} to ${MTU.max}${ipv6 ? ", for IPv6 has no smaller ones" : ""}`,
-      );
+    const fault = mtuFault(value, { ipv6 });
+    if (fault !== undefined) throw invalid(field, fault);
   }
 }
 
@@ -129,39 +107,8 @@ function checkDatapath(field: Field<string>, ipv6: boolean): void {
 }
 
 function checkIpam({ path, value: config }: Field<IpamConfig>, { ipv6 }: NetworkSpec): void {
-  const field = { path: `${path}.subnet`, value: config.subnet };
-  if (config.subnet === "") throw refused(field.path, "every ip-range or gateway must have a corresponding subnet");
-  const subnet = parseCidr(config.subnet);
-  if (subnet === undefined) throw invalid(field, "it must be a subnet in CIDR form, such as 10.20.0.0/16");
-  const network = networkOf(subnet);
-  if (network.address !== subnet.address)
-    throw invalid(field, `bits are set behind its prefix: it should be ${printCidr(network)}`);
-  const { max, min } = PREFIX[subnet.bits];
-  if (subnet.prefix < min || subnet.prefix > max) throw invalid(field, `its prefix must be from /${min} to /${max}`);
-  if (subnet.bits === 128 && !ipv6)
-    throw invalid(field, "it is a subnet of IPv6, which the network must ask for: set ipv6 (--ipv6)");
-  for (const [text, what] of NOBODYS) {
-    const reserved = parseCidr(text);
-    if (reserved !== undefined && overlaps(reserved, subnet)) throw invalid(field, `it holds ${what} (${text})`);
-  }
-  checkRange({ path: `${path}.ip_range`, value: config.ipRange }, subnet);
-  checkGateway({ path: `${path}.gateway`, value: config.gateway }, subnet);
-}
-
-function checkRange(field: Field<string>, subnet: IpRange): void {
-  if (field.value === "") return;
-  const range = parseCidr(field.value);
-  const shape = `it must be a part of subnet ${printCidr(subnet)} in CIDR form`;
-  if (range === undefined || networkOf(range).address !== range.address || !covers(subnet, range))
-    throw invalid(field, shape);
-}
-
-function checkGateway(field: Field<string>, subnet: IpRange): void {
-  if (field.value === "") return;
-  const gateway = parseAddress(field.value);
-  if (gateway === undefined || !covers(subnet, gateway))
-    throw invalid(field, `it must be an address in subnet ${printCidr(subnet)}`);
-  const last = subnet.address + (1n << BigInt(subnet.bits - subnet.prefix)) - 1n;
-  if (gateway.address === subnet.address || (subnet.bits === 32 && gateway.address === last))
-    throw invalid(field, `it must not be the first or the last address of subnet ${printCidr(subnet)}`);
+  if (config.subnet === "")
+    throw refused(`${path}.subnet`, "every ip-range or gateway must have a corresponding subnet");
+  const fault = ipamFault(config, { ipv6 });
+  if (fault !== undefined) throw invalid({ path: `${path}.${fault.field}`, value: fault.value }, fault.expected);
 }

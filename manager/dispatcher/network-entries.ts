@@ -102,6 +102,7 @@ export function endpointEntry(task: WholeTask, { node, withdrawn, announced }: E
     addresses: task.networks.flatMap(({ networkId, addresses }) =>
       addresses.map((address) => ({ networkId, address })),
     ),
+    aliases: [],
     serving: runs && !withdrawn && node?.status.state === NodeStatus_State.READY,
   };
 }

@@ -16,7 +16,7 @@ import {
 const RTM = { NEWLINK: 16, DELLINK: 17, GETLINK: 18, NEWADDR: 20, DELADDR: 21, GETADDR: 22 } as const;
 const IFLA = { ADDRESS: 1, IFNAME: 3, MTU: 4, MASTER: 10, LINKINFO: 18, NET_NS_PID: 19 } as const;
 const LINKINFO = { KIND: 1, DATA: 2, PORT_KIND: 4, PORT_DATA: 5 } as const;
-const BRIDGE_PORT_HAIRPIN = 4;
+const BRIDGE_PORT = { HAIRPIN: 4, ISOLATED: 33 } as const;
 const VETH_PEER = 1;
 const BRIDGE_STP_STATE = 5;
 const UP = 1;
@@ -120,9 +120,18 @@ export function setMaster(options: { readonly index: number; readonly master: nu
 
 /** Lets a bridge send a frame back out of the port that it came in by. */
 export function setHairpin(name: string): NetlinkMessage {
+  return setPortFlag(name, BRIDGE_PORT.HAIRPIN);
+}
+
+/** Ports of a bridge that are isolated do not reach each other. */
+export function setIsolated(name: string): NetlinkMessage {
+  return setPortFlag(name, BRIDGE_PORT.ISOLATED);
+}
+
+function setPortFlag(name: string, flag: number): NetlinkMessage {
   const info: readonly Attribute[] = [
     [LINKINFO.PORT_KIND, Buffer.from("bridge")],
-    [LINKINFO.PORT_DATA, [[BRIDGE_PORT_HAIRPIN, Buffer.from([1])]]],
+    [LINKINFO.PORT_DATA, [[flag, Buffer.from([1])]]],
   ];
   return {
     type: RTM.NEWLINK,
@@ -159,6 +168,11 @@ function addressBody(options: LinkAddress): Pick<NetlinkMessage, "header" | "att
       [IFA.LOCAL, address],
     ],
   };
+}
+
+/** One that is not there is refused. */
+export function getLink(name: string): NetlinkMessage {
+  return { type: RTM.GETLINK, flags: FLAGS.ACK, header: linkHeader({}), attributes: [[IFLA.IFNAME, name]] };
 }
 
 export function dumpLinks(): NetlinkMessage {

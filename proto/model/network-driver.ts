@@ -7,6 +7,7 @@ export const OVERLAY_DRIVER = "overlay";
 export const BRIDGE_DRIVER = "bridge";
 /** Containers are in the network that a device of their node is in, with addresses of their own there. */
 export const MACVLAN_DRIVER = "macvlan";
+export const MTU_OPTION = "com.docker.network.driver.mtu";
 /** Of a macvlan network: the name of that device. */
 export const PARENT_OPTION = "parent";
 /** Of an overlay network: how its packets go from node to node. */
@@ -20,6 +21,14 @@ export const NULL_DRIVER = "null";
 
 /** Names that stand for what is there already. */
 export const PREDEFINED_NETWORKS: readonly string[] = ["bridge", "host", "none", "ingress"];
+
+/** Of a container that is no task, on one network. */
+export const ALIASES_MAX = 256;
+
+/** Whether such a container can be called so. */
+export function isAlias(name: string): boolean {
+  return /^\P{Cc}{1,255}$/u.test(name);
+}
 
 /** Whether packets of an overlay network go from node to node without encapsulation. */
 export function isDirect(of: { readonly driver: string; readonly options: Readonly<Record<string, string>> }): boolean {

@@ -7,7 +7,7 @@ import { gatewayV6Of } from "./subnet-v6.ts";
 type Address = Omit<rtnetlink.LinkAddress, "index">;
 
 /** The node asks for containers from it. The one that the kernel gives the bridge is there a second late, and nobody is found until then. */
-const LINK_LOCAL: Address = { address: "fe80::1", prefix: 64 };
+export const LINK_LOCAL: Address = { address: "fe80::1", prefix: 64 };
 
 /** Of the subnet (CIDR form); the containers' gateway first. */
 export function bridgeAddresses(subnet: string): readonly [Address, ...Address[]] {

@@ -288,12 +288,12 @@ export class KernelNetwork {
   }
 }
 
-function elementText({ key, data }: PortElement | MapElement): string {
+export function elementText({ key, data }: PortElement | MapElement): string {
   return `${Buffer.from(key).toString("hex")} ${Buffer.from(data).toString("hex")}`;
 }
 
 /** In any order; a list that is read while it grows may tell an element twice. */
-function sameTexts(found: readonly string[], wanted: readonly string[]): boolean {
+export function sameTexts(found: readonly string[], wanted: readonly string[]): boolean {
   const all = new Set(found);
   return all.size === new Set(wanted).size && wanted.every((each) => all.has(each));
 }

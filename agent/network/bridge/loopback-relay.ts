@@ -1,7 +1,7 @@
 // A small relay for clients on [::1]: the kernel drops answers to ::1 that come in from a device, so this node listens there itself and
 // calls the published port on 127.0.0.1, from where the rules of published ports take it. TCP and UDP; knows nothing of tasks.
 
-import { type Socket as UdpSocket, createSocket } from "node:dgram";
+import { type RemoteInfo, type Socket as UdpSocket, createSocket } from "node:dgram";
 import { type Server, type Socket, connect, createServer } from "node:net";
 import type { Clock } from "../../../proto/base/clock.ts";
 import type { Logger } from "../../../proto/base/log.ts";
@@ -19,7 +19,16 @@ const UDP_IDLE_MS = 120_000;
 /** As published. */
 export type RelayedPort = Pick<MeshPort, "protocol" | "port">;
 
-interface Listener {
+export interface RelayEnds {
+  /** The IPv6 address that is listened on. */
+  readonly here: string;
+  readonly port: number;
+  /** The IPv4 address that is called; undefined: nobody is there now. */
+  readonly there: () => string | undefined;
+  readonly targetPort: number;
+}
+
+export interface Listener {
   close(): Promise<void>;
 }
 
@@ -67,7 +76,8 @@ export class LoopbackRelay {
   async #open(key: string, { protocol, port }: RelayedPort): Promise<void> {
     const { clock, logger } = this.#options;
     try {
-      const listener = await (protocol === "udp" ? relayUdp(port, clock) : relayTcp(port));
+      const ends = { here: HERE, port, there: () => PUBLISHED, targetPort: port };
+      const listener = await (protocol === "udp" ? relayUdp(ends, clock) : relayTcp(ends));
       this.#listeners.set(key, listener);
       this.#told.delete(key);
     } catch (error) {
@@ -84,10 +94,15 @@ export class LoopbackRelay {
   }
 }
 
-function relayTcp(port: number): Promise<Listener> {
+export function relayTcp({ here, port, targetPort, there }: RelayEnds): Promise<Listener> {
   const clients = new Set<Socket>();
   const server: Server = createServer({ allowHalfOpen: true, noDelay: true }, (client) => {
-    const task = connect({ port, host: PUBLISHED, allowHalfOpen: true, noDelay: true });
+    const host = there();
+    if (host === undefined) {
+      client.resetAndDestroy();
+      return;
+    }
+    const task = connect({ port: targetPort, host, allowHalfOpen: true, noDelay: true });
     for (const [socket, other] of [
       [client, task],
       [task, client],
@@ -106,7 +121,7 @@ function relayTcp(port: number): Promise<Listener> {
   server.maxConnections = CLIENTS_MAX;
   return new Promise((resolve, reject) => {
     server.once("error", reject);
-    server.listen({ port, host: HERE, exclusive: true }, () => {
+    server.listen({ port, host: here, ipv6Only: true, exclusive: true }, () => {
       server.off("error", reject);
       server.on("error", () => undefined);
       server.unref();
@@ -126,40 +141,45 @@ interface UdpClient {
   forget: () => void;
 }
 
-function relayUdp(port: number, clock: Clock): Promise<Listener> {
-  /** By the client's port, the one silent longest first. */
-  const clients = new Map<number, UdpClient>();
-  const here = createSocket("udp6");
-  const drop = (from: number): void => {
+export function relayUdp({ here: address, port, targetPort, there }: RelayEnds, clock: Clock): Promise<Listener> {
+  /** By the client's address and port, the one silent longest first. */
+  const clients = new Map<string, UdpClient>();
+  const here = createSocket({ type: "udp6", ipv6Only: true });
+  const drop = (from: string): void => {
     const client = clients.get(from);
     clients.delete(from);
     client?.forget();
     client?.socket.close();
   };
-  const clientOf = (from: number): UdpClient => {
+  const clientOf = (peer: RemoteInfo): UdpClient => {
+    const from = `${peer.address} ${peer.port}`;
     const known = clients.get(from);
     if (known !== undefined) {
       known.forget();
       clients.delete(from);
     }
-    const client = known ?? { socket: taskSocket(from), forget: () => undefined };
+    const client = known ?? { socket: taskSocket(from, peer), forget: () => undefined };
     client.forget = clock.after(UDP_IDLE_MS, () => drop(from));
     clients.set(from, client);
     const [oldest] = clients.keys();
     if (clients.size > UDP_CLIENTS_MAX && oldest !== undefined) drop(oldest);
     return client;
   };
-  const taskSocket = (from: number): UdpSocket => {
+  const taskSocket = (from: string, peer: RemoteInfo): UdpSocket => {
     const socket = createSocket("udp4").unref();
-    socket.on("message", (data) => here.send(data, from, HERE));
+    socket.on("message", (data) => here.send(data, peer.port, peer.address));
     socket.on("error", () => drop(from));
     return socket;
   };
-  here.on("message", (data, from) => clientOf(from.port).socket.send(data, port, PUBLISHED));
+  here.on("message", (data, peer) => {
+    const host = there();
+    if (host !== undefined) clientOf(peer).socket.send(data, targetPort, host);
+  });
   return new Promise((resolve, reject) => {
-    here.once("error", reject);
-    here.bind({ port, address: HERE, exclusive: true }, () => {
-      here.off("error", reject);
+    const fail = (error: Error): void => void here.close(() => reject(error));
+    here.once("error", fail);
+    here.bind({ port, address, exclusive: true }, () => {
+      here.off("error", fail);
       here.on("error", () => undefined);
       here.unref();
       resolve({

@@ -6,8 +6,10 @@ import { NetworkWorker, closedFirewall } from "../../../native/index.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import { SwarmError, errorText } from "../../../proto/base/errors.ts";
 import type { Logger } from "../../../proto/base/log.ts";
+import { Slots } from "../../../proto/base/slots.ts";
 import { type PortConfig, PortConfig_PublishMode } from "../../../proto/gen/specs.ts";
 import { printPort, protocolName } from "../../../proto/model/port.ts";
+import { type BridgeGuests, GUEST_VETH } from "./guests.ts";
 import { speaksV6 } from "./host-v6.ts";
 import { KernelNetwork, type WantedNetwork } from "./kernel.ts";
 import { LoopbackRelay } from "./loopback-relay.ts";
@@ -24,6 +26,7 @@ import {
   overlap,
   parseSubnet,
   routesOf,
+  toNumber,
   toText,
 } from "./subnet.ts";
 import { CANDIDATES_V6, addressV6, isFreeV6, routesV6Of } from "./subnet-v6.ts";
@@ -58,7 +61,7 @@ export class NodeNetwork {
   readonly #file: ReservationFile;
   /** For the other parts of the node's network too; it ends with this one. */
   readonly worker: NetworkWorker = new NetworkWorker();
-  readonly #claims: PortClaims = new PortClaims({ worker: this.worker });
+  readonly claims: PortClaims = new PortClaims({ worker: this.worker });
   readonly #relay: LoopbackRelay;
   readonly #kernel: KernelNetwork;
   #reserved: Map<string, Reserved> = new Map();
@@ -69,6 +72,9 @@ export class NodeNetwork {
   /** CIDR form; undefined: containers have no IPv6 by the bridge. */
   #subnetV6: string | undefined;
   #lastOffset = 0;
+  #guests: BridgeGuests | undefined;
+  /** It starts and stops for one caller at a time. */
+  readonly #turn: Slots = new Slots(1);
   #stopCheck: () => void = () => undefined;
   #checking: Promise<void> = Promise.resolve();
 
@@ -84,6 +90,31 @@ export class NodeNetwork {
   /** Makes what is missing and adopts what is there. Again is nothing. */
   async start(signal: AbortSignal): Promise<void> {
     signal.throwIfAborted();
+    await this.#turn.run(() => this.#start(), signal);
+  }
+
+  /** From now on it is theirs too, and stays when tasks need it no more. */
+  host(guests: BridgeGuests): void {
+    this.#guests = guests;
+  }
+
+  /** The next free address, in CIDR form. It is taken for as long as the guests say that they have it. */
+  lend(): string {
+    const subnet = this.#started();
+    return `${this.#nextAddress(subnet)}/${subnet.prefix}`;
+  }
+
+  /** Its device, and its IPv4 subnet in CIDR form. */
+  describe(): { readonly name: string; readonly subnet: string } {
+    return { name: this.#bridge, subnet: textOf(this.#started()) };
+  }
+
+  reservedFor(taskId: string): TaskNetwork | undefined {
+    const reserved = this.#reserved.get(taskId);
+    return reserved && this.#subnet && this.#view(reserved, this.#subnet);
+  }
+
+  async #start(): Promise<void> {
     if (this.#subnet !== undefined) return;
     const saved = await this.#file.read();
     const subnet = await this.#chooseSubnet(saved.subnet, saved.reserved.size > 0);
@@ -108,20 +139,19 @@ export class NodeNetwork {
     const known = this.#reserved.get(taskId);
     if (known !== undefined) return this.#view(known, subnet);
     const wanted = task.ports.filter((port) => port.publishMode === PortConfig_PublishMode.HOST);
-    const address = nextAddress(subnet, { last: this.#lastOffset, taken: new Set(this.#addresses()) });
     // Noted before anything is waited for, so that two tasks never get the same.
-    this.#lastOffset = offsetOf(subnet, address);
+    const address = this.#nextAddress(subnet);
     const addresses =
       this.#subnetV6 === undefined ? { address } : { address, addressV6: addressV6(this.#subnetV6, this.#lastOffset) };
     this.#reserved.set(taskId, { ...addresses, ports: [] });
     const held: PortConfig[] = [];
     try {
-      for (const port of wanted) held.push(await this.#claims.take(port, taskId));
+      for (const port of wanted) held.push(await this.claims.take(port, taskId));
       this.#reserved.set(taskId, { ...addresses, ports: held });
       await this.#save();
     } catch (error) {
       this.#reserved.delete(taskId);
-      for (const port of held) await this.#claims.release(port, taskId);
+      for (const port of held) await this.claims.release(port, taskId);
       throw error;
     }
     return this.#view({ ...addresses, ports: held }, subnet);
@@ -161,7 +191,7 @@ export class NodeNetwork {
     await this.#serveLoopback();
     await this.#kernel.withdraw(elements);
     await this.#kernel.unplug(vethName(taskId));
-    for (const port of reserved.ports) await this.#claims.release(port, taskId);
+    for (const port of reserved.ports) await this.claims.release(port, taskId);
     this.#reserved.delete(taskId);
     await this.#save();
   }
@@ -176,14 +206,22 @@ export class NodeNetwork {
     for (const taskId of [...this.#reserved.keys()]) if (!live.has(taskId)) await this.detach(taskId, signal);
     const known = new Set([...this.#reserved.keys()].map(vethName));
     for (const name of await this.#kernel.veths()) {
-      if (known.has(name)) continue;
+      if (known.has(name) || name.startsWith(GUEST_VETH)) continue;
       this.#options.logger.warn("a veth on the bridge belongs to no container; it is taken away", { veth: name });
       await this.#kernel.unplug(name);
     }
   }
 
-  /** `remove` takes bridge, table and our rules in the host's firewall away; without it they serve on. */
-  async stop(options: { readonly remove: boolean }, signal: AbortSignal): Promise<void> {
+  /** `remove` takes bridge, table and our rules in the host's firewall away, or only what tasks have where there are guests. */
+  stop(options: { readonly remove: boolean }, signal: AbortSignal): Promise<void> {
+    return this.#turn.run(
+      () =>
+        options.remove && this.#guests !== undefined ? this.#keepOnly(new Set(), signal) : this.#stop(options, signal),
+      signal,
+    );
+  }
+
+  async #stop(options: { readonly remove: boolean }, signal: AbortSignal): Promise<void> {
     const subnet = this.#subnet;
     this.#stopCheck();
     await this.#checking;
@@ -193,14 +231,19 @@ export class NodeNetwork {
     }
     this.#subnet = undefined;
     await this.#relay.close();
-    await this.#claims.releaseAll();
+    await this.claims.releaseAll();
     await this.worker.stop();
   }
 
   /** The configured one; else the one of last time, which containers that run are bound to; else one that nothing overlaps. */
   async #chooseSubnet(saved: string | undefined, inUse: boolean): Promise<Subnet> {
     if (this.#options.subnet !== undefined) return parseSubnet(this.#options.subnet);
-    const routes = routesOf(await readFile("/proc/thread-self/net/route", "utf8"), this.#bridge);
+    const [guest] = this.#guests?.addresses() ?? [];
+    const theirs =
+      guest && CANDIDATES.map(parseSubnet).find((each) => overlap(each, { base: toNumber(guest), prefix: 32 }));
+    if (typeof theirs === "object") return theirs;
+    const others = (this.#guests?.subnets() ?? []).filter((each) => !each.includes(":")).map(parseSubnet);
+    const routes = [...others, ...routesOf(await readFile("/proc/thread-self/net/route", "utf8"), this.#bridge)];
     const isFree = (text: string): boolean => !routes.some((route) => overlap(route, parseSubnet(text)));
     if (saved !== undefined && (inUse || isFree(saved))) return parseSubnet(saved);
     const free = CANDIDATES.find(isFree);
@@ -227,7 +270,7 @@ export class NodeNetwork {
 
   /** After a restart the container is running whoever has the port now: it is told, and the redirection wins. */
   async #keep(port: PortConfig, taskId: string): Promise<void> {
-    const reason = await this.#claims.keep(port, taskId);
+    const reason = await this.claims.keep(port, taskId);
     if (reason === undefined) return;
     this.#options.logger.warn("a published port is taken by another program, which will hear nothing", {
       port: printPort(port),
@@ -298,8 +341,12 @@ export class NodeNetwork {
     return this.#subnet;
   }
 
-  *#addresses(): Generator<string> {
-    for (const { address } of this.#reserved.values()) yield address;
+  #nextAddress(subnet: Subnet): string {
+    const taken = new Set(this.#guests?.addresses());
+    for (const { address } of this.#reserved.values()) taken.add(address);
+    const address = nextAddress(subnet, { last: this.#lastOffset, taken });
+    this.#lastOffset = offsetOf(subnet, address);
+    return address;
   }
 
   #view(reserved: Reserved, subnet: Subnet): TaskNetwork {

@@ -13,7 +13,10 @@ import { NO_SCTP, leadsSctp } from "./sctp.ts";
 
 const EVERYWHERE = "0.0.0.0";
 /** Where ports that are left to us are chosen from. */
-const DYNAMIC_PORTS = { first: 32_768, last: 60_999 } as const;
+export const DYNAMIC_PORTS = { first: 32_768, last: 60_999 } as const;
+
+/** `hostIp`: of IPv4; absent: every address. */
+export type HostPort = PortConfig & { readonly hostIp?: string };
 
 /** What of a socket matters here. */
 interface Holder {
@@ -35,15 +38,19 @@ export class PortClaims {
     this.#worker = options.worker;
   }
 
-  isTaken(port: PortConfig): boolean {
-    return this.#claims.has(printPort(port));
+  ownerOf(port: HostPort): string | undefined {
+    return this.#claims.get(nameOf(port))?.owner;
+  }
+
+  isTaken(port: HostPort): boolean {
+    return this.#claims.has(nameOf(port));
   }
 
   /**
    * Takes the port, or a free one for port 0, and answers which. Throws as `hold` does, ResourceExhausted when none is free, and
    * FailedPrecondition where the kernel cannot lead the protocol to containers.
    */
-  async take(port: PortConfig, owner: string): Promise<PortConfig> {
+  async take(port: HostPort, owner: string): Promise<PortConfig> {
     if (port.protocol === PortConfig_Protocol.SCTP && !leadsSctp()) throw new SwarmError("FailedPrecondition", NO_SCTP);
     if (port.publishedPort !== 0) {
       await this.hold(port, owner);
@@ -68,8 +75,8 @@ export class PortClaims {
   }
 
   /** Takes the port. Throws FailedPrecondition naming the container, or saying that another program has it. */
-  async hold(port: PortConfig, owner: string): Promise<void> {
-    const name = printPort(port);
+  async hold(port: HostPort, owner: string): Promise<void> {
+    const name = nameOf(port);
     const other = this.#claims.get(name);
     if (other !== undefined) {
       throw new SwarmError(
@@ -99,22 +106,22 @@ export class PortClaims {
   }
 
   /** For a container that runs already: the port stays its own whoever holds it. The answer says what stands against it. */
-  async keep(port: PortConfig, owner: string): Promise<string | undefined> {
+  async keep(port: HostPort, owner: string): Promise<string | undefined> {
     try {
       await this.hold(port, owner);
       return undefined;
     } catch (error) {
       if (!isSwarmError(error)) throw error;
-      if (!this.isTaken(port)) this.#claims.set(printPort(port), { owner, socket: undefined });
+      if (!this.isTaken(port)) this.#claims.set(nameOf(port), { owner, socket: undefined });
       return error.message;
     }
   }
 
   /** Only the owner can; again is nothing. */
-  async release(port: PortConfig, owner: string): Promise<void> {
-    const claim = this.#claims.get(printPort(port));
+  async release(port: HostPort, owner: string): Promise<void> {
+    const claim = this.#claims.get(nameOf(port));
     if (claim?.owner !== owner) return;
-    this.#claims.delete(printPort(port));
+    this.#claims.delete(nameOf(port));
     await closed(claim);
   }
 
@@ -124,7 +131,7 @@ export class PortClaims {
     await Promise.all(claims.map(closed));
   }
 
-  async #open(port: PortConfig): Promise<Holder | undefined> {
+  async #open(port: HostPort): Promise<Holder | undefined> {
     switch (port.protocol) {
       case PortConfig_Protocol.TCP:
         return holdTcp(port);
@@ -144,25 +151,33 @@ export class PortClaims {
   }
 }
 
+function nameOf({ hostIp = EVERYWHERE, ...port }: HostPort): string {
+  return hostIp === EVERYWHERE ? printPort(port) : `${hostIp}:${printPort(port)}`;
+}
+
 async function closed({ socket }: Claim): Promise<void> {
   if (socket !== undefined) await new Promise<void>((resolve) => socket.close(() => resolve()));
 }
 
-function holdTcp(port: PortConfig): Promise<Server> {
+function holdTcp(port: HostPort): Promise<Server> {
   return new Promise((resolve, reject) => {
     // Only when the redirection is missing does a client get here; better refused than left waiting.
     const server = createServer((client) => client.resetAndDestroy());
     server.on("error", reject);
-    server.listen({ port: port.publishedPort, host: EVERYWHERE, exclusive: true }, () => resolve(server));
+    server.listen({ port: port.publishedPort, host: port.hostIp ?? EVERYWHERE, exclusive: true }, () =>
+      resolve(server),
+    );
     server.unref();
   });
 }
 
-function holdUdp(port: PortConfig): Promise<UdpSocket> {
+function holdUdp(port: HostPort): Promise<UdpSocket> {
   return new Promise((resolve, reject) => {
     const socket = createSocket("udp4");
-    socket.on("error", reject);
-    socket.bind({ port: port.publishedPort, address: EVERYWHERE, exclusive: true }, () => resolve(socket));
+    socket.once("error", (error) => socket.close(() => reject(error)));
+    socket.bind({ port: port.publishedPort, address: port.hostIp ?? EVERYWHERE, exclusive: true }, () =>
+      resolve(socket),
+    );
     socket.unref();
   });
 }

@@ -14,6 +14,7 @@ import { protocolName } from "../../../proto/model/port.ts";
 import type { Pair } from "../mesh/mesh-plan.ts";
 import {
   DESTINATION,
+  type Expression,
   type Message,
   PRIORITY,
   R,
@@ -50,7 +51,8 @@ const { TYPE } = nftablesSets;
 const KEY_TYPE = (TYPE.PROTOCOL << 6) | TYPE.SERVICE;
 const DATA_TYPE = { v4: (TYPE.IPV4 << 6) | TYPE.SERVICE, v6: (TYPE.IPV6 << 6) | TYPE.SERVICE } as const;
 const { NF_FAMILY } = statements;
-const LOOPBACK = "127.0.0.0/8";
+export const WAY_OUT = "the way out";
+export const LOOPBACK = "127.0.0.0/8";
 const ELEMENTS_MAX = 1_000;
 
 const { compare, lookup, masquerade, meta, verdict } = expressions;
@@ -58,7 +60,7 @@ const { COMPARE, META, VERDICT } = expressions;
 
 type Chain = "guard" | "forward" | "prerouting" | "output" | "postrouting";
 
-const CHAINS: Readonly<Record<Chain, Parameters<typeof nftables.addBaseChain>[1]>> = {
+export const CHAINS: Readonly<Record<Chain, Parameters<typeof nftables.addBaseChain>[1]>> = {
   guard: { type: "filter", hook: nftables.HOOK.PREROUTING, priority: PRIORITY.RAW },
   forward: { type: "filter", hook: nftables.HOOK.FORWARD, priority: PRIORITY.FILTER },
   prerouting: { type: "nat", hook: nftables.HOOK.PREROUTING, priority: PRIORITY.DSTNAT },
@@ -87,16 +89,7 @@ export function tableRules({ bridge, family, subnet }: TableOptions): readonly T
   const toBridge = [meta(META.OIFNAME, R.A), compare(R.A, name)];
   const notToBridge = [meta(META.OIFNAME, R.A), compare(R.A, name, COMPARE.NEQ)];
   const isV4 = family === "v4";
-  const toPort = [
-    ...TO_OWN_PORT,
-    lookup({ name: PORTS[family].map, from: R.A, to: R.A }),
-    statements.translate({
-      to: "destination",
-      family: isV4 ? NF_FAMILY.IPV4 : NF_FAMILY.IPV6,
-      address: R.A,
-      port: isV4 ? R.B : R.E,
-    }),
-  ];
+  const toPort = [...TO_OWN_PORT, ...toMappedPort(family, PORTS[family].map)];
   const common: readonly TableRule<Chain>[] = [
     {
       chain: "forward",
@@ -107,7 +100,7 @@ export function tableRules({ bridge, family, subnet }: TableOptions): readonly T
     { chain: "output", comment: "published ports, from this node", expressions: toPort },
     {
       chain: "postrouting",
-      comment: "the way out",
+      comment: WAY_OUT,
       expressions: [...within(subnet, SOURCE), ...notToBridge, masquerade()],
     },
     {
@@ -131,6 +124,23 @@ export function tableRules({ bridge, family, subnet }: TableOptions): readonly T
         },
       ]
     : [...notLedOn<Chain>({ incoming: "prerouting", own: "output" }), ...common];
+}
+
+/** Leads a packet to where the map says for the key in the registers. */
+export function toMappedPort(family: Family, map: string): readonly Expression[] {
+  const place = family === "v4" ? { family: NF_FAMILY.IPV4, port: R.B } : { family: NF_FAMILY.IPV6, port: R.E };
+  return [
+    lookup({ name: map, from: R.A, to: R.A }),
+    statements.translate({ to: "destination", address: R.A, ...place }),
+  ];
+}
+
+export function portMap(family: Family): Parameters<typeof nftables.addMap>[1] {
+  return {
+    name: PORTS[family].map,
+    key: { type: KEY_TYPE, length: 8 },
+    data: { type: DATA_TYPE[family], length: lengthOf(family) + 4 },
+  };
 }
 
 /** Both tables with these ports, made anew whatever there was; for one transaction. */
@@ -166,11 +176,7 @@ function familyTable(options: TableOptions): readonly Message[] {
   const table = TABLES[family];
   return [
     nftables.addTable(table),
-    nftables.addMap(table, {
-      name: PORTS[family].map,
-      key: { type: KEY_TYPE, length: 8 },
-      data: { type: DATA_TYPE[family], length: lengthOf(family) + 4 },
-    }),
+    nftables.addMap(table, portMap(family)),
     ...Object.entries(CHAINS).map(([chain, base]) => nftables.addBaseChain({ ...table, chain }, base)),
     ...tableRules(options).map(({ chain, comment, expressions: list }) =>
       nftables.addRule({ ...table, chain }, { comment, expressions: list }),

@@ -110,7 +110,7 @@ function keysOfService(service: ServiceEntry | undefined): readonly string[] | u
 
 function keysOfTask(endpoint: EndpointEntry | undefined): readonly string[] | undefined {
   if (endpoint === undefined) return undefined;
-  const names = [endpoint.name, slotName(endpoint)].map((name) => name.toLowerCase());
+  const names = [endpoint.name, slotName(endpoint), ...endpoint.aliases].map((name) => name.toLowerCase());
   return [...names, ...endpoint.addresses.map(({ address }) => bare(address))];
 }
 

@@ -33,7 +33,8 @@ export function namesOf(whole: NetworkTable, nodeId: string): ReadonlyMap<string
       const collector = names.get(networkId);
       collector?.addTask(endpoint.name, bare(address));
       collector?.addReverse(bare(address), endpoint.name);
-      if (ofServices.get(networkId)?.has(slot.toLowerCase()) === false)
+      for (const alias of endpoint.aliases) collector?.addTask(alias, bare(address));
+      if (endpoint.serviceId !== "" && ofServices.get(networkId)?.has(slot.toLowerCase()) === false)
         collector?.add(slot, { addresses: endpoint.serving ? [bare(address)] : [], lasting: false });
     }
   }

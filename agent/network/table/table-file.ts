@@ -1,7 +1,8 @@
 // The network table on disk, so that a daemon that starts while no manager answers goes on with what it knew. Written at most every
 // two seconds; an older table is better than none, and the next session brings the newest.
 
-import { mkdir, readFile, rename, writeFile } from "node:fs/promises";
+import { existsSync } from "node:fs";
+import { mkdir, readFile, rename, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import type { Clock } from "../../../proto/base/clock.ts";
 import { errorText } from "../../../proto/base/errors.ts";
@@ -39,6 +40,15 @@ export class TableFile {
         });
       return undefined;
     }
+  }
+
+  exists(): boolean {
+    return existsSync(join(this.#options.dir, FILE));
+  }
+
+  async remove(): Promise<void> {
+    await this.flush();
+    await rm(join(this.#options.dir, FILE), { force: true });
   }
 
   /** Has the table written soon, as it is then. */

@@ -1,0 +1,90 @@
+// Which subnets a new network of this machine gets, and which address a container gets there. Pure.
+
+import { defined } from "../../../proto/base/assert.ts";
+import { SwarmError } from "../../../proto/base/errors.ts";
+import { IpamConfig, type NetworkSpec } from "../../../proto/gen/specs.ts";
+import { type IpRange, parseIpRange } from "../../../proto/model/ip-range.ts";
+import { complete, isHostIn, partsOf } from "../../../proto/model/ipam.ts";
+import { covers, overlaps, printAddress, printCidr } from "../../../proto/model/subnet.ts";
+
+/** Docker's, in smaller parts: a bridge has 1,023 ports at most. */
+const POOLS = {
+  32: { prefix: 20, bases: ["172.18.0.0/15", "172.20.0.0/14", "172.24.0.0/13", "192.168.0.0/16"] },
+  128: { prefix: 64, bases: ["fd00:254:100::/48"] },
+} as const;
+
+export interface UsedSubnet {
+  /** CIDR form. */
+  readonly subnet: string;
+  /** "network web" */
+  readonly by: string;
+  /** A route to much that is far away, as VPNs have them: who names a part of it may have that. */
+  readonly isWide: boolean;
+}
+
+/** Throws PermissionDenied, as Docker does, for a subnet that somebody has, and ResourceExhausted when none is left. */
+export function allotSubnets(spec: NetworkSpec, used: readonly UsedSubnet[]): readonly IpamConfig[] {
+  const others = used.map((each) => ({ ...each, range: rangeOf(each.subnet) }));
+  return (spec.ipv6 ? ([32, 128] as const) : ([32] as const)).map((bits) => {
+    const asked = spec.ipam.find(({ subnet }) => rangeOf(subnet).bits === bits);
+    if (asked === undefined) return complete(IpamConfig.create({ subnet: freeSubnet(bits, others) }));
+    const own = rangeOf(asked.subnet);
+    const other = others.find(({ isWide, range }) => (isWide ? covers(own, range) : overlaps(own, range)));
+    if (other === undefined) return complete({ ...asked, gateway: asked.gateway && canonical(asked.gateway) });
+    throw new SwarmError(
+      "PermissionDenied",
+      `invalid pool request: Pool overlaps with other one on this address space: ${asked.subnet} overlaps with ${other.subnet} of ${other.by}`,
+    );
+  });
+}
+
+function freeSubnet(bits: 32 | 128, others: readonly { readonly range: IpRange }[]): string {
+  const { bases, prefix } = POOLS[bits];
+  for (const base of bases)
+    for (const part of partsOf(rangeOf(base), prefix))
+      if (!others.some(({ range }) => overlaps(range, part))) return printCidr(part);
+  throw new SwarmError(
+    "ResourceExhausted",
+    "all predefined address pools have been fully subnetted: remove networks with `network prune`, or name a --subnet",
+  );
+}
+
+export interface AddressQuestion {
+  /** Its name. */
+  readonly network: string;
+  /** Bare; empty: any. */
+  readonly asked: string;
+  /** Who has them, by bare address. */
+  readonly taken: ReadonlyMap<string, string>;
+}
+
+/** CIDR form. The lowest that is free, as with Docker: a container that starts again mostly has what it had. */
+export function chooseAddress(
+  { gateway, ipRange, subnet }: IpamConfig,
+  { asked, network, taken }: AddressQuestion,
+): string {
+  const { bits, prefix } = rangeOf(subnet);
+  const holderOf = (address: string): string | undefined => (address === gateway ? "the gateway" : taken.get(address));
+  if (asked !== "") {
+    const holder = holderOf(canonical(asked));
+    if (holder === undefined) return `${canonical(asked)}/${prefix}`;
+    throw new SwarmError("PermissionDenied", `Address already in use: ${holder} has ${asked} on network ${network}`);
+  }
+  for (const each of partsOf(rangeOf(ipRange), bits)) {
+    const address = printAddress(each);
+    if (holderOf(address) === undefined && isHostIn({ subnet, address })) return `${address}/${prefix}`;
+  }
+  throw new SwarmError(
+    "ResourceExhausted",
+    `no available IPv${bits === 32 ? 4 : 6} addresses on this network's address pools: ${network} (${ipRange})`,
+  );
+}
+
+/** The one way to write an address. */
+export function canonical(address: string): string {
+  return printAddress(rangeOf(address));
+}
+
+export function rangeOf(text: string): IpRange {
+  return defined(parseIpRange(text), "an address that was checked");
+}

@@ -1,0 +1,188 @@
+// The networks that this machine has: made, found and removed, kept on the disk, and kept in the kernel as they should be.
+
+import type { Clock } from "../../../proto/base/clock.ts";
+import { SwarmError, errorText, isSwarmError } from "../../../proto/base/errors.ts";
+import type { Logger } from "../../../proto/base/log.ts";
+import type { Random } from "../../../proto/base/random.ts";
+import { Slots } from "../../../proto/base/slots.ts";
+import type { NetworkEntry } from "../../../proto/gen/networks.ts";
+import { IpamConfig } from "../../../proto/gen/specs.ts";
+import { complete } from "../../../proto/model/ipam.ts";
+import { speaksV6 } from "../bridge/host-v6.ts";
+import type { NodeNetwork } from "../bridge/node-network.ts";
+import { allotSubnets } from "./addresses.ts";
+import { Bridges } from "./bridges.ts";
+import type { Firewall } from "./firewall.ts";
+import type { Members } from "./members.ts";
+import { BRIDGE, HOST, type MachineNetwork, NONE, type NetworkWish, OPTION, entryOf, isPredefined } from "./network.ts";
+import { Records } from "./records.ts";
+import { checkNetwork } from "./validate.ts";
+import type { Veths } from "./veths.ts";
+
+export interface CatalogOptions {
+  readonly dir: string;
+  readonly bridge: NodeNetwork;
+  readonly firewall: Firewall;
+  readonly veths: Veths;
+  readonly members: Members;
+  /** Those of the cluster that this machine knows of. */
+  readonly others: () => Iterable<NetworkEntry>;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+}
+
+const NETWORKS_MAX = 256;
+
+export class Catalog {
+  readonly #options: CatalogOptions;
+  readonly #records: Records<MachineNetwork>;
+  readonly #bridges: Bridges;
+  readonly #networks = new Map<string, MachineNetwork>();
+  /** One change at a time. */
+  readonly #turn = new Slots(1);
+
+  constructor(options: CatalogOptions) {
+    this.#options = options;
+    this.#records = new Records(options);
+    this.#bridges = new Bridges(options.bridge.worker);
+  }
+
+  load(): void {
+    for (const network of this.#records.read()) this.#networks.set(network.id, network);
+  }
+
+  /** The default bridge is there already. */
+  async start(signal: AbortSignal): Promise<void> {
+    const { bridge, clock, firewall } = this.#options;
+    const { name, subnet } = bridge.describe();
+    const options = { "com.docker.network.bridge.default_bridge": "true", [OPTION.device]: name };
+    const first = { ...BRIDGE, spec: { ...BRIDGE.spec, options }, ipam: [complete(IpamConfig.create({ subnet }))] };
+    for (const each of [first, HOST, NONE]) this.#networks.set(each.id, { ...each, createdAtMs: clock.now() });
+    await firewall.write(this.custom());
+    await this.mend(signal);
+  }
+
+  list(): readonly MachineNetwork[] {
+    return [...this.#networks.values()];
+  }
+
+  /** Those that people made. */
+  custom(): readonly NetworkEntry[] {
+    return this.list()
+      .filter((network) => !isPredefined(network))
+      .map(entryOf);
+  }
+
+  /** By id or name. */
+  get(ref: string): MachineNetwork | undefined {
+    return this.#networks.get(ref) ?? this.list().find(({ spec }) => spec.name === ref);
+  }
+
+  /** To be asked after the cluster, whose network "db" is not the one here whose id begins so. */
+  byPrefix(ref: string): MachineNetwork {
+    const [found, ...more] = this.list().filter(({ id }) => ref !== "" && id.startsWith(ref));
+    if (found === undefined) throw new SwarmError("NotFound", `network ${ref} not found`);
+    if (more.length === 0) return found;
+    throw new SwarmError(
+      "InvalidArgument",
+      `network ${ref} is ambiguous (${more.length + 1} matches found based on ID prefix)`,
+    );
+  }
+
+  create(wish: NetworkWish, signal: AbortSignal): Promise<MachineNetwork> {
+    return this.#turn.run(async () => {
+      const network = await this.#plan(wish);
+      const entry = entryOf(network);
+      await this.#records.keep(network);
+      try {
+        await this.#options.firewall.write([...this.custom(), entry]);
+        await this.#bridges.make(entry);
+        await this.#bridges.passHostFirewall([entry]);
+      } catch (error) {
+        this.#records.remove(network.id);
+        await this.#unmake(network);
+        throw error;
+      }
+      this.#networks.set(network.id, network);
+      return network;
+    }, signal);
+  }
+
+  /** Throws PermissionDenied while a container runs on it. */
+  remove(id: string, signal: AbortSignal): Promise<void> {
+    return this.#turn.run(async () => {
+      const network = this.byPrefix(id);
+      const { name } = network.spec;
+      if (isPredefined(network))
+        throw new SwarmError("PermissionDenied", `${name} is a pre-defined network and cannot be removed`);
+      const users = this.#options.members
+        .on(id)
+        .map((each) => `name:"${each.names[0] ?? ""}" id:"${each.id.slice(0, 12)}"`);
+      if (users.length > 0)
+        throw new SwarmError(
+          "PermissionDenied",
+          `error while removing network: network ${name} has active endpoints (${users.join(", ")})`,
+        );
+      this.#networks.delete(id);
+      try {
+        await this.#unmake(network);
+        this.#records.remove(id);
+      } catch (error) {
+        this.#networks.set(id, network);
+        throw error;
+      }
+    }, signal);
+  }
+
+  /** Makes again what a restart of the machine, or somebody else, took away. */
+  mend(signal: AbortSignal): Promise<void> {
+    const { firewall, logger, members, veths } = this.#options;
+    return this.#turn.run(async () => {
+      const networks = this.custom();
+      if (!(await firewall.isIntact())) {
+        logger.warn("somebody else changed the rules of this machine's networks; they are made again");
+        await firewall.write(networks);
+      }
+      for (const network of await this.#bridges.broken(networks))
+        await this.#bridges.make(network).catch((error: unknown) => {
+          if (!isSwarmError(error)) throw error;
+          logger.error("the bridge of a network cannot be made", { network: network.name, error: errorText(error) });
+        });
+      await veths.mend(await this.#bridges.links(), members.all());
+      await this.#bridges.passHostFirewall(networks);
+    }, signal);
+  }
+
+  async #plan(wish: NetworkWish): Promise<MachineNetwork> {
+    const { clock, others, random } = this.#options;
+    const { spec } = wish;
+    checkNetwork(wish);
+    const known = [...this.list().map(entryOf), ...others()];
+    if (known.some(({ name }) => name === spec.name))
+      throw new SwarmError("AlreadyExists", `network with name ${spec.name} already exists`);
+    if (this.custom().length >= NETWORKS_MAX)
+      throw new SwarmError(
+        "ResourceExhausted",
+        `a machine has ${NETWORKS_MAX} networks at most: remove some with \`network prune\``,
+      );
+    if (spec.ipv6 && !(await speaksV6()))
+      throw new SwarmError("InvalidArgument", "IPv6 is switched off on this machine: make the network without it");
+    const device = spec.options[OPTION.device];
+    if (device !== undefined && (await this.#bridges.links()).some(({ name }) => name === device))
+      throw new SwarmError(
+        "AlreadyExists",
+        `this machine has a device ${device} already: give the bridge another name`,
+      );
+    const used = known.flatMap(({ name, subnets }) =>
+      subnets.map((subnet) => ({ subnet, by: `network ${name}`, isWide: false })),
+    );
+    const ipam = allotSubnets(spec, [...used, ...(await this.#bridges.routed())]);
+    return { ...wish, id: Buffer.from(random.bytes(32)).toString("hex"), createdAtMs: clock.now(), ipam };
+  }
+
+  async #unmake(network: MachineNetwork): Promise<void> {
+    await this.#bridges.remove(entryOf(network));
+    await this.#options.firewall.write(this.custom());
+  }
+}

@@ -1,0 +1,77 @@
+// People's containers on networks of the cluster: the leader is asked for their addresses, and told when they go. What it did not hear
+// shows in the table that it sends, and is said again.
+
+import { errorText, isSwarmError } from "../../../proto/base/errors.ts";
+import { KeyedLock } from "../../../proto/base/keyed-lock.ts";
+import type { Logger } from "../../../proto/base/log.ts";
+import type { NetworkEntry } from "../../../proto/gen/networks.ts";
+import { bare } from "../names/dns-names.ts";
+import type { NodeNetworks } from "../node-networks.ts";
+import type { Member } from "./members.ts";
+
+export class ClusterPlaces {
+  readonly #node: NodeNetworks;
+  readonly #logger: Logger;
+  /** By id, with the addresses that the leader gave. */
+  readonly #held = new Map<string, Member>();
+  /** The leader hears of each in the order in which things happen. */
+  readonly #lock = new KeyedLock();
+
+  constructor(options: { readonly node: NodeNetworks; readonly logger: Logger }) {
+    this.#node = options.node;
+    this.#logger = options.logger;
+  }
+
+  /** Undefined: there is no such network, or no cluster. */
+  async find(ref: string, signal: AbortSignal): Promise<NetworkEntry | undefined> {
+    if (!this.#node.isInCluster()) return undefined;
+    return (await this.#node.leader(signal)).find(ref, signal);
+  }
+
+  /** What an earlier daemon was given. */
+  adopt(member: Member): void {
+    this.#held.set(member.id, member);
+  }
+
+  /** `member.addresses` are those asked for. Again gives it other names. */
+  take(member: Member, signal: AbortSignal): Promise<readonly string[]> {
+    return this.#lock.run(member.id, () => this.#attach(member, signal));
+  }
+
+  async giveBack(id: string, signal: AbortSignal): Promise<void> {
+    await this.#lock.run(id, () => Promise.resolve(this.#held.delete(id)));
+    await this.#tell(id, signal);
+  }
+
+  /** Tells the leader where its table differs from what runs here. */
+  async compare(signal: AbortSignal): Promise<void> {
+    const listed = this.#node.guestIds();
+    for (const id of [...listed, ...this.#held.keys()])
+      if (listed.has(id) !== this.#held.has(id)) await this.#tell(id, signal);
+  }
+
+  #tell(id: string, signal: AbortSignal): Promise<void> {
+    return this.#lock.run(id, async () => {
+      if (!this.#node.hasLeader()) return;
+      const member = this.#held.get(id);
+      try {
+        if (member === undefined) await (await this.#node.leader(signal)).detach(id, signal);
+        else await this.#attach(member, signal);
+      } catch (error) {
+        if (!isSwarmError(error) && !signal.aborted) throw error;
+        this.#logger.warn("the leader is told later of a container on its network", { error: errorText(error) });
+      }
+    });
+  }
+
+  async #attach(member: Member, signal: AbortSignal): Promise<readonly string[]> {
+    const { id, names, network } = member;
+    const leader = await this.#node.leader(signal);
+    const addresses = await leader.attach(
+      { id, networkId: network.id, names, asked: member.addresses.map(bare) },
+      signal,
+    );
+    this.#held.set(id, { ...member, addresses });
+    return addresses;
+  }
+}

@@ -1,0 +1,95 @@
+// Keeps the kernel's rules as this machine's networks and published ports want them. What they are is rules.ts's.
+
+import { nftables } from "../../../native/index.ts";
+import { isSwarmError } from "../../../proto/base/errors.ts";
+import type { NetworkEntry } from "../../../proto/gen/networks.ts";
+import { PortConfig_Protocol } from "../../../proto/gen/specs.ts";
+import { PROTOCOL_NUMBER } from "../../../proto/model/port.ts";
+import { elementText, sameTexts } from "../bridge/kernel.ts";
+import type { Family } from "../bridge/rules.ts";
+import { speaks } from "../device/plug.ts";
+import type { MeshSpace } from "../mesh/mesh-space.ts";
+import { ruleText } from "../rule-parts.ts";
+import type { BoundPort } from "./host-ports.ts";
+import { type Lead, MACHINE_TABLES, MAPS, leadMessages, leadsOf, machineRules, machineTable } from "./rules.ts";
+
+const FAMILIES: readonly Family[] = speaks("::") ? ["v4", "v6"] : ["v4"];
+
+export interface Published {
+  readonly ports: readonly BoundPort[];
+  /** The container's, bare; none: its ports lead nowhere. */
+  readonly addresses: readonly string[];
+}
+
+/** Invariant: messages are sent in the turn in which they are worked out, so the kernel gets changes in their order. */
+export class Firewall {
+  readonly #space: MeshSpace;
+  /** By container. */
+  readonly #published = new Map<string, Published>();
+  #networks: readonly NetworkEntry[] = [];
+
+  constructor(space: MeshSpace) {
+    this.#space = space;
+  }
+
+  /** What an earlier daemon published, to be kept by `write`. */
+  adopt(containerId: string, published: Published): void {
+    this.#published.set(containerId, published);
+  }
+
+  async write(networks: readonly NetworkEntry[]): Promise<void> {
+    this.#networks = networks;
+    const tables = FAMILIES.flatMap((family) => machineTable(family, networks));
+    await this.#space.nft("host", [...tables, ...leadMessages("add", this.#leads())]);
+  }
+
+  async publish(containerId: string, { addresses, ports }: Published): Promise<void> {
+    const before = this.#published.get(containerId)?.addresses ?? [];
+    if (addresses.length === 0) this.#published.delete(containerId);
+    else this.#published.set(containerId, { addresses, ports });
+    if (before.join() === addresses.join()) return;
+    try {
+      const old = leadMessages("delete", leadsOf(ports, before));
+      await this.#space.nft("host", [...old, ...leadMessages("add", leadsOf(ports, addresses))]);
+    } catch (error) {
+      if (!isSwarmError(error)) throw error;
+      // Somebody else has changed the table.
+      await this.write(this.#networks);
+    }
+    await this.#forgetStreams({ ports, addresses: before });
+  }
+
+  async isIntact(): Promise<boolean> {
+    for (const family of FAMILIES) {
+      const table = MACHINE_TABLES[family];
+      const rules = nftables.rulesOf(await this.#space.nftList("host", nftables.dumpRules(table)));
+      if (!sameTexts(rules.map(ruleText), machineRules(family, this.#networks).map(ruleText))) return false;
+      for (const map of MAPS) {
+        const wanted = this.#leads().filter((lead) => lead.family === family && lead.map === map);
+        const found = nftables.elementsOf(await this.#space.nftList("host", nftables.dumpElements({ ...table, map })));
+        if (!sameTexts(found.map(elementText), wanted.map(elementText))) return false;
+      }
+    }
+    return true;
+  }
+
+  /** A UDP client that keeps sending would go on to where the port led before, or to nobody. */
+  async #forgetStreams({ addresses, ports }: Published): Promise<void> {
+    const udp = new Set(
+      ports.flatMap(({ port }) => (port.protocol === PortConfig_Protocol.UDP ? port.publishedPort : [])),
+    );
+    if (udp.size === 0) return;
+    await this.#space.forget(PROTOCOL_NUMBER.udp, (all) =>
+      all.filter(
+        ({ isTranslated, original, reply }) =>
+          original.protocol === PROTOCOL_NUMBER.udp &&
+          udp.has(original.destinationPort) &&
+          (isTranslated ? addresses.includes(reply.source) : reply.destination === original.source),
+      ),
+    );
+  }
+
+  #leads(): readonly Lead[] {
+    return [...this.#published.values()].flatMap(({ addresses, ports }) => leadsOf(ports, addresses));
+  }
+}

@@ -1,0 +1,199 @@
+// What each container has of this machine's networks, from before its start to its end. It is noted in a folder that a restart of the
+// machine empties, for the next daemon.
+
+import { defined } from "../../../proto/base/assert.ts";
+import { SwarmError } from "../../../proto/base/errors.ts";
+import { KeyedLock } from "../../../proto/base/keyed-lock.ts";
+import type { Logger } from "../../../proto/base/log.ts";
+import type { NodeNetworks } from "../node-networks.ts";
+import { hasEnded } from "../part.ts";
+import type { ContainerWires, MachineRequest, NetworkRequest, Reservation } from "../request.ts";
+import type { HostPorts } from "./host-ports.ts";
+import { type Member, hasNames } from "./members.ts";
+import { HOST, NONE, OPTION } from "./network.ts";
+import type { Places } from "./places.ts";
+import { Records } from "./records.ts";
+import { hostIsForGood } from "./validate.ts";
+import { type Holding, type Wires, isShared } from "./wires.ts";
+
+export interface HoldingsOptions {
+  readonly dir: string;
+  readonly node: NodeNetworks;
+  readonly places: Places;
+  readonly ports: HostPorts;
+  readonly wires: Wires;
+  readonly logger: Logger;
+}
+
+const SHARES = "container:";
+
+export class Holdings {
+  readonly #options: HoldingsOptions;
+  readonly #records: Records<Holding>;
+  readonly #all = new Map<string, Holding>();
+  readonly #lock = new KeyedLock();
+
+  constructor(options: HoldingsOptions) {
+    this.#options = options;
+    this.#records = new Records(options);
+  }
+
+  /** By container. */
+  get all(): ReadonlyMap<string, Holding> {
+    return this.#all;
+  }
+
+  /** Whether an earlier daemon left any, also of containers that have ended since. */
+  load(): boolean {
+    const left = this.#records.read();
+    for (const holding of left) {
+      if (hasEnded(holding.pid)) this.#records.remove(holding.id);
+      else this.#all.set(holding.id, holding);
+    }
+    return left.length > 0;
+  }
+
+  reserve(id: string, network: NetworkRequest, signal: AbortSignal): Promise<Reservation> {
+    return this.#lock.run(id, async () => {
+      await this.#release(id, signal);
+      const holding = await this.#take(id, network, signal);
+      this.#all.set(id, holding);
+      return reservationOf(holding);
+    });
+  }
+
+  attach({ containerId: id, pid }: ContainerWires, signal: AbortSignal): Promise<void> {
+    return this.#lock.run(id, async () => {
+      const holding = { ...this.#of(id), pid };
+      this.#note(holding);
+      await this.#options.wires.change(holding, [], signal);
+    });
+  }
+
+  resume(id: string, signal: AbortSignal): Promise<void> {
+    return this.#lock.run(id, () => this.#options.wires.resume(this.#of(id), signal));
+  }
+
+  change({ containerId, network }: ContainerWires, signal: AbortSignal): Promise<Reservation> {
+    return this.#lock.run(containerId, async () => {
+      const [before, request] = [this.#of(containerId), requestOf(network)];
+      if (before.shared !== undefined && request.places.length > 0)
+        throw new SwarmError(
+          "InvalidArgument",
+          "container sharing network namespace with another container or host cannot be connected to any other network",
+        );
+      await this.#move(
+        before,
+        await this.#options.places.take({ containerId, request, had: before.members }, signal),
+        signal,
+      );
+      return reservationOf(this.#of(containerId));
+    });
+  }
+
+  detach(id: string, signal: AbortSignal): Promise<void> {
+    return this.#lock.run(id, () => this.#release(id, signal));
+  }
+
+  /** Containers that were on networks of a cluster that this machine has left run on without them. */
+  async leaveCluster(signal: AbortSignal): Promise<void> {
+    for (const id of [...this.#all.keys()])
+      await this.#lock.run(id, async () => {
+        const holding = this.#all.get(id);
+        if (holding?.members.some(isShared) !== true) return;
+        const members = holding.members.filter((each) => !isShared(each));
+        this.#note({ ...holding, members });
+        await this.#options.places.settle({ from: holding.members, to: members }, signal);
+      });
+  }
+
+  async #move(before: Holding, members: readonly Member[], signal: AbortSignal): Promise<void> {
+    const { places, wires } = this.#options;
+    const after = { ...before, members };
+    // The machine's own namespace is never wired.
+    const isAllowed = isOn(before.members, HOST) === isOn(members, HOST);
+    try {
+      if (!isAllowed) throw hostIsForGood();
+      await wires.change(after, before.members, signal);
+      this.#note(after);
+    } catch (error) {
+      await places.settle({ from: members, to: before.members }, signal);
+      if (isAllowed) await wires.change(before, members, signal);
+      throw error;
+    }
+    await places.settle({ from: before.members, to: members }, signal);
+  }
+
+  async #take(id: string, network: NetworkRequest, signal: AbortSignal): Promise<Holding> {
+    const { places, ports } = this.#options;
+    const request = requestOf(network);
+    const empty = { id, pid: 0, members: [], ports: [], dnsServers: network.dnsServers };
+    if (request.mode.startsWith(SHARES))
+      return { ...empty, shared: this.#shareWith(request.mode.slice(SHARES.length)) };
+    const members = await places.take({ containerId: id, request, had: [] }, signal);
+    if (isOn(members, HOST) || isOn(members, NONE)) return { ...empty, members };
+    const [usual = ""] = members.flatMap((each) => each.network.options[OPTION.hostIp] ?? []);
+    const asked = request.ports.map((port) => ({ ...port, hostIp: port.hostIp || usual }));
+    try {
+      return { ...empty, members, ports: await ports.take(id, asked) };
+    } catch (error) {
+      await ports.release(id);
+      await places.settle({ from: members, to: [] }, signal);
+      throw error;
+    }
+  }
+
+  #shareWith(id: string): Reservation {
+    const holding = this.#all.get(id);
+    const other =
+      holding === undefined ? this.#options.node.taskWires(id) : { ...reservationOf(holding), pid: holding.pid };
+    if (other === undefined || hasEnded(other.pid))
+      throw new SwarmError(
+        "FailedPrecondition",
+        `cannot join network namespace of a non running container: container ${id} is not running`,
+      );
+    const namespace = other.namespace === "host" ? "host" : { pid: other.pid };
+    return { namespace, addresses: other.addresses, ports: [], hasNames: other.hasNames };
+  }
+
+  async #release(id: string, signal: AbortSignal): Promise<void> {
+    const { places, ports, wires } = this.#options;
+    const holding = this.#all.get(id);
+    if (holding === undefined) return;
+    await wires.end(holding, signal);
+    await ports.release(id);
+    this.#records.remove(id);
+    this.#all.delete(id);
+    await places.settle({ from: holding.members, to: [] }, signal);
+  }
+
+  #note(holding: Holding): void {
+    this.#records.note(holding);
+    this.#all.set(holding.id, holding);
+  }
+
+  #of(id: string): Holding {
+    const holding = this.#all.get(id);
+    if (holding === undefined)
+      throw new SwarmError("FailedPrecondition", `container ${id} has no networks: restart it`);
+    return holding;
+  }
+}
+
+function requestOf({ machine }: NetworkRequest): MachineRequest {
+  return defined(machine, "the request of a container that is no task");
+}
+
+function isOn(members: readonly Member[], { id }: { readonly id: string }): boolean {
+  return members.some(({ network }) => network.id === id);
+}
+
+function reservationOf({ members, ports, shared }: Holding): Reservation {
+  if (shared !== undefined) return shared;
+  return {
+    namespace: isOn(members, HOST) ? "host" : isOn(members, NONE) ? "none" : "own",
+    addresses: members.flatMap(({ addresses, isHidden }) => (isHidden ? [] : addresses)),
+    ports: ports.map(({ port }) => port),
+    hasNames: members.some(hasNames),
+  };
+}

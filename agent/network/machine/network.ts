@@ -1,0 +1,68 @@
+// A network of one machine: what is stored of it, the three that are always there, and what its options mean. Pure.
+
+import { createHash } from "node:crypto";
+import { NetworkEntry } from "../../../proto/gen/networks.ts";
+import { type IpamConfig, NetworkSpec } from "../../../proto/gen/specs.ts";
+import { BRIDGE_DRIVER, HOST_DRIVER, MTU_OPTION, NULL_DRIVER } from "../../../proto/model/network-driver.ts";
+
+export interface NetworkWish {
+  readonly spec: NetworkSpec;
+  /** Bare addresses that no container gets, by what has them. */
+  readonly auxiliary: Readonly<Record<string, string>>;
+}
+
+export interface MachineNetwork extends NetworkWish {
+  readonly id: string;
+  readonly createdAtMs: number;
+  /** Every field set; the IPv4 one first. */
+  readonly ipam: readonly IpamConfig[];
+}
+
+export const OPTION = {
+  device: "com.docker.network.bridge.name",
+  masquerade: "com.docker.network.bridge.enable_ip_masquerade",
+  icc: "com.docker.network.bridge.enable_icc",
+  hostIp: "com.docker.network.bridge.host_binding_ipv4",
+} as const;
+
+/** Names of bridges begin so, unless somebody names one. */
+export const DEVICE_PREFIX = "tsnet";
+const DEVICE_LENGTH = 15;
+const ETHERNET_MTU = 1_500;
+
+export const BRIDGE: MachineNetwork = predefined({ name: "bridge", driver: BRIDGE_DRIVER });
+export const HOST: MachineNetwork = predefined({ name: "host", driver: HOST_DRIVER });
+export const NONE: MachineNetwork = predefined({ name: "none", driver: NULL_DRIVER });
+
+export function isPredefined({ id }: { readonly id: string }): boolean {
+  return id === BRIDGE.id || id === HOST.id || id === NONE.id;
+}
+
+/** In the form that networks of the cluster have on a node. */
+export function entryOf({ id, ipam, spec }: MachineNetwork): NetworkEntry {
+  const { driver, internal, name, options } = spec;
+  return {
+    ...NetworkEntry.create({ id, name, driver, internal, options }),
+    subnets: ipam.map(({ subnet }) => subnet),
+    gateways: ipam.map(({ gateway }) => gateway),
+    mtu: Number(options[MTU_OPTION] ?? ETHERNET_MTU),
+  };
+}
+
+export function bridgeOf({ id, options }: NetworkEntry): string {
+  return options[OPTION.device] ?? `${DEVICE_PREFIX}${id}`.slice(0, DEVICE_LENGTH);
+}
+
+/** Of an option that is on unless it says otherwise. */
+export function isOff(value: string | undefined): boolean {
+  return /^(0|f|false)$/i.test(value ?? "");
+}
+
+/** 64 hex digits, always the same for the same words. */
+export function idOf(...words: readonly string[]): string {
+  return createHash("sha256").update(words.join(" ")).digest("hex");
+}
+
+function predefined(spec: { readonly name: string; readonly driver: string }): MachineNetwork {
+  return { id: idOf("network", spec.name), createdAtMs: 0, spec: NetworkSpec.create(spec), ipam: [], auxiliary: {} };
+}

@@ -1,0 +1,160 @@
+// From the places that a container asks for to what it has there: networks are found, here or in the cluster, and addresses taken and
+// given back. Nothing of the kernel is touched.
+
+import { SwarmError } from "../../../proto/base/errors.ts";
+import { NetworkPlace } from "../../../proto/gen/containers.ts";
+import { isAlias } from "../../../proto/model/network-driver.ts";
+import { overlaps } from "../../../proto/model/subnet.ts";
+import type { NodeNetwork } from "../bridge/node-network.ts";
+import { isMacvlan } from "../device/macvlan.ts";
+import { macOf } from "../mesh/mesh-plan.ts";
+import { bare } from "../names/dns-names.ts";
+import type { MachineRequest } from "../request.ts";
+import { canonical, chooseAddress, rangeOf } from "./addresses.ts";
+import type { Catalog } from "./catalog.ts";
+import type { ClusterPlaces } from "./cluster.ts";
+import type { Member, Members } from "./members.ts";
+import { BRIDGE, entryOf, idOf } from "./network.ts";
+import { type FoundPlace, INTERFACE_OPTION, checkPlaces } from "./validate.ts";
+
+export interface PlacesOptions {
+  readonly bridge: NodeNetwork;
+  readonly catalog: Catalog;
+  readonly cluster: ClusterPlaces;
+  readonly members: Members;
+}
+
+export interface Asked {
+  readonly containerId: string;
+  readonly request: MachineRequest;
+  /** What it has already, and keeps where it stays. */
+  readonly had: readonly Member[];
+}
+
+const PLACES_MAX = 128;
+
+export class Places {
+  readonly #options: PlacesOptions;
+
+  constructor(options: PlacesOptions) {
+    this.#options = options;
+  }
+
+  async find(place: NetworkPlace, signal: AbortSignal): Promise<FoundPlace> {
+    const { catalog, cluster, members } = this.#options;
+    const ref = place.network === "default" ? BRIDGE.id : place.network;
+    const own = catalog.get(ref);
+    if (own !== undefined) return { place, network: entryOf(own), scope: "local" };
+    const shared = members.on(ref)[0]?.network ?? (await cluster.find(ref, signal));
+    if (shared !== undefined) return { place, network: shared, scope: "swarm" };
+    return { place, network: entryOf(catalog.byPrefix(ref)), scope: "local" };
+  }
+
+  async check(places: readonly NetworkPlace[], signal: AbortSignal): Promise<readonly FoundPlace[]> {
+    if (places.length > PLACES_MAX)
+      throw new SwarmError("InvalidArgument", `a container is on ${PLACES_MAX} networks at most`);
+    const found = await Promise.all(places.map((place) => this.find(place, signal)));
+    checkPlaces(found);
+    checkApart(found);
+    return found;
+  }
+
+  /** All or nothing. What it had and asks for no more is still to be given back. */
+  async take(asked: Asked, signal: AbortSignal): Promise<readonly Member[]> {
+    const found = await this.check(asked.request.places, signal);
+    const bridge = NetworkPlace.create({ network: BRIDGE.id });
+    const hidden = needsWayOut(found, asked.request) ? [await this.find(bridge, signal)] : [];
+    const taken: Member[] = [];
+    try {
+      for (const each of [...hidden, ...found])
+        taken.push(await this.#join({ ...each, isHidden: hidden.includes(each) }, asked, signal));
+    } catch (error) {
+      await this.settle({ from: taken, to: asked.had }, signal);
+      throw error;
+    }
+    return taken;
+  }
+
+  /** Gives back what is in `from` alone. */
+  async settle({ from, to }: Change, signal: AbortSignal): Promise<void> {
+    const { cluster, members } = this.#options;
+    const gone = leaving({ from, to });
+    for (const member of to) members.put(member);
+    for (const member of gone) members.drop(member);
+    await Promise.all(gone.filter(({ scope }) => scope === "swarm").map(({ id }) => cluster.giveBack(id, signal)));
+  }
+
+  async #join(found: FoundPlace & { readonly isHidden: boolean }, asked: Asked, signal: AbortSignal): Promise<Member> {
+    const { isHidden, network, place, scope } = found;
+    const { containerId, had, request } = asked;
+    const id = idOf(containerId, network.id);
+    const old = had.find((each) => each.id === id);
+    const names = [...new Set([request.name, ...place.aliases, containerId.slice(0, 12), request.hostname])].filter(
+      isAlias,
+    );
+    const device = place.driverOptions[INTERFACE_OPTION] ?? "";
+    const facts = {
+      id,
+      containerId,
+      network,
+      scope,
+      names,
+      links: place.links,
+      device,
+      priority: place.gatewayPriority,
+      isHidden,
+    };
+    let addresses = old?.addresses ?? [place.address, place.addressV6].filter((each) => each !== "");
+    if (scope === "swarm" && old?.names.join() !== names.join())
+      addresses = await this.#options.cluster.take({ ...facts, addresses, mac: "" }, signal);
+    // Chosen and noted in one turn, so that no two get the same.
+    else if (old === undefined) addresses = this.#choose(found);
+    const mac = addresses[0] === undefined ? "" : place.mac.toLowerCase() || macOf(bare(addresses[0]));
+    const member = { ...facts, addresses, mac: old?.mac ?? mac };
+    this.#options.members.put(member);
+    return member;
+  }
+
+  #choose({ network, place }: FoundPlace): readonly string[] {
+    const { bridge, catalog, members } = this.#options;
+    if (network.id === BRIDGE.id) return [bridge.lend()];
+    const { auxiliary, ipam } = catalog.byPrefix(network.id);
+    const taken = new Map(Object.entries(auxiliary).map(([name, address]) => [canonical(address), name]));
+    for (const { addresses, names } of members.on(network.id))
+      for (const address of addresses) taken.set(bare(address), `container ${names[0] ?? ""}`);
+    return ipam.map((config, at) =>
+      chooseAddress(config, { network: network.name, taken, asked: at === 0 ? place.address : place.addressV6 }),
+    );
+  }
+}
+
+export interface Change {
+  readonly from: readonly Member[];
+  readonly to: readonly Member[];
+}
+
+export function leaving({ from, to }: Change): readonly Member[] {
+  return from.filter(({ id }) => to.every((each) => each.id !== id));
+}
+
+/** As for tasks: an overlay has no gateway, and ports of this machine lead into no network of the cluster. */
+function needsWayOut(places: readonly FoundPlace[], { ports }: MachineRequest): boolean {
+  const open = places.filter(({ network }) => !network.internal);
+  if (open.length === 0 || open.some(({ scope }) => scope === "local")) return false;
+  return ports.length > 0 || !open.some(({ network }) => isMacvlan(network));
+}
+
+/** A machine does not know all subnets of the cluster when it makes a network. */
+function checkApart(places: readonly FoundPlace[]): void {
+  const all = places.flatMap(({ network: { name, subnets } }) =>
+    subnets.map((subnet) => ({ title: `${name} (${subnet})`, range: rangeOf(subnet) })),
+  );
+  for (const one of all) {
+    const other = all.find((each) => each !== one && overlaps(each.range, one.range));
+    if (other !== undefined)
+      throw new SwarmError(
+        "InvalidArgument",
+        `networks ${one.title} and ${other.title} overlap: no container can be on both`,
+      );
+  }
+}

@@ -1,0 +1,147 @@
+// The nf_tables tables of this machine's own networks, one a family: for each network the rules that the default bridge has, and published
+// ports in two maps, of those that answer everywhere and of those on one address. All as messages, pure.
+
+import {
+  type MapElement,
+  expressions,
+  interfaceName,
+  nftables,
+  nftablesSets,
+  statements,
+} from "../../../native/index.ts";
+import type { NetworkEntry } from "../../../proto/gen/networks.ts";
+import { protocolName } from "../../../proto/model/port.ts";
+import { CHAINS, type Family, LOOPBACK, WAY_OUT, portMap, tableRules, toMappedPort } from "../bridge/rules.ts";
+import {
+  DESTINATION,
+  KNOWN,
+  type Message,
+  R,
+  SOURCE,
+  TO_OWN_PORT,
+  type TableName,
+  type TableRule,
+} from "../rule-parts.ts";
+import {
+  addressBytes,
+  asMessage,
+  dropTable,
+  elementKey,
+  lengthOf,
+  notLedOn,
+  placeBytes,
+  within,
+} from "../rule-parts.ts";
+import { type BoundPort, isEverywhere } from "./host-ports.ts";
+import { OPTION, bridgeOf, isOff } from "./network.ts";
+
+const { COMPARE, META, VERDICT, compare, meta, payload, verdict } = expressions;
+const TABLE = "tsswarm-machine";
+export const MACHINE_TABLES: Readonly<Record<Family, TableName>> = {
+  v4: { family: nftables.FAMILY.IPV4, table: TABLE },
+  v6: { family: nftables.FAMILY.IPV6, table: TABLE },
+};
+export const MAPS = ["bound", "ports"] as const;
+/** Of one message. */
+const ELEMENTS_MAX = 500;
+
+export interface Lead extends MapElement {
+  readonly family: Family;
+  readonly map: (typeof MAPS)[number];
+}
+
+export function machineRules(family: Family, networks: readonly NetworkEntry[]): readonly TableRule[] {
+  const address = payload({ base: 1, offset: DESTINATION[family], length: lengthOf(family) }, R.B + 1);
+  const ports = ["prerouting", "output"].flatMap((chain) => [
+    {
+      chain,
+      comment: "ports on one address",
+      expressions: [...TO_OWN_PORT, address, ...toMappedPort(family, "bound")],
+    },
+    { chain, comment: "published ports", expressions: [...TO_OWN_PORT, ...toMappedPort(family, "ports")] },
+  ]);
+  const loopback = {
+    chain: "prerouting",
+    comment: "ports on 127.0.0.0/8 are for this machine alone",
+    expressions: [...within(LOOPBACK, DESTINATION), statements.returned()],
+  };
+  return [
+    ...(family === "v4" ? [loopback] : notLedOn({ incoming: "prerouting", own: "output" })),
+    ...ports,
+    { chain: "forward", comment: "what was let through goes on", expressions: [...KNOWN, verdict(VERDICT.ACCEPT)] },
+    ...networks.flatMap((network) => networkRules(family, network)),
+  ];
+}
+
+function networkRules(family: Family, network: NetworkEntry): readonly TableRule[] {
+  const subnet = network.subnets.find((each) => familyOf(each) === family);
+  if (subnet === undefined) return [];
+  const bridge = bridgeOf(network);
+  const from = [meta(META.IIFNAME, R.A), compare(R.A, interfaceName(bridge))];
+  const leaves = [meta(META.OIFNAME, R.A), compare(R.A, interfaceName(bridge), COMPARE.NEQ)];
+  const drop = verdict(VERDICT.DROP);
+  const isMasqueraded = !network.internal && !isOff(network.options[OPTION.masquerade]);
+  const rules: TableRule[] = tableRules({ bridge, family, subnet }).filter(
+    ({ chain, comment }) => chain !== "prerouting" && chain !== "output" && (isMasqueraded || comment !== WAY_OUT),
+  );
+  if (network.internal)
+    rules.push({ chain: "forward", comment: "no way out", expressions: [...from, ...leaves, drop] });
+  if (family === "v4")
+    rules.push({
+      chain: "guard",
+      comment: "no container is 127.0.0.0/8",
+      expressions: [...from, ...within(LOOPBACK, SOURCE), drop],
+    });
+  return rules.map((rule) => ({ ...rule, comment: `${bridge}: ${rule.comment}` }));
+}
+
+/** The table without ports, made anew whatever there was. */
+export function machineTable(family: Family, networks: readonly NetworkEntry[]): readonly Message[] {
+  const table = MACHINE_TABLES[family];
+  const { data, key } = portMap(family);
+  const { IPV4, IPV6 } = nftablesSets.TYPE;
+  const withAddress = {
+    type: (key.type << 6) | (family === "v4" ? IPV4 : IPV6),
+    length: key.length + lengthOf(family),
+  };
+  return [
+    ...dropTable(table),
+    nftables.addTable(table),
+    nftables.addMap(table, { name: "ports", key, data }),
+    nftables.addMap(table, { name: "bound", key: withAddress, data }),
+    ...Object.entries(CHAINS).map(([chain, base]) => nftables.addBaseChain({ ...table, chain }, base)),
+    ...machineRules(family, networks).map(asMessage(table)),
+  ];
+}
+
+/** `addresses`: the container's, bare. A port is led to the one of its own family. */
+export function leadsOf(ports: readonly BoundPort[], addresses: readonly string[]): readonly Lead[] {
+  return ports.flatMap(({ hostIp, port }): Lead[] => {
+    const family = familyOf(hostIp);
+    const address = addresses.find((each) => familyOf(each) === family);
+    if (address === undefined) return [];
+    const key = elementKey({ protocol: protocolName(port.protocol), port: port.publishedPort });
+    const data = placeBytes({ address, port: port.targetPort });
+    if (isEverywhere(hostIp)) return [{ family, map: "ports", key, data }];
+    return [{ family, map: "bound", key: Buffer.concat([key, addressBytes(hostIp)]), data }];
+  });
+}
+
+export function leadMessages(action: "add" | "delete", leads: readonly Lead[]): readonly Message[] {
+  const messages: Message[] = [];
+  for (const family of ["v4", "v6"] as const)
+    for (const map of MAPS) {
+      const name = { ...MACHINE_TABLES[family], map };
+      const left = leads.filter((lead) => lead.family === family && lead.map === map);
+      while (left.length > 0) {
+        const part = left.splice(0, ELEMENTS_MAX);
+        const keys = part.map(({ key }) => key);
+        messages.push(action === "add" ? nftables.addElements(name, part) : nftables.deleteElements(name, keys));
+      }
+    }
+  return messages;
+}
+
+function familyOf(address: string): Family {
+  return address.includes(":") ? "v6" : "v4";
+}

@@ -1,0 +1,117 @@
+// Whether a network of this machine, and a container's places on networks, may be as they are asked for. Pure: throws what cannot be.
+
+import { isIPv4 } from "node:net";
+import { SwarmError } from "../../../proto/base/errors.ts";
+import type { NetworkPlace } from "../../../proto/gen/containers.ts";
+import type { NetworkEntry } from "../../../proto/gen/networks.ts";
+import { NetworkSpec } from "../../../proto/gen/specs.ts";
+import { ipamFault, isHostIn, mtuFault } from "../../../proto/model/ipam.ts";
+import { ALIASES_MAX, BRIDGE_DRIVER, MTU_OPTION, isAlias } from "../../../proto/model/network-driver.ts";
+import { parseAddress } from "../../../proto/model/subnet.ts";
+import { BRIDGE, HOST, NONE, type NetworkWish, OPTION, isPredefined } from "./network.ts";
+
+export const INTERFACE_OPTION = "com.docker.network.endpoint.ifname";
+const NAME = /^[^\p{Cc}\s/][^\p{Cc}/]{0,254}$/u;
+const DEVICE = /^\w[\w.-]{0,14}$/;
+const SWITCH = /^(0|1|f|t|false|true)$/i;
+/** Of one device, which multicast addresses are not. */
+const MAC = /^[0-9a-f][02468ace](:[0-9a-f]{2}){5}$/i;
+const SPEC_BYTES_MAX = 262_144;
+
+export function checkNetwork({ auxiliary, spec }: NetworkWish): void {
+  const { driver, ipam, name } = spec;
+  if (["bridge", "host", "none", "default"].includes(name))
+    throw new SwarmError("PermissionDenied", `operation is not permitted on predefined ${name} network`);
+  if (!NAME.test(name) || name.startsWith("container:"))
+    throw invalid("name", name, 'it has 1 to 255 characters, no slash, and does not begin with "container:"');
+  if (driver === "host" || driver === "null")
+    throw new SwarmError("PermissionDenied", `only one instance of "${driver}" network is allowed`);
+  if (driver !== BRIDGE_DRIVER)
+    throw invalid("driver", driver, "one machine has bridge networks, a cluster overlay and macvlan networks too");
+  if (spec.ingress) throw invalid("driver", driver, "an ingress network is an overlay");
+  if (NetworkSpec.encode(spec).finish().byteLength > SPEC_BYTES_MAX)
+    throw invalid("network", name, `its labels and options may take ${SPEC_BYTES_MAX} bytes`);
+  for (const [key, value] of Object.entries(spec.options)) {
+    const fault = optionFault({ key, value }, spec);
+    if (fault !== undefined) throw invalid(`option ${key}`, value, fault);
+  }
+  for (const config of ipam) {
+    const fault = ipamFault(config, spec);
+    if (fault !== undefined) throw invalid(fault.field.replace("_", "-"), fault.value, fault.expected);
+  }
+  if (new Set(ipam.map(({ subnet }) => subnet.includes(":"))).size < ipam.length)
+    throw invalid("network", name, "it has one subnet of IPv4 and one of IPv6 at most");
+  for (const address of Object.values(auxiliary))
+    if (!ipam.some(({ subnet }) => isHostIn({ subnet, address })))
+      throw invalid("auxiliary address", address, "no subnet of the network has it");
+}
+
+/** Options that mean nothing here are kept and shown, as with Docker. */
+function optionFault(
+  { key, value }: { readonly key: string; readonly value: string },
+  spec: NetworkSpec,
+): string | undefined {
+  if (key === MTU_OPTION) return mtuFault(value, spec);
+  if (key === OPTION.device && !DEVICE.test(value)) return "a device's name has 1 to 15 letters, digits, _ . or -";
+  if (key === OPTION.hostIp && !isIPv4(value)) return "it must be an IPv4 address";
+  if ((key === OPTION.icc || key === OPTION.masquerade) && !SWITCH.test(value)) return "it is true or false";
+  if (key.startsWith("com.docker.network.bridge.gateway_mode") && value !== "nat") return 'only "nat" is supported';
+  return undefined;
+}
+
+export interface FoundPlace {
+  readonly place: NetworkPlace;
+  readonly network: NetworkEntry;
+  readonly scope: "local" | "swarm";
+}
+
+export function checkPlaces(places: readonly FoundPlace[]): void {
+  const seen = new Set<string>();
+  for (const found of places) {
+    const { id, name } = found.network;
+    if (seen.has(id)) throw new SwarmError("PermissionDenied", `the container is already attached to network ${name}`);
+    seen.add(id);
+    checkPlace(found);
+  }
+  if (places.length > 1 && seen.has(HOST.id)) throw hostIsForGood();
+  if (places.length > 1 && seen.has(NONE.id))
+    throw refused("container cannot be connected to multiple networks with one of the networks in private (none) mode");
+}
+
+export function hostIsForGood(): SwarmError {
+  return refused("container cannot be disconnected from host network or connected to host network");
+}
+
+function checkPlace({ network, place, scope }: FoundPlace): void {
+  const { aliases, mac } = place;
+  if (aliases.length > 0 && network.id === BRIDGE.id)
+    throw refused("network-scoped alias is supported only for containers in user defined networks");
+  if (aliases.length > ALIASES_MAX) throw refused(`a container has ${ALIASES_MAX} aliases on a network at most`);
+  for (const alias of aliases) if (!isAlias(alias)) throw invalid("alias", alias, "it has 1 to 255 characters");
+  if (mac !== "" && !MAC.test(mac)) throw invalid("MAC address", mac, "it must be one such as 02:42:ac:11:00:02");
+  if (mac !== "" && scope === "swarm")
+    throw invalid("MAC address", mac, "on a network of the cluster it follows from the IP address");
+  const device = place.driverOptions[INTERFACE_OPTION];
+  if (device !== undefined && !DEVICE.test(device))
+    throw invalid("interface name", device, "no device can be called so");
+  for (const [address, bits] of [
+    [place.address, 32],
+    [place.addressV6, 128],
+  ] as const) {
+    if (address === "") continue;
+    if (parseAddress(address)?.bits !== bits) throw refused(`invalid IPv${bits === 32 ? 4 : 6} address: ${address}`);
+    if (isPredefined(network)) throw refused("user specified IP address is supported on user defined networks only");
+    if (!network.subnets.some((subnet) => isHostIn({ subnet, address })))
+      throw refused(
+        `no configured subnet of network ${network.name} (${network.subnets.join(", ")}) contains the IP address ${address}`,
+      );
+  }
+}
+
+function invalid(what: string, value: unknown, expected: string): SwarmError {
+  return refused(`invalid ${what} ${JSON.stringify(value).slice(0, 100)}: ${expected}`);
+}
+
+function refused(sentence: string): SwarmError {
+  return new SwarmError("InvalidArgument", sentence);
+}

@@ -1,0 +1,109 @@
+// Brings a container's network namespace from what it had to what it is to have: veths, routes, devices on the cluster's networks,
+// its DNS server, and the ways from its published ports.
+
+import type { Resolver, Resolvers } from "../names/resolvers.ts";
+import type { NodeNetworks } from "../node-networks.ts";
+import { type Wiring, isEnclosed } from "../part.ts";
+import type { Reservation } from "../request.ts";
+import type { Firewall, Published } from "./firewall.ts";
+import type { BoundPort } from "./host-ports.ts";
+import { type Member, type Members, hasNames, isBridged, waysOut } from "./members.ts";
+import { leaving } from "./places.ts";
+import type { Veths } from "./veths.ts";
+
+/** What a container has of this machine's networks. */
+export interface Holding {
+  /** The container's. */
+  readonly id: string;
+  /** A process in its namespace; 0: it is not attached yet. */
+  readonly pid: number;
+  readonly members: readonly Member[];
+  readonly ports: readonly BoundPort[];
+  readonly dnsServers: readonly string[];
+  /** Of one that is in another container's namespace. */
+  readonly shared?: Reservation;
+}
+
+export interface WiresOptions {
+  readonly node: NodeNetworks;
+  readonly members: Members;
+  readonly veths: Veths;
+  readonly firewall: Firewall;
+  readonly resolvers: Resolvers;
+}
+
+export class Wires {
+  readonly #options: WiresOptions;
+
+  constructor(options: WiresOptions) {
+    this.#options = options;
+  }
+
+  async change(holding: Holding, had: readonly Member[], signal: AbortSignal): Promise<void> {
+    const { firewall, node, veths } = this.#options;
+    const { id, members, pid } = holding;
+    const [gone, come] = [leaving({ from: had, to: members }), leaving({ from: members, to: had })];
+    for (const member of come.filter(isBridged)) await veths.plug(member, pid);
+    for (const member of gone.filter(isBridged)) await veths.unplug(member);
+    // Routes that the container set itself stay as long as its way out does.
+    if (JSON.stringify(waysOut(had)) !== JSON.stringify(waysOut(members))) await veths.leadOut(members, pid);
+    if ([...gone, ...come].some(isShared)) await node.wireGuest(wiringOf(holding), signal);
+    await this.#serveNames(holding);
+    await firewall.publish(id, publishedBy(holding));
+  }
+
+  /** Takes up what needs a daemon. */
+  async resume(holding: Holding, signal: AbortSignal): Promise<void> {
+    await this.#serveNames(holding);
+    if (holding.members.some(isShared)) await this.#options.node.resumeGuest(wiringOf(holding), signal);
+  }
+
+  /** Of a container that has ended. */
+  async end({ id, members, ports }: Holding, signal: AbortSignal): Promise<void> {
+    const { firewall, node, resolvers } = this.#options;
+    resolvers.close(id);
+    await firewall.publish(id, { ports, addresses: [] });
+    if (members.some(isShared)) await node.detach(id, signal);
+  }
+
+  /** Who had a server keeps it: its programs may have read resolv.conf once and for all. */
+  async #serveNames(holding: Holding): Promise<void> {
+    const { resolvers } = this.#options;
+    if (holding.members.some(hasNames) || resolvers.has(holding.id)) await resolvers.serve(this.#resolverOf(holding));
+  }
+
+  #resolverOf({ dnsServers, id, members: own, pid }: Holding): Resolver {
+    const { members, node } = this.#options;
+    const local = own.filter((each) => hasNames(each) && !isShared(each));
+    return {
+      containerId: id,
+      title: `container ${id.slice(0, 12)}`,
+      pid,
+      dnsServers,
+      isEnclosed: own.length === 0 || isEnclosed(own.map(({ network }) => network)),
+      find: (name) => local.flatMap((each) => members.find(name, each) ?? [])[0] ?? node.resolverOf(id)?.find(name),
+      reverse: (address) =>
+        local.flatMap((each) => members.reverse(address, each) ?? [])[0] ?? node.resolverOf(id)?.reverse(address),
+      lead: async (addresses) => node.resolverOf(id)?.lead(addresses),
+    };
+  }
+}
+
+export function publishedBy({ members, ports }: Holding): Published {
+  return { ports, addresses: waysOut(members).map(({ address }) => address) };
+}
+
+export function isShared({ scope }: Member): boolean {
+  return scope === "swarm";
+}
+
+function wiringOf({ dnsServers, id, members, pid }: Holding): Wiring {
+  return {
+    containerId: id,
+    taskId: id.slice(0, 12),
+    pid,
+    attachments: members.filter(isShared),
+    dnsServers,
+    isGuest: true,
+  };
+}

@@ -1,0 +1,185 @@
+// A DNS server at 127.0.0.11 in each container that has names to ask for. What its networks do not know is asked of this machine's
+// servers, or of the container's own.
+
+import { type DecodedPacket, decode, encode } from "dns-packet";
+import { errorText, isSwarmError } from "../../../proto/base/errors.ts";
+import type { Clock } from "../../../proto/base/clock.ts";
+import type { Logger } from "../../../proto/base/log.ts";
+import type { Random } from "../../../proto/base/random.ts";
+import { type NetworkWorker, nftables } from "../../../native/index.ts";
+import { type Names, RCODE, answer, encoded, response } from "./dns-answer.ts";
+import { type AskedFrom, Forwarder } from "./dns-forward.ts";
+import { DNS_ADDRESS, type DnsPorts, NAMES_TABLE, nameMessages, nameRules, udpPortOf } from "./names-rules.ts";
+import { DnsServer } from "./dns-server.ts";
+import { Turns } from "./dns-turns.ts";
+import { InTurn } from "../in-turn.ts";
+import { hasEnded } from "../part.ts";
+
+export interface ResolversOptions {
+  readonly worker: NetworkWorker;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+  /** Servers that this machine asks, as they are now. */
+  readonly machineServers: () => Promise<readonly string[]>;
+}
+
+/** A container, and the names that it knows. */
+export interface Resolver extends Names {
+  readonly containerId: string;
+  /** For sentences: "task x". */
+  readonly title: string;
+  readonly pid: number;
+  /** Empty: this machine's. */
+  readonly dnsServers: readonly string[];
+  /** It has no way out. */
+  readonly isEnclosed: boolean;
+  /** Settles when its packets to these virtual addresses are led to their services. */
+  lead(addresses: readonly string[]): Promise<void>;
+}
+
+/** A query of a container. */
+interface Asker {
+  readonly resolver: Resolver;
+  readonly turns: Turns;
+  readonly udp: boolean;
+}
+
+interface Served {
+  resolver: Resolver;
+  readonly server: DnsServer;
+  readonly ports: DnsPorts;
+}
+
+export class Resolvers {
+  readonly #options: ResolversOptions;
+  readonly #forwarder: Forwarder;
+  readonly #served = new Map<string, Served>();
+  readonly #checked = new InTurn(this.#served);
+
+  constructor(options: ResolversOptions) {
+    this.#options = options;
+    this.#forwarder = new Forwarder(options);
+  }
+
+  has(containerId: string): boolean {
+    return this.#served.has(containerId);
+  }
+
+  /** Again: the server that it has goes by this from now on. */
+  async serve(resolver: Resolver): Promise<void> {
+    const { containerId, pid } = resolver;
+    const known = this.#served.get(containerId);
+    if (known !== undefined) {
+      known.resolver = resolver;
+      return;
+    }
+    // What was asked while no daemon ran is asked again, and the kernel leads it to where it did before.
+    const udpPort = udpPortOf(await this.#comments(pid));
+    const opened = await this.#options.worker.openSockets({ pid, address: DNS_ADDRESS, udpPort });
+    const turns = new Turns(this.#options.random);
+    const server = new DnsServer({
+      udpFd: opened.udpFd,
+      tcpFd: opened.tcpFd,
+      answer: (query, over) => this.#answer(query, { resolver: served.resolver, turns, udp: over.udp }),
+      clock: this.#options.clock,
+      logger: this.#options.logger,
+    });
+    const served: Served = { resolver, server, ports: { udp: opened.udpPort, tcp: opened.tcpPort } };
+    this.#served.set(containerId, served);
+    await this.#redirect(served);
+  }
+
+  close(containerId: string): void {
+    this.#served.get(containerId)?.server.close();
+    this.#served.delete(containerId);
+  }
+
+  /** The answer: what was mended, in words. */
+  async repair(): Promise<readonly string[]> {
+    const found: string[] = [];
+    for (const served of this.#checked.next()) {
+      if (await this.#mend(served)) found.push(`the way to the DNS server of ${served.resolver.title}`);
+    }
+    return found;
+  }
+
+  closeAll(): void {
+    for (const { server } of this.#served.values()) server.close();
+    this.#served.clear();
+  }
+
+  async #answer(bytes: Buffer, from: Asker): Promise<Buffer | undefined> {
+    let query: DecodedPacket;
+    try {
+      query = decode(bytes);
+    } catch {
+      return bytes.length < 2
+        ? undefined
+        : encode(response({ id: bytes.readUInt16BE(0) } as DecodedPacket, RCODE.FORMAT));
+    }
+    if (query.type !== "query") return undefined;
+    try {
+      const [question = { name: "", type: "A" }] = query.questions ?? [];
+      const names = from.resolver;
+      const own = answer(query, names, from.turns.next(question));
+      if (own === undefined) return await this.#forward(bytes, { ...from, query });
+      const record = names.find(question.name);
+      if (record?.lasting === true) await names.lead(record.addresses);
+      return encoded(own, { query, udp: from.udp });
+    } catch (error) {
+      this.#options.logger.debug("a DNS query of a container is not answered", { error: errorText(error) });
+      return encode(response(query, RCODE.SERVER_FAILURE));
+    }
+  }
+
+  /**
+   * A container's own servers are asked from where it is: they may be on one of its networks alone. This machine's are asked from here, and
+   * not for a container that has no way out.
+   */
+  async #forward(bytes: Buffer, { query, udp, resolver }: Asker & { readonly query: DecodedPacket }): Promise<Buffer> {
+    const { containerId, dnsServers, isEnclosed, pid } = resolver;
+    const own = dnsServers.filter((server) => server !== DNS_ADDRESS);
+    if (own.length > 0) {
+      const open: AskedFrom["open"] = (socket) => this.#options.worker.openCall({ pid, ...socket });
+      return this.#forwarder.ask(bytes, { servers: own, udp, from: { key: containerId, open } });
+    }
+    const servers = await this.#options.machineServers();
+    if (servers.length === 0 || isEnclosed) return encode(response(query, RCODE.NO_NAME));
+    return this.#forwarder.ask(bytes, { servers, udp });
+  }
+
+  /** Whether there was something to mend. */
+  async #mend(served: Served): Promise<boolean> {
+    try {
+      if (await this.#isRedirected(served)) return false;
+      await this.#redirect(served);
+      return true;
+    } catch (error) {
+      if (hasEnded(served.resolver.pid)) return false;
+      throw error;
+    }
+  }
+
+  async #redirect({ ports, resolver }: Served): Promise<void> {
+    const messages = nftables.batch(nameMessages(ports));
+    await this.#options.worker.run([{ protocol: "nftables", pid: resolver.pid, messages }]);
+  }
+
+  async #isRedirected({ ports, resolver }: Served): Promise<boolean> {
+    const comments = await this.#comments(resolver.pid);
+    return nameRules(ports).every(({ comment }) => comments.includes(comment));
+  }
+
+  /** Of the rules that are there; none where the table is gone. */
+  async #comments(pid: number): Promise<readonly (string | undefined)[]> {
+    const messages = [nftables.dumpRules(NAMES_TABLE)];
+    try {
+      const [list = []] = await this.#options.worker.run([{ protocol: "nftables", pid, messages }]);
+      return nftables.rulesOf(list).map(({ comment }) => comment);
+    } catch (error) {
+      if (isSwarmError(error) && error.details["errno"] === "ENOENT") return [];
+      throw error;
+    }
+  }
+}

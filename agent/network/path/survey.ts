@@ -1,0 +1,98 @@
+// What a node says of its networks: to managers the paths to other nodes, and to `network doctor` also what had to be mended.
+
+import { SwarmError, errorText } from "../../../proto/base/errors.ts";
+import type { NodeEntry } from "../../../proto/gen/networks.ts";
+import type { DataPath } from "../../../proto/gen/objects.ts";
+import { isDirect } from "../../../proto/model/network-driver.ts";
+import type { NetworkPart, NetworkTable } from "../part.ts";
+import { DataPaths, type NodeAddress } from "./data-path.ts";
+import type { PathMeterOptions } from "./path-meter.ts";
+import { type ProbeFacts, Prober } from "./prober.ts";
+
+/** From when nodes became known until the paths to them are measured: many come together. */
+const MEASURE_MS = 1_000;
+/** Of what was mended last, for people. */
+const LAST_REPAIRS_MAX = 5;
+
+export interface SurveyedNode {
+  /** Undefined: it belongs to no cluster. */
+  readonly id: string | undefined;
+  readonly address: NodeAddress;
+  /** Undefined: it has not heard of itself yet. */
+  readonly self: NodeEntry | undefined;
+  readonly table: NetworkTable;
+  readonly parts: readonly NetworkPart[];
+}
+
+export interface SurveyOptions extends PathMeterOptions {
+  readonly node: () => SurveyedNode;
+}
+
+export class Survey {
+  readonly prober: Prober;
+  readonly #options: SurveyOptions;
+  readonly #paths: DataPaths;
+  /** Undefined: nothing is about to be measured. */
+  #stopMeasuring: (() => void) | undefined;
+  #repairs = 0;
+  /** In words. */
+  readonly #lastRepairs: string[] = [];
+
+  constructor(options: SurveyOptions) {
+    this.#options = options;
+    this.#paths = new DataPaths(options);
+    this.prober = new Prober({ ...options, facts: () => this.#probeFacts() });
+  }
+
+  async dataPath(): Promise<DataPath | undefined> {
+    const { address, id, table } = this.#options.node();
+    if (id === undefined) return undefined;
+    const peers = [...table.nodes.values()].filter((node) => node.id !== id).map((node) => node.dataPathAddr);
+    return this.#paths.describe({ ...address, peers: peers.filter((addr) => addr !== "") });
+  }
+
+  noteRepairs(found: readonly string[]): void {
+    this.#repairs += found.length;
+    this.#lastRepairs.push(...found);
+    this.#lastRepairs.splice(0, this.#lastRepairs.length - LAST_REPAIRS_MAX);
+  }
+
+  stop(): void {
+    this.#stopMeasuring?.();
+    this.#stopMeasuring = undefined;
+    this.#paths.stop();
+  }
+
+  measureSoon(): void {
+    this.#stopMeasuring ??= this.#options.clock.after(MEASURE_MS, () => {
+      this.#stopMeasuring = undefined;
+      this.dataPath().catch((error: unknown) => {
+        this.#options.logger.warn("the paths to other nodes cannot be measured", { error: errorText(error) });
+      });
+    });
+  }
+
+  async #probeFacts(): Promise<ProbeFacts> {
+    const { parts, self, table } = this.#options.node();
+    const path = await this.dataPath();
+    if (self === undefined || path === undefined)
+      throw new SwarmError(
+        "Unavailable",
+        "this node has not heard of the cluster's networks yet; try again in a moment",
+      );
+    const tunnel = parts.map((part) => part.tunnel?.()).find((each) => each !== undefined);
+    const overlays = [...table.networks.values()].filter((each) => each.vni > 0 && !isDirect(each));
+    const ready = {
+      addr: self.dataPathAddr,
+      tunnelAddr: tunnel?.address ?? "",
+      deviceMtu: path.mtu,
+      tunnelMtu: tunnel?.mtu ?? 0,
+      networkMtu: Math.max(0, ...overlays.map(({ mtu }) => mtu)),
+      segmentsTunnels: path.segmentsTunnels,
+      repairs: this.#repairs,
+      lastRepairs: [...this.#lastRepairs],
+      dataPathPort: self.dataPathPort,
+    };
+    return { ready, tunnel };
+  }
+}

@@ -1,0 +1,101 @@
+// What subnets, ranges, gateways and MTUs a network may have, whether it is the cluster's or one machine's.
+
+import type { IpamConfig, NetworkSpec } from "../gen/specs.ts";
+import type { IpRange } from "./ip-range.ts";
+import { covers, networkOf, overlaps, parseAddress, parseCidr, printAddress, printCidr } from "./subnet.ts";
+
+const PARTS_MAX = 65_536;
+const MTU = { min: 576, max: 65_535 } as const;
+/** IPv6 has no smaller ones. */
+const MTU_MIN_IPV6 = 1_280;
+
+/** Bits of the largest and the smallest subnet. A smaller one has no room for a gateway, a service and a task. */
+const PREFIX = { 32: { min: 8, max: 29 }, 128: { min: 32, max: 125 } } as const;
+
+const NOBODYS: readonly (readonly [subnet: string, what: string])[] = [
+  ["0.0.0.0/8", "addresses that name no machine"],
+  ["127.0.0.0/8", "the addresses of a machine for itself"],
+  ["169.254.0.0/16", "link-local addresses, which nodes use inside"],
+  ["224.0.0.0/3", "multicast and reserved addresses"],
+  ["::/8", "reserved addresses"],
+  ["fd00:254::/32", "addresses that nodes use inside"],
+  ["fe80::/10", "link-local addresses"],
+  ["ff00::/8", "multicast addresses"],
+];
+
+export interface IpamFault {
+  readonly field: "subnet" | "ip_range" | "gateway";
+  readonly value: string;
+  readonly expected: string;
+}
+
+/** The first thing in it that cannot be. */
+export function ipamFault(config: IpamConfig, { ipv6 }: Pick<NetworkSpec, "ipv6">): IpamFault | undefined {
+  const subnet = parseCidr(config.subnet);
+  if (subnet === undefined)
+    return {
+      field: "subnet",
+      value: config.subnet,
+      expected: "it must be a subnet in CIDR form, such as 10.20.0.0/16",
+    };
+  const faults: readonly IpamFault[] = [
+    { field: "subnet", value: config.subnet, expected: subnetFault(subnet, ipv6) },
+    { field: "ip_range", value: config.ipRange, expected: rangeFault(config.ipRange, subnet) },
+    { field: "gateway", value: config.gateway, expected: gatewayFault(config.gateway, subnet) },
+  ];
+  return faults.find(({ expected, value }) => value !== "" && expected !== "");
+}
+
+export function mtuFault(value: string, { ipv6 }: Pick<NetworkSpec, "ipv6">): string | undefined {
+  const min = ipv6 ? MTU_MIN_IPV6 : MTU.min;
+  if (/^\d{1,5}$/.test(value) && Number(value) >= min && Number(value) <= MTU.max) return undefined;
+  return `it must be a whole number from ${min} to ${MTU.max}${ipv6 ? ", for IPv6 has no smaller ones" : ""}`;
+}
+
+/** Whether somebody in the subnet can have the bare address. */
+export function isHostIn(of: { readonly subnet: string; readonly address: string }): boolean {
+  const subnet = parseCidr(of.subnet);
+  return subnet !== undefined && gatewayFault(of.address, subnet) === "";
+}
+
+/** With the range and the gateway that an empty field stands for. */
+export function complete({ subnet, ipRange, gateway }: IpamConfig): IpamConfig {
+  const range = parseCidr(subnet);
+  const first = range === undefined ? "" : printAddress({ ...range, address: networkOf(range).address + 1n });
+  return { subnet, ipRange: ipRange || subnet, gateway: gateway || first };
+}
+
+/** The first subnets of that prefix in the range. */
+export function* partsOf(range: IpRange, prefix: number): Generator<IpRange, void, undefined> {
+  const { address, bits } = networkOf(range);
+  const count = Math.min(PARTS_MAX, 2 ** (prefix - range.prefix));
+  for (let index = 0; index < count; index += 1)
+    yield { bits, prefix, address: address + (BigInt(index) << BigInt(bits - prefix)) };
+}
+
+function subnetFault(subnet: IpRange, ipv6: boolean): string {
+  const network = networkOf(subnet);
+  if (network.address !== subnet.address) return `bits are set behind its prefix: it should be ${printCidr(network)}`;
+  const { max, min } = PREFIX[subnet.bits];
+  if (subnet.prefix < min || subnet.prefix > max) return `its prefix must be from /${min} to /${max}`;
+  if (subnet.bits === 128 && !ipv6) return "it is a subnet of IPv6, which the network must ask for: set ipv6 (--ipv6)";
+  for (const [text, what] of NOBODYS) {
+    const reserved = parseCidr(text);
+    if (reserved !== undefined && overlaps(reserved, subnet)) return `it holds ${what} (${text})`;
+  }
+  return "";
+}
+
+function rangeFault(text: string, subnet: IpRange): string {
+  const range = parseCidr(text);
+  if (range !== undefined && networkOf(range).address === range.address && covers(subnet, range)) return "";
+  return `it must be a part of subnet ${printCidr(subnet)} in CIDR form`;
+}
+
+function gatewayFault(text: string, subnet: IpRange): string {
+  const gateway = parseAddress(text);
+  if (gateway === undefined || !covers(subnet, gateway)) return `it must be an address in subnet ${printCidr(subnet)}`;
+  const last = subnet.address + (1n << BigInt(subnet.bits - subnet.prefix)) - 1n;
+  if (gateway.address !== subnet.address && (subnet.bits === 128 || gateway.address !== last)) return "";
+  return `it must not be the first or the last address of subnet ${printCidr(subnet)}`;
+}
