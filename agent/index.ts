@@ -8,6 +8,7 @@ export type { Controller, Executor } from "./exec/executor.ts";
 export { ContainerExecutor, type ContainerExecutorOptions } from "./task/executor.ts";
 export { CapsuleFolder } from "./task/capsules.ts";
 export { createCompose, machineServers } from "./container/compose.ts";
+export { containerUsage } from "./container/disk-usage.ts";
 export { endStrays } from "./container/strays.ts";
 export type { ContainerImages, ContainerNetwork, ContainerParts } from "./container/parts.ts";
 export { type IssuedIdentity, type Issuer, NodeIdentity } from "./identity.ts";

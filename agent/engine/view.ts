@@ -41,7 +41,7 @@ export function viewOf(
     mounts: config.container.mounts.map((mount) => {
       return { mount, path: mount.type === Mount_Type.VOLUME ? volumes.folderOf(mount.source) : mount.source };
     }),
-    execIds: execs.idsOf(id),
+    execIds: facts.state.pid === 0 ? [] : execs.idsOf(id),
     logPath: config.container.logDriver === "none" ? "" : join(dir, LOG_FILE),
   };
 }

@@ -1,12 +1,12 @@
 // What images, containers and volumes take of this machine's disk, told piece by piece: large volumes take their time.
 
-import { volumeMessage } from "../../agent/index.ts";
+import { containerUsage, volumeMessage } from "../../agent/index.ts";
 import { DiskUsageResponse, ImageUsage } from "../../proto/gen/local.ts";
 import { portionsOf } from "../../proto/rpc/pages.ts";
 import type { Machine } from "./machine.ts";
 
 export async function* diskUsage(
-  { executor, images, volumes }: Machine,
+  { engine, executor, images, volumes }: Machine,
   signal: AbortSignal,
 ): AsyncGenerator<DiskUsageResponse> {
   const usage = await images.usage();
@@ -20,6 +20,14 @@ export async function* diskUsage(
   const empty = DiskUsageResponse.create();
   for (const page of portionsOf(all, ImageUsage)) yield { ...empty, images: page };
   for await (const container of executor.usage(signal)) yield { ...empty, containers: [container] };
+  for (const view of engine.list().map((container) => container.view())) {
+    if (view.owner === "task") continue;
+    const container = await containerUsage(
+      { ...view, spec: view.config.container, isRunning: view.state.pid !== 0 },
+      signal,
+    );
+    yield { ...empty, containers: [container] };
+  }
   for (const volume of volumes.list()) {
     const size = await volumes.sizeBytes(volume, signal);
     yield { ...empty, volumes: [{ volume: volumeMessage(volume), sizeBytes: size }] };

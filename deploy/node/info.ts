@@ -25,7 +25,7 @@ export async function nodeInfo(node: {
   const { clock, damage, machine, membership, stateDir } = node;
   const common = {
     description: await machine.describe(),
-    containersRunning: membership?.agent.counts().running ?? 0,
+    containersRunning: machine.engine.list().filter((container) => container.running() !== undefined).length,
     images: (await machine.images.list()).length,
     stateDir,
     cgroupVersion: openCgroups().version,

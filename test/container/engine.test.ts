@@ -1,7 +1,7 @@
 // People's containers from their making to their removal, on the real kernel.
 
 import assert from "node:assert/strict";
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { after, test } from "node:test";
@@ -159,4 +159,21 @@ test("a removal waits for who holds the files", async () => {
   await held.release();
   await removing;
   await assert.rejects(container.start(), /No such container/);
+});
+
+test("the next daemon removes what a build had, and leaves the files of a damaged record alone", async () => {
+  const first = await openEngine(bed, "again");
+  const [damaged, sound] = [await first.run("echo mine > /file"), await first.create("")];
+  const built = await first.run(IDLE, { owner: "build" });
+  await damaged.wait("not-running", NEVER);
+  first.close();
+  writeFileSync(join(damaged.view().dir, "container.pb"), "damage");
+  const next = await openEngine(bed, "again");
+  next.close();
+  assert.deepEqual(
+    next.engine.list().map((container) => container.view().name),
+    [sound.view().name],
+  );
+  assert.equal(existsSync(built.view().dir), false);
+  assert.equal(readFileSync(join(damaged.view().dir, "upper/file"), "utf8"), "mine\n");
 });

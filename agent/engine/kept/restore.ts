@@ -1,18 +1,16 @@
 // Takes up the kept containers at the daemon's start. One that did not run costs two small reads, and one that cannot be taken up keeps
 // neither the others nor the daemon from it.
 
-import { existsSync } from "node:fs";
 import { mkdir, readdir } from "node:fs/promises";
 import { join } from "node:path";
 import { errorText } from "../../../proto/base/errors.ts";
-import { ROOT_PARTS } from "../../container/files.ts";
 import { hasRecord } from "../../container/record.ts";
 import { conflict, logged } from "../errors.ts";
 import type { EngineParts } from "../parts.ts";
 import { clearAway } from "./destroy.ts";
 import { enlist } from "./enlist.ts";
 import type { Life } from "./life.ts";
-import { GONE, type Records, readRecords } from "./records.ts";
+import { GONE, type Records, isWorthKeeping, readRecords } from "./records.ts";
 import { keepVolumes } from "./volumes.ts";
 
 export async function restoreContainers(parts: EngineParts): Promise<void> {
@@ -40,7 +38,7 @@ async function readAll(parts: EngineParts): Promise<readonly Records[]> {
     try {
       const records = readRecords(dir);
       if (records?.stored.id === id) all.push(records);
-      else if (ROOT_PARTS.some((part) => existsSync(join(dir, part))))
+      else if (isWorthKeeping(dir))
         throw conflict(`its record is damaged; its files stay in ${dir} until you delete that folder`);
       else clearAway(parts, dir);
     } catch (error) {

@@ -156,8 +156,8 @@ export class Live {
     const container = this.#running;
     if (container === undefined) return;
     const graceMs = options.graceMs ?? this.#view().config.container.stopGraceMs ?? DEFAULTS.stopGraceMs;
-    await this.#send(container, options.signalNumber ?? this.stopSignal);
     await this.thaw();
+    await this.#send(container, options.signalNumber ?? this.stopSignal);
     try {
       await this.#untilEnded(container, graceMs);
     } catch (error) {
@@ -169,8 +169,8 @@ export class Live {
 
   async kill(number: number): Promise<void> {
     const container = this.need();
-    await this.#send(container, number);
     if (number === SIGKILL || number === this.stopSignal) await this.thaw();
+    await this.#send(container, number);
     if (number === SIGKILL) await this.#untilEnded(container, CLEANUP_MS_MAX);
   }
 
@@ -196,8 +196,10 @@ export class Live {
   }
 
   async attach(wanted: { readonly stdin: boolean }): Promise<Attachment> {
-    const { config, id } = this.#view();
+    const { config, id, owner } = this.#view();
     if (this.#isRemoved) throw noSuchContainer(id);
+    // It has no next run.
+    if (owner === "task") this.need();
     if (this.#isPaused) throw conflict(`container ${id} is paused, unpause the container before attach`);
     const stdin = wanted.stdin && config.options.openStdin;
     const endsInput = stdin && config.options.stdinOnce && !config.container.tty;

@@ -1,21 +1,26 @@
-// Docker of Debian's package on a socket of its own: the peer of the benches about images. It makes no network.
+// Docker of Debian's package on a socket of its own: the peer of the benches. It makes no network, or, where it runs containers, its
+// bridge in a network namespace of its own.
 
 import { type ChildProcess, spawn } from "node:child_process";
 import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { openCgroups } from "../../../native/index.ts";
 import { systemClock } from "../../../proto/base/clock.ts";
 import { toolEnvironment, toolPath } from "../../support/registry/tools.ts";
 import { run } from "./run.ts";
 
 const READY_WITHIN_MS = 30_000;
 const POLL_MS = 50;
+const CGROUP_PARENT = `/tsswarm-bench-docker-${process.pid}`;
+/** With a /run of its own too: its shims put their sockets there, and it would use a containerd that it finds there. */
+const APART = ["unshare", "--net", "--mount", "sh", "-c", 'mount -t tmpfs run /run && exec "$@"', "sh"];
 
 export class Docker {
   readonly #folder: string;
   readonly #daemon: ChildProcess;
 
-  private constructor(folder: string) {
+  private constructor(folder: string, runsContainers: boolean) {
     this.#folder = folder;
     const flags = {
       "data-root": join(folder, "data"),
@@ -23,21 +28,28 @@ export class Docker {
       pidfile: join(folder, "pid"),
       host: this.#host,
       "log-level": "error",
-      bridge: "none",
+      ...(runsContainers
+        ? { "cgroup-parent": CGROUP_PARENT, "exec-opt": "native.cgroupdriver=cgroupfs" }
+        : { bridge: "none" }),
       iptables: "false",
       "ip-forward": "false",
       "ip-masq": "false",
     };
     const words = Object.entries(flags).map(([name, value]) => `--${name}=${value}`);
-    this.#daemon = spawn(toolPath("dockerd"), words, { env: toolEnvironment(), stdio: "ignore" });
+    const [program, ...before] = [...(runsContainers ? APART : []), toolPath("dockerd")];
+    this.#daemon = spawn(program, [...before, ...words], { env: toolEnvironment(), stdio: "ignore" });
   }
 
   /** Runs the body with a Docker that answers. Everything is gone afterwards. */
-  static async with<T>(body: (docker: Docker) => Promise<T>, signal: AbortSignal): Promise<T> {
-    const docker = new Docker(mkdtempSync(join(tmpdir(), "tsswarm-bench-docker-")));
+  static async with<T>(
+    body: (docker: Docker) => Promise<T>,
+    signal: AbortSignal,
+    { runsContainers = false }: { readonly runsContainers?: boolean } = {},
+  ): Promise<T> {
+    const docker = new Docker(mkdtempSync(join(tmpdir(), "tsswarm-bench-docker-")), runsContainers);
     try {
       const deadlineMs = systemClock.monotonicMs() + READY_WITHIN_MS;
-      while (!existsSync(join(docker.#folder, "sock"))) {
+      while (!existsSync(docker.socket)) {
         if (systemClock.monotonicMs() > deadlineMs) throw new Error("dockerd did not start");
         await systemClock.sleep(POLL_MS, signal);
       }
@@ -46,7 +58,8 @@ export class Docker {
     } finally {
       const ended = new Promise((resolve) => docker.#daemon.once("exit", resolve));
       docker.#daemon.kill("SIGTERM");
-      await ended;
+      if (docker.#daemon.exitCode === null) await ended;
+      await openCgroups().removeTree(CGROUP_PARENT, AbortSignal.timeout(READY_WITHIN_MS));
       rmSync(docker.#folder, { recursive: true, force: true });
     }
   }
@@ -56,7 +69,15 @@ export class Docker {
     return run([toolPath("docker"), ...words], { env: { ...toolEnvironment(), DOCKER_HOST: this.#host } }, signal);
   }
 
+  get pid(): number {
+    return this.#daemon.pid ?? 0;
+  }
+
+  get socket(): string {
+    return join(this.#folder, "sock");
+  }
+
   get #host(): string {
-    return `unix://${join(this.#folder, "sock")}`;
+    return `unix://${this.socket}`;
   }
 }

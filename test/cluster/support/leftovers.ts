@@ -15,6 +15,7 @@ export function leftovers(lab: Lab): readonly string[] {
     const interfaces = execFileSync("ip", ["-n", netns, "-o", "link"], { encoding: "utf8" }).trim().split("\n");
     return [
       ...entries(`${stateDir}/containers`),
+      ...entries(`${stateDir}/engine`),
       ...entries(`${runDir}/s`),
       ...cgroupsBelow(cgroupParent),
       ...interfaces

@@ -1,0 +1,38 @@
+// 74fe8e6 knows no containers but those of tasks. Its own are shown after the upgrade, and people's lose nothing while it is back.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { eventually } from "../cluster/support/bound.ts";
+import { DEMO } from "../cluster/support/eyes.ts";
+import { MixedLab } from "./support/mixed-lab.ts";
+
+const mixed = await MixedLab.open({ name: "own", release: "74fe8e6", managers: 1, workers: 1 });
+const run = (...words: readonly string[]): Promise<string> => mixed.current("w1", ...words);
+
+test("a task's container of the release is listed and entered", async () => {
+  await mixed.earlier("m1", "service", "create", "-d", "--name", "web", "--constraint", "node.hostname==w1", DEMO);
+  const [task] = await mixed.lab.untilRunning("web", 1);
+  await mixed.upgrade("w1");
+  const id = await eventually(
+    async () => (await run("ps", "-q", "--no-trunc")).trim() || undefined,
+    () => "it is listed",
+  );
+  assert.equal(id, task?.status.container?.containerId);
+  assert.equal(await run("exec", id, "echo", "inside"), "inside\n");
+});
+
+test("people's containers run on under the release, and keep their files and volumes", async () => {
+  const count = "echo x >> /runs; echo x >> /data/runs; cat /runs /data/runs | wc -l";
+  assert.equal(await run("run", "--name", "ended", "-v", "/data", DEMO, "sh", "-c", count), "2\n");
+  await run("run", "-d", "--name", "runs", "-p", "8080:80", DEMO);
+  const pid = await run("inspect", "-f", "{{.State.Pid}}", "runs");
+  await mixed.takeBack("w1");
+  await mixed.earlier("w1", "swarm", "leave");
+  await mixed.replace("w1", "current");
+  assert.equal(await run("inspect", "-f", "{{.State.Pid}}", "runs"), pid);
+  assert.equal(await run("start", "-a", "ended"), "4\n");
+  await eventually(
+    () => mixed.lab.http("m1", `http://${mixed.lab.address("w1")}:8080/`),
+    () => "its port answers",
+  );
+});
