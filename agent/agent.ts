@@ -245,6 +245,9 @@ export class Agent {
     const networks = link.networks && follower && { client: link.networks, follower };
     const images = link.images && this.#options.images && { client: link.images, follower: this.#options.images };
     const streams = new Streams({ client: link.client, worker: this.#worker, logger, signal });
+    executor.connect?.((taskId, until) =>
+      link.client.taskFiles({ taskId }, { signal: AbortSignal.any([until, streams.signal]) }),
+    );
     try {
       let sessionId = "";
       for (;;) {
@@ -270,6 +273,7 @@ export class Agent {
         sessionId = end.sessionId;
       }
     } finally {
+      executor.connect?.(undefined);
       await streams.close();
       link.close();
     }

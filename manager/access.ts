@@ -72,6 +72,7 @@ export const ACCESS: AccessTable = {
     updateTaskStatus: NODES,
     assignments: NODES,
     stream: NODES,
+    taskFiles: NODES,
     leave: NODES,
   },
   networks: {

@@ -45,6 +45,8 @@ export interface JoinGroup {
 /** The state of a backup begins a cluster of one manager; the other managers of the backup become workers. */
 export interface RestoreGroup {
   readonly backup: AsyncIterable<Uint8Array>;
+  /** Of a sealed one. */
+  readonly passphrase?: string;
   /** Of this node: one of the backup's nodes, or a fresh one. */
   readonly nodeId: string;
   readonly availability: NodeSpec_Availability;
@@ -94,8 +96,8 @@ export interface GroupManager {
   hasMajority(signal: AbortSignal): Promise<boolean>;
   /** Before this daemon stops: another manager leads, where this one does and another can. Never rejects. */
   handOver(signal: AbortSignal): Promise<void>;
-  /** The whole state, as `restore` takes it. It holds the cluster's key and tokens. Throws Unavailable without a quorum. */
-  backup(signal: AbortSignal): AsyncIterable<Uint8Array>;
+  /** The state with the cluster's key and tokens: sealed, or else without the contents of secrets. Throws Unavailable without a quorum. */
+  backup(signal: AbortSignal, passphrase?: string): AsyncIterable<Uint8Array>;
   /**
    * A certificate for this node's key, signed with the authority's key that every manager holds: for when all certificates have run out, and no
    * manager can be asked. Throws PermissionDenied where this node is no manager by what it knows.

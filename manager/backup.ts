@@ -1,8 +1,9 @@
 // A backup of the cluster's state as one stream of bytes: a line that says what it is, a header, the saved state in chunks, and a
-// digest over all of it. It is not encrypted, and holds the cluster's key and join tokens: treat it as a secret.
+// digest over all of it. Unless it is sealed (backup-seal.ts), it shows the cluster's key and join tokens: treat it as a secret.
 
 import { createHash } from "node:crypto";
 import { SwarmError, errorText } from "../proto/base/errors.ts";
+import { SEALED_BACKUP } from "../proto/model/sealed-backup.ts";
 
 const MAGIC = Buffer.from("tsswarm backup\n");
 const VERSION = 1;
@@ -50,7 +51,9 @@ export function* encodeBackup(
 /** Throws InvalidArgument for bytes that are no backup, are cut short, were changed, or come from a newer version. */
 export async function decodeBackup(bytes: AsyncIterable<Uint8Array>): Promise<Backup> {
   const input = new Input(bytes);
-  if (!(await input.take(MAGIC.byteLength)).equals(MAGIC)) throw unusable("it is not a backup of tsswarm");
+  const magic = await input.take(MAGIC.byteLength);
+  if (magic.toString() === SEALED_BACKUP) throw unusable("it is sealed; give its passphrase with --passphrase-file");
+  if (!magic.equals(MAGIC)) throw unusable("it is not a backup of tsswarm");
   const header = parseHeader(await input.take(await input.length(HEADER_BYTES_MAX)));
   const chunks: Buffer[] = [];
   let total = 0;
@@ -83,7 +86,7 @@ function parseHeader(text: Buffer): BackupHeader {
 }
 
 /** Bytes taken piece by piece from a stream of chunks, and the digest of those taken. */
-class Input {
+export class Input {
   readonly #source: AsyncIterator<Uint8Array>;
   readonly #digest = createHash("sha256");
   #rest: Buffer = Buffer.alloc(0);
@@ -133,12 +136,12 @@ class Input {
   }
 }
 
-function lengthOf(bytes: Uint8Array): Buffer {
+export function lengthOf(bytes: Uint8Array): Buffer {
   const length = Buffer.alloc(4);
   length.writeUInt32BE(bytes.byteLength);
   return length;
 }
 
-function unusable(why: string): SwarmError {
+export function unusable(why: string): SwarmError {
   return new SwarmError("InvalidArgument", `the backup cannot be used: ${why}`);
 }

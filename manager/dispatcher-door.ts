@@ -40,6 +40,9 @@ export function dispatcherDoor({ leadership, managers }: DispatcherDoorOptions):
     async *stream(frames, context: CallContext) {
       yield* leader(context).handlers.stream(frames, context);
     },
+    async *taskFiles(request, context: CallContext) {
+      yield* leader(context).handlers.taskFiles(request, context);
+    },
     leave: (request, context) => Promise.try(() => leader(context).handlers.leave(request, context)),
   };
 }

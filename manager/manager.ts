@@ -20,6 +20,7 @@ import { ACCESS } from "./access.ts";
 import { checkForwarder, checkOperator, checkPeer } from "./admission.ts";
 import type { GroupManager, GroupManagerOptions, JoinGroup, ManagerState, RestoreGroup } from "./api.ts";
 import { encodeBackup } from "./backup.ts";
+import { sealBackup } from "./backup-seal.ts";
 import { type Bootstrap, type Bootstrapped, bootstrap } from "./bootstrap.ts";
 import { certifySelf } from "./ca/certify-self.ts";
 import { rootCertificate } from "./ca/serve.ts";
@@ -339,11 +340,12 @@ export class Manager implements GroupManager {
     else logger.warn("no other manager took over before the stop", { error: errorText(result.reason) });
   }
 
-  async *backup(signal: AbortSignal): AsyncGenerator<Uint8Array, void, undefined> {
+  async *backup(signal: AbortSignal, passphrase = ""): AsyncGenerator<Uint8Array, void, undefined> {
     await this.#leadership.patience().find(signal);
     await this.#log.readBarrier(signal);
     const header = { clusterId: this.clusterId, index: this.#store.version, createdAtMs: this.#options.clock.now() };
-    yield* encodeBackup(header, this.#store.save());
+    if (passphrase === "") yield* encodeBackup(header, this.#store.save("without secrets"));
+    else yield* sealBackup(encodeBackup(header, this.#store.save()), passphrase, this.#options.random);
   }
 
   certifySelf(csrPem: string): Promise<{ readonly certPem: string; readonly caPem: string }> {

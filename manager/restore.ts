@@ -10,6 +10,7 @@ import { DEFAULTS } from "../proto/model/defaults.ts";
 import { wholeNode } from "../proto/model/objects.ts";
 import type { RestoreGroup } from "./api.ts";
 import { type Backup, decodeBackup } from "./backup.ts";
+import { unsealBackup } from "./backup-seal.ts";
 import type { Bootstrapped } from "./bootstrap.ts";
 import { Authority } from "./ca/authority.ts";
 import { draftStore } from "./found.ts";
@@ -21,7 +22,7 @@ export async function restoreGroup(
   request: RestoreGroup,
 ): Promise<{ readonly draft: Store; readonly made: Bootstrapped }> {
   const { advertiseAddr, clock, random } = parts;
-  const backup = await decodeBackup(request.backup);
+  const backup = await decodeBackup(unsealBackup(request.backup, request.passphrase ?? ""));
   const draft = savedStore(clock, backup);
   const [cluster] = draft.view().clusters.all();
   if (cluster?.id !== backup.clusterId)

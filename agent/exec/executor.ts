@@ -1,10 +1,13 @@
 // What the worker needs of whoever runs tasks. The container executor is one; tests bring a scripted one.
 // SwarmKit's agent/exec is the model: a Controller is asked to go one step at a time, and step.ts decides which.
 
-import type { ContainerStatus, NodeDescription } from "../../proto/gen/objects.ts";
+import type { ContainerStatus, FileVersion, NodeDescription } from "../../proto/gen/objects.ts";
 import type { PortConfig } from "../../proto/gen/specs.ts";
 import type { Capsule, CapsulesOpen, StreamFrame, StreamOpen } from "../../proto/gen/streams.ts";
 import type { WholeTask } from "../../proto/model/objects.ts";
+
+/** Asks the leader for the secrets and configs of a task. */
+export type ReadTaskFiles = (taskId: string, signal: AbortSignal) => AsyncIterable<FileVersion>;
 
 export interface Executor {
   /** What this machine is and has. */
@@ -18,6 +21,8 @@ export interface Executor {
   sweep(known: ReadonlySet<string>, signal: AbortSignal): Promise<void>;
   /** What is left of tasks that have ended here, the newest first. Absent: nothing is kept. */
   capsules?(wanted: CapsulesOpen): AsyncIterable<Capsule>;
+  /** Called with each connection to a manager, and with undefined when it is over. Absent: its tasks get no files. */
+  connect?(read: ReadTaskFiles | undefined): void;
 }
 
 export interface Controller {

@@ -30,8 +30,8 @@ import { healthView } from "../engine/view.ts";
 import type { Controller } from "../exec/executor.ts";
 import { capsuleOf } from "./capsule.ts";
 import { guestOf } from "./guest.ts";
+import type { TaskFiles } from "./files/task-files.ts";
 import type { TaskParts } from "./parts.ts";
-import { requestOf } from "./request.ts";
 import { serveStream } from "./streams.ts";
 
 const SIGKILL = 9;
@@ -42,6 +42,7 @@ export class ContainerController implements Controller {
   readonly #parts: TaskParts;
   readonly #unit: ContainerUnit;
   readonly #shown: GuestContainer | undefined;
+  readonly #files: TaskFiles;
   #task: WholeTask;
   readonly #onClose: (controller: ContainerController) => void;
   /** Undefined without a health check. */
@@ -57,12 +58,14 @@ export class ContainerController implements Controller {
     readonly parts: TaskParts;
     readonly task: WholeTask;
     readonly found: Found;
+    readonly files: TaskFiles;
     /** Bound on containers made at once. */
     readonly making: Slots;
     readonly onClose: (controller: ContainerController) => void;
   }) {
     const { found, making, parts, task } = options;
     this.#parts = parts;
+    this.#files = options.files;
     this.#task = task;
     this.#health = found.health;
     this.#onClose = options.onClose;
@@ -115,7 +118,11 @@ export class ContainerController implements Controller {
       throw new SwarmError("AlreadyExists", `the container of task ${this.#task.id} was made before`);
     }
     const image = await this.#image(say, signal);
-    const check = await this.#unit.make(requestOf(this.#task, this.#parts.node), image, signal);
+    const check = await this.#files.provide(
+      this.#task,
+      { make: (request) => this.#unit.make(request, image, signal), say },
+      signal,
+    );
     this.#health = check === undefined ? undefined : { check, startedAtMs: 0 };
   }
 

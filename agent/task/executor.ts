@@ -12,12 +12,13 @@ import type { NodeDescription } from "../../proto/gen/objects.ts";
 import type { Capsule, CapsulesOpen } from "../../proto/gen/streams.ts";
 import type { WholeTask } from "../../proto/model/objects.ts";
 import { imageDigestOf } from "../../proto/model/service-image.ts";
-import type { Controller, Executor } from "../exec/executor.ts";
+import type { Controller, Executor, ReadTaskFiles } from "../exec/executor.ts";
 import { findContainer } from "../container/adopt.ts";
 import { ContainerController } from "./controller.ts";
 import type { ContainerWires } from "../network/request.ts";
 import { containerIdOf } from "../container/record.ts";
 import { MAKING_MAX } from "../container/unit.ts";
+import { TaskFiles } from "./files/task-files.ts";
 import type { TaskParts } from "./parts.ts";
 import { networkRequestOf } from "./request.ts";
 
@@ -33,13 +34,19 @@ export class ContainerExecutor implements Executor {
   readonly #options: ContainerExecutorOptions;
   readonly #controllers = new Set<ContainerController>();
   readonly #making = new Slots(MAKING_MAX);
+  readonly #files: TaskFiles;
 
   constructor(options: ContainerExecutorOptions) {
     this.#options = options;
+    this.#files = new TaskFiles(options);
   }
 
   describe(): Promise<NodeDescription> {
     return this.#options.describe();
+  }
+
+  connect(read: ReadTaskFiles | undefined): void {
+    this.#files.source.connect(read);
   }
 
   capsules(wanted: CapsulesOpen): AsyncIterable<Capsule> {
@@ -53,7 +60,14 @@ export class ContainerExecutor implements Executor {
     if (kind === "running" || kind === "created")
       this.#resume({ containerId, pid: found.existing.container.pid, network: networkRequestOf(task) }, signal);
     const onClose = (closed: ContainerController): void => void this.#controllers.delete(closed);
-    const controller = new ContainerController({ parts: this.#options, task, found, making: this.#making, onClose });
+    const controller = new ContainerController({
+      parts: this.#options,
+      task,
+      found,
+      files: this.#files,
+      making: this.#making,
+      onClose,
+    });
     this.#controllers.add(controller);
     return controller;
   }
@@ -94,6 +108,7 @@ export class ContainerExecutor implements Executor {
 
   async sweep(known: ReadonlySet<string>, signal: AbortSignal): Promise<void> {
     const { dir, network, volumes } = this.#options;
+    await this.#files.sweep();
     await mkdir(dir, { recursive: true, mode: 0o700 });
     const wanted = new Set([...known].map(containerIdOf));
     for (const id of await readdir(dir)) {

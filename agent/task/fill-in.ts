@@ -31,7 +31,7 @@ export function filledIn(task: WholeTask, node: NodeFacts): WholeTask {
   return { ...task, spec: { ...task.spec, container: filled } };
 }
 
-function factsOf(task: WholeTask, node: NodeFacts): TemplateFacts {
+export function factsOf(task: WholeTask, node: NodeFacts): TemplateFacts {
   const { architecture, os } = node.platform;
   return {
     Service: { ID: task.serviceId, Name: task.serviceName, Labels: task.serviceLabels },

@@ -1,7 +1,6 @@
 // Docker's commands that are not here, and what does their work. Sentences only.
 
 const STACK = "There are no stacks and no Compose files: `tsswarm service create` makes one service at a time";
-const SECRET = "There are no secrets and configs: `--mount type=bind` takes a file of the nodes, `--env` a value";
 const BUILD = "Images are built elsewhere: `tsswarm load` takes what `docker save` or an OCI tool wrote";
 
 /** By the command that was typed. */
@@ -10,6 +9,4 @@ export const INSTEAD: ReadonlyMap<string, string> = new Map([
   ["buildx", BUILD],
   ["stack", STACK],
   ["compose", STACK],
-  ["secret", SECRET],
-  ["config", SECRET],
 ]);

@@ -113,7 +113,7 @@ export function addSwitch(command: Command, option: { readonly flag: string; rea
 /** Flags of Docker's for what is not here, "--isolation <value>", with the reason that who gives one is told. */
 export function addAbsentFlags(command: Command, reasons: Readonly<Record<string, string>>): Command {
   for (const [form, why] of Object.entries(reasons)) {
-    const [name] = form.split(" ");
+    const name = new Option(form).long ?? form;
     const refuse = (): never => {
       throw new SwarmError("InvalidArgument", `${name} is not supported: ${why}`);
     };

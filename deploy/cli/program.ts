@@ -39,6 +39,18 @@ export const NOUNS: readonly Noun[] = [
     load: async () => (await import("./service/service.ts")).addService,
   },
   {
+    name: "secret",
+    group: MANAGEMENT,
+    description: "Manage secrets",
+    load: async () => (await import("./files/files.ts")).fileVerbs("secret"),
+  },
+  {
+    name: "config",
+    group: MANAGEMENT,
+    description: "Manage configs",
+    load: async () => (await import("./files/files.ts")).fileVerbs("config"),
+  },
+  {
     name: "capsule",
     group: MANAGEMENT,
     description: "Show what is left of tasks that have ended",

@@ -4,6 +4,7 @@ import { IMAGE_ROUTES } from "./images/store.ts";
 import { REGISTRY_ROUTES } from "./images/registry.ts";
 import { VOLUME_ROUTES } from "./volumes.ts";
 import type { Routes } from "./route.ts";
+import { SECRET_ROUTES } from "./secrets.ts";
 import { PING_ROUTES } from "./system/ping.ts";
 
 export const ROUTES: Routes = {
@@ -11,4 +12,5 @@ export const ROUTES: Routes = {
   ...IMAGE_ROUTES,
   ...REGISTRY_ROUTES,
   ...VOLUME_ROUTES,
+  ...SECRET_ROUTES,
 };

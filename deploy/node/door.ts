@@ -44,8 +44,8 @@ export function localDoor(node: SwarmNode): Handlers<typeof LocalService> {
       await node.leave({ force }, signal);
       return {};
     },
-    async *backup(_request, { signal }) {
-      for await (const chunk of node.manager().backup(signal)) yield { chunk };
+    async *backup({ passphrase }, { signal }) {
+      for await (const chunk of node.manager().backup(signal, passphrase)) yield { chunk };
     },
     async *restoreCluster(requests, { signal }) {
       const { header, backup } = await openRestore(requests);

@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { chmod } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { CommanderError } from "commander";
-import { sendNotice } from "../../native/index.ts";
+import { forbidCoreFiles, sendNotice } from "../../native/index.ts";
 import { aborted } from "../../proto/base/abort.ts";
 import { systemClock } from "../../proto/base/clock.ts";
 import { errorText, isSwarmError } from "../../proto/base/errors.ts";
@@ -30,6 +30,7 @@ import { reportTo, takeSupervisor } from "./supervisor.ts";
 const CLOSE_GRACE_MS = 1_000;
 
 async function serve(options: DaemonOptions): Promise<void> {
+  forbidCoreFiles();
   const logger = createLogger({
     component: "tsswarmd",
     level: options.logLevel,

@@ -16,6 +16,7 @@ import type {
 import type { NetworkTableMessage, NetworksService, WithdrawRequest } from "../../proto/gen/networks.ts";
 import type { Handlers } from "../../proto/rpc/methods.ts";
 import type { CallContext, Caller } from "../../proto/rpc/caller.ts";
+import { unhurried } from "../../proto/rpc/pages.ts";
 import { newId } from "../../proto/model/ids.ts";
 import type { WholeNode, WholeTask } from "../../proto/model/objects.ts";
 import { TaskState } from "../../proto/model/task-state.ts";
@@ -32,6 +33,7 @@ import { checkDescription } from "./check-description.ts";
 import { checkUpdates, checkProgramPorts } from "./reports.ts";
 import { Session } from "./session.ts";
 import type { StreamBroker } from "./stream-broker.ts";
+import { taskFiles } from "./task-files.ts";
 
 const WINDOW_MS = 100;
 /** Batches that go at once after a quiet time. */
@@ -91,6 +93,10 @@ export class Dispatcher {
       updateTaskStatus: (request, context) => this.#updateTaskStatus(request, context),
       assignments: ({ sessionId }, context) => this.#assignments(sessionId, context),
       stream: (frames, { caller, signal }) => options.streams.accept(nodeOf(caller).nodeId, frames, signal),
+      taskFiles: ({ taskId }, { caller, signal }) => {
+        const nodeId = this.#node(nodeOf(caller).nodeId).id;
+        return unhurried(taskFiles(store.view(), { nodeId, taskId }), { clock, signal });
+      },
       leave: async (_request, { caller }) => {
         const { id } = this.#node(nodeOf(caller).nodeId);
         this.#end(id, new SwarmError("FailedPrecondition", `node ${id} has left the cluster`));

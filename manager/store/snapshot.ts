@@ -10,10 +10,24 @@ import type { Tables } from "./tables.ts";
 /** Objects of one piece: a millisecond or two of encoding. */
 const PIECE_OBJECTS = 200;
 
+export type Saving = "whole" | "without secrets";
+
 /** Fixed at the call: the objects are frozen, so the lists of them are the state. */
-export function savedTables(tables: Tables): Iterable<Uint8Array> {
-  const lists = KIND_NAMES.map((kind) => ({ kind, objects: tables.rows[kind].all() }));
+export function savedTables(tables: Tables, saving: Saving): Iterable<Uint8Array> {
+  const lists = KIND_NAMES.map((kind) => ({
+    kind,
+    objects: kind === "fileVersion" && saving !== "whole" ? withoutSecrets(tables) : tables.rows[kind].all(),
+  }));
   return pieces(lists, stampOf(tables.needsLevel));
+}
+
+/** Only what is known to be a config's keeps its content. */
+function withoutSecrets({ rows }: Tables): readonly Objects["fileVersion"][] {
+  return rows.fileVersion
+    .all()
+    .map((version) =>
+      rows.config.get(version.fileId) === undefined ? { ...version, data: new Uint8Array(0) } : version,
+    );
 }
 
 function* pieces(
@@ -22,8 +36,10 @@ function* pieces(
 ): Generator<Uint8Array, void, undefined> {
   if (stamp.length > 0) yield stamp;
   for (const { kind, objects } of lists) {
-    for (let from = 0; from < objects.length; from += PIECE_OBJECTS) {
-      const changes = objects.slice(from, from + PIECE_OBJECTS).map((value) => ({
+    // One of them can be as large as a piece of others.
+    const count = kind === "fileVersion" ? 1 : PIECE_OBJECTS;
+    for (let from = 0; from < objects.length; from += count) {
+      const changes = objects.slice(from, from + count).map((value) => ({
         action: StoreChange_Action.CREATE,
         object: messageOf(kind, value),
       }));

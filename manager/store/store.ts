@@ -15,7 +15,7 @@ import { type LevelGate, OPEN_GATE } from "./level-gate.ts";
 import { logChanges } from "./log-changes.ts";
 import { notTaken } from "./not-taken.ts";
 import type { ProposalResult, Proposer, ReplayTarget } from "./proposer.ts";
-import { savedTables } from "./snapshot.ts";
+import { type Saving, savedTables } from "./snapshot.ts";
 import { KIND_NAMES, type Kind, type Objects } from "./kinds.ts";
 import { Tables } from "./tables.ts";
 import { Transactions } from "./transaction.ts";
@@ -126,8 +126,8 @@ export class Store implements ReplayTarget {
   }
 
   /** The whole committed state, fixed at the call, in pieces that are made as they are asked for. Joined they are what restore takes. */
-  save(): Iterable<Uint8Array> {
-    return savedTables(this.#committed);
+  save(saving: Saving = "whole"): Iterable<Uint8Array> {
+    return savedTables(this.#committed, saving);
   }
 
   /**

@@ -11,7 +11,7 @@ export type Expression =
   | { readonly kind: "group"; readonly inner: Expression; readonly path: readonly string[] }
   /** '.Label "name"': a field that is a function. */
   | { readonly kind: "method"; readonly path: readonly string[]; readonly args: readonly Expression[] }
-  | { readonly kind: "call"; readonly name: string; readonly args: readonly Expression[] };
+  | { readonly kind: "call"; readonly fn: Fn; readonly args: readonly Expression[] };
 
 /** What an expression can read. */
 export interface Scope {
@@ -21,7 +21,9 @@ export interface Scope {
 
 type Fn = (args: readonly unknown[]) => unknown;
 
-const FUNCTIONS: Readonly<Record<string, Fn>> = {
+export type Functions = Readonly<Record<string, Fn>>;
+
+const FUNCTIONS: Functions = {
   json: ([value]) => JSON.stringify(value ?? null),
   upper: ([value]) => show(value).toUpperCase(),
   lower: ([value]) => show(value).toLowerCase(),
@@ -83,15 +85,16 @@ function joined(list: readonly unknown[], separator: string): string {
 }
 
 /** Parses one pipeline: `json .Spec`, `.Labels | json`, `index .Labels "a"`. Throws InvalidArgument. */
-export function parseExpression(text: string): Expression {
+export function parseExpression(text: string, more: Functions): Expression {
   const tokens = text.match(/"(?:\\.|[^"\\])*"|`[^`]*`|\||\(|\)(?:\.[A-Za-z_]\w*)*|[^\s()|"`]+/g) ?? [];
-  const state = { tokens, position: 0 };
+  const state = { tokens, more, position: 0 };
   const expression = parsePipe(state);
   if (state.position < tokens.length) throw invalid(`unexpected "${tokens[state.position] ?? ""}" in "${text}"`);
   return expression;
 }
 
 interface State {
+  readonly more: Functions;
   readonly tokens: readonly string[];
   position: number;
 }
@@ -102,7 +105,7 @@ function parsePipe(state: State): Expression {
     state.position += 1;
     const right = parseCall(state);
     if (right.kind !== "call") throw invalid("only a function can stand after |");
-    left = { kind: "call", name: right.name, args: [...right.args, left] };
+    left = { kind: "call", fn: right.fn, args: [...right.args, left] };
   }
   return left;
 }
@@ -143,7 +146,8 @@ function parseOperand(state: State): Expression {
   }
   if (token === ".") return { kind: "field", path: [] };
   if (/^(\.[A-Za-z_][\w-]*)+$/.test(token)) return { kind: "field", path: token.slice(1).split(".") };
-  if (token in FUNCTIONS) return { kind: "call", name: token, args: [] };
+  const fn = [FUNCTIONS, state.more].find((known) => Object.hasOwn(known, token))?.[token];
+  if (fn !== undefined) return { kind: "call", fn, args: [] };
   throw invalid(`function "${token}" is not defined`);
 }
 
@@ -188,12 +192,8 @@ export function evaluate(expression: Expression, scope: Scope): unknown {
         expression.args.map((arg) => show(evaluate(arg, scope))),
       );
     }
-    case "call": {
-      const fn = FUNCTIONS[expression.name];
-      if (fn === undefined) throw invalid(`function "${expression.name}" is not defined`);
-      const args = expression.args.map((arg) => evaluate(arg, scope));
-      return fn(args);
-    }
+    case "call":
+      return expression.fn(expression.args.map((arg) => evaluate(arg, scope)));
   }
 }
 

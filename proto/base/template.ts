@@ -5,6 +5,7 @@
 import { SwarmError } from "./errors.ts";
 import {
   type Expression,
+  type Functions,
   type Scope,
   evaluate,
   fieldsOf,
@@ -44,10 +45,14 @@ const CHARACTERS_PER_STEP = 1_000;
 
 /** Compiles a template. Throws InvalidArgument naming what is wrong. */
 export function compileTemplate(text: string): Template {
-  const unescaped = text.replace(/\\t/g, "\t").replace(/\\n/g, "\n");
-  const tokens = unescaped.split(/(\{\{-?[\s\S]*?-?\}\})/);
+  return compileText(text.replace(/\\t/g, "\t").replace(/\\n/g, "\n"), {});
+}
+
+/** The same for the text of a file, where a backslash is a backslash, with more functions. */
+export function compileText(text: string, more: Functions): Template {
+  const tokens = text.split(/(\{\{-?[\s\S]*?-?\}\})/);
   trimAround(tokens);
-  const parser = { tokens, position: 0 };
+  const parser = { tokens, more, position: 0 };
   const { nodes, end } = parseUntil(parser, [], 0);
   if (end !== undefined) throw invalid(`unexpected {{${end}}}`);
   const template = (value: unknown, steps = STEPS_MAX): string =>
@@ -80,6 +85,7 @@ function trimAround(tokens: string[]): void {
 }
 
 interface Parser {
+  readonly more: Functions;
   readonly tokens: readonly string[];
   position: number;
 }
@@ -109,14 +115,14 @@ function parseUntil(parser: Parser, ends: readonly string[], depth: number): Par
       if (ends.length > 0 && !ends.includes(word)) throw invalid(`unexpected {{${action}}}`);
       return { nodes, end: action };
     }
-    nodes.push(BLOCKS.includes(word) ? parseBlock(parser, action, depth) : parseAction(action));
+    nodes.push(BLOCKS.includes(word) ? parseBlock(parser, action, depth) : parseAction(parser, action));
   }
   if (ends.length > 0) throw invalid("an {{end}} is missing");
   return { nodes, end: undefined };
 }
 
-function parseAction(action: string): Node {
-  const { names, expression } = declaration(action);
+function parseAction(parser: Parser, action: string): Node {
+  const { names, expression } = declaration(parser, action);
   const [name] = names;
   return name === undefined ? { kind: "print", expression } : { kind: "set", name, expression };
 }
@@ -125,7 +131,7 @@ function parseBlock(parser: Parser, head: string, depth: number): Block {
   const [, word = "", rest = ""] = /^(\w+)\s*([\s\S]*)$/.exec(head) ?? [];
   const { nodes: body, end = "" } = parseUntil(parser, ["else", "end"], depth + 1);
   const kind = word === "if" || word === "with" ? word : "range";
-  return { kind, ...declaration(rest), body, otherwise: parseElse(parser, end, depth) };
+  return { kind, ...declaration(parser, rest), body, otherwise: parseElse(parser, end, depth) };
 }
 
 /** {{else if ...}} is an {{if}} in the {{else}}, and their {{end}} is the same. */
@@ -138,10 +144,13 @@ function parseElse(parser: Parser, end: string, depth: number): readonly Node[] 
 }
 
 /** "$key, $value := .Labels", or an expression alone. */
-function declaration(text: string): { readonly names: readonly string[]; readonly expression: Expression } {
+function declaration(
+  { more }: Parser,
+  text: string,
+): { readonly names: readonly string[]; readonly expression: Expression } {
   const [, names, rest] = /^(\$\w+(?:\s*,\s*\$\w+)?)\s*:=([\s\S]*)$/.exec(text) ?? [];
-  if (names === undefined || rest === undefined) return { names: [], expression: parseExpression(text) };
-  return { names: names.split(",").map((name) => name.trim()), expression: parseExpression(rest) };
+  if (names === undefined || rest === undefined) return { names: [], expression: parseExpression(text, more) };
+  return { names: names.split(",").map((name) => name.trim()), expression: parseExpression(rest, more) };
 }
 
 interface Rendering extends Scope {
@@ -154,7 +163,10 @@ function render(nodes: readonly Node[], scope: Rendering): string {
     .map((node) => {
       inner.budget.steps -= 1;
       if (inner.budget.steps < 0) throw invalid("it takes too long");
-      if (node.kind === "text") return node.text;
+      if (node.kind === "text") {
+        inner.budget.steps -= Math.floor(node.text.length / CHARACTERS_PER_STEP);
+        return node.text;
+      }
       const value = evaluate(node.expression, inner);
       if (node.kind === "print") {
         const text = show(value);

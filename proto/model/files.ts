@@ -18,6 +18,16 @@ export function referencesOf({ secrets, configs }: ContainerSpec): readonly File
   return configs.length === 0 ? secrets : [...secrets, ...configs];
 }
 
+/** "db (version 2) -> /run/secrets/db", with owner and mode where they are not the usual ones. */
+export function referenceTexts(container: ContainerSpec, noun: FileNoun): readonly string[] {
+  return container[`${noun}s`].map((reference) => {
+    const { gid, mode = FILE_MODE, name, uid, version } = reference;
+    const owner = `${Number(uid)}:${Number(gid)}`;
+    const rights = owner === "0:0" && mode === FILE_MODE ? "" : ` (${owner}, 0${mode.toString(8)})`;
+    return `${name}${version === 0 ? "" : ` (version ${version})`} -> ${targetPath(noun, reference)}${rights}`;
+  });
+}
+
 /** In the container; absolute, without "." and "..". */
 export function targetPath(noun: FileNoun, { name, target }: FileReference): string {
   const steps = noun === "secret" && !target.startsWith("/") ? ["run", "secrets"] : [];

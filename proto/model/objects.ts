@@ -13,7 +13,7 @@ import {
   Revision,
   RootCa,
   Service,
-  type StoredFile,
+  StoredFile,
   Task,
   TaskStatus,
 } from "../gen/objects.ts";
@@ -117,7 +117,7 @@ export function wholeRegistryCredential(credential: RegistryCredential): WholeRe
   return { ...credential, meta: credential.meta ?? Meta.create(), spec: credential.spec ?? RegistryLogin.create() };
 }
 
-export function wholeFile(file: StoredFile): WholeFile {
+export function wholeFile(file: StoredFile = StoredFile.create()): WholeFile {
   return { ...file, meta: file.meta ?? Meta.create(), spec: file.spec ?? FileSpec.create() };
 }
 

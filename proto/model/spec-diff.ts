@@ -15,6 +15,7 @@ import {
   UpdateConfig_FailureAction,
   UpdateConfig_Order,
 } from "../gen/specs.ts";
+import { referenceTexts } from "./files.ts";
 import { imageText, imageTitle } from "./service-image.ts";
 import { modeOf } from "./service-mode.ts";
 import { wholeServiceSpec } from "./objects.ts";
@@ -62,7 +63,8 @@ export function specDifferences(before: ServiceSpec | undefined, after: ServiceS
 function plain(spec: ServiceSpec, nameOf: typeof imageText): Readonly<Record<string, unknown>> {
   const whole = wholeServiceSpec(spec);
   const { container, placement } = whole.task;
-  const image = { ...container, image: nameOf(container), imageDigest: "" };
+  const files = { secrets: referenceTexts(container, "secret"), configs: referenceTexts(container, "config") };
+  const image = { ...container, ...files, image: nameOf(container), imageDigest: "" };
   const task = { ...whole.task, container: image, placement: { ...placement, imagePlatforms: [] } };
   return { ...whole, task, mode: modeOf(whole), [whole.mode.$case]: whole.mode.value };
 }

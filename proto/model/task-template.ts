@@ -2,7 +2,7 @@
 // Managers check them, the node fills them in.
 
 import { SwarmError } from "../base/errors.ts";
-import { compileTemplate } from "../base/template.ts";
+import { type Template, compileTemplate } from "../base/template.ts";
 
 /** What a template sees. */
 export interface TemplateFacts {
@@ -42,8 +42,11 @@ export function isTemplate(text: string): boolean {
 
 /** Throws InvalidArgument for what is no template, or reads what is not there. */
 export function checkTemplate(text: string): void {
-  if (!isTemplate(text)) return;
-  for (const path of compileTemplate(text).fields) {
+  if (isTemplate(text)) checkFields(compileTemplate(text));
+}
+
+export function checkFields({ fields }: Template): void {
+  for (const path of fields) {
     const name = path.join(".");
     // The dot alone, in a range.
     if (name === "" || FIELDS.includes(name) || name.startsWith(LABELS)) continue;

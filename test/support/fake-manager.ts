@@ -92,6 +92,7 @@ export class FakeManager {
     },
     assignments: (_request, { signal }) => this.#serve(this.#assignments, signal),
     stream: (requests, { signal }) => this.#stream(requests, signal),
+    taskFiles: async function* () {},
     leave: () => {
       this.onFarewell();
       if (this.down !== undefined) return Promise.reject(this.down);

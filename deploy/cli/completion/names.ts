@@ -2,6 +2,7 @@
 // at once.
 
 import { abortable } from "../../../proto/base/abort.ts";
+import { FileKind } from "../../../proto/gen/files.ts";
 import { taskName } from "../../../proto/model/task-name.ts";
 import { gather } from "../../../proto/rpc/pages.ts";
 import type { Listed } from "../container/ps.ts";
@@ -14,6 +15,13 @@ const NAMES_MAX = 1_000;
 type Ask = (context: Context, signal: AbortSignal) => Promise<readonly (string | undefined)[]>;
 
 const ALL = { filters: [] };
+
+function fileNames(kind: FileKind): Ask {
+  return async (context, signal) => {
+    const { files } = await gather((await context.control()).listFiles({ ...ALL, kind, withData: false }, { signal }));
+    return files.map(({ file }) => file?.spec?.name);
+  };
+}
 
 const KINDS: Readonly<Record<string, Ask>> = {
   container: async (context, signal) => {
@@ -37,6 +45,8 @@ const KINDS: Readonly<Record<string, Ask>> = {
     const { networks } = await gather((await context.control()).listNetworks(ALL, { signal }));
     return networks.map(({ spec }) => spec?.name);
   },
+  secret: fileNames(FileKind.SECRET),
+  config: fileNames(FileKind.CONFIG),
   volume: async (context, signal) => {
     const { volumes } = await gather((await context.local()).listVolumes(ALL, { signal }));
     return volumes.map(({ name }) => name);

@@ -110,14 +110,10 @@ export const CONTAINER_FLAGS: readonly Flag[] = [
   },
 ];
 
-const NO_SECRETS = "secrets do not exist yet; bind mount a file that every node has";
-const NO_CONFIGS = "configs do not exist yet; bind mount a file that every node has, or use --env";
 const NO_WINDOWS = "are for Windows containers, and all nodes run Linux";
 
 /** Docker's flags for things that are not here, and why. */
 const ABSENT: Readonly<Record<string, string>> = {
-  ...Object.fromEntries(["--config", "--config-add", "--config-rm"].map((name) => [`${name} <value>`, NO_CONFIGS])),
-  ...Object.fromEntries(["--secret", "--secret-add", "--secret-rm"].map((name) => [`${name} <value>`, NO_SECRETS])),
   "--credential-spec <value>": `credential specs ${NO_WINDOWS}`,
   "--isolation <value>": `isolation modes ${NO_WINDOWS}`,
 };

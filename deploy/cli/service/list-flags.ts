@@ -9,6 +9,7 @@ import { protocolName } from "../../../proto/model/port.ts";
 import { parseUlimit } from "../../../proto/model/ulimit.ts";
 import { collect, envFile, envOf, labelsOf } from "../options.ts";
 import { AFFINITIES, GENERIC_RESOURCES, PLATFORMS, PREFERENCES } from "./flags-placement.ts";
+import { fileFlag } from "./flags-files.ts";
 import { NETWORKS } from "./flags-network.ts";
 import { addCapabilityFlags, changedCapabilities } from "./flags-capability.ts";
 import type { Given, Verb } from "./flags.ts";
@@ -216,6 +217,8 @@ const LIST_FLAGS: readonly AnyListFlag[] = [
     checkRemoval: (text) => void parseTarget(text),
   }),
   listFlag(NETWORKS),
+  listFlag(fileFlag("secret")),
+  listFlag(fileFlag("config")),
   listFlag<Ulimit>({
     name: "ulimit",
     type: "ulimit",

@@ -12,6 +12,7 @@ import {
   PortConfig_PublishMode,
 } from "../../../proto/gen/specs.ts";
 import { DEFAULTS } from "../../../proto/model/defaults.ts";
+import { referenceTexts } from "../../../proto/model/files.ts";
 import { printResource } from "../../../proto/model/generic-resource.ts";
 import type { WholeService } from "../../../proto/model/objects.ts";
 import { isGlobal, isJob, restartPolicyOf } from "../../../proto/model/service-mode.ts";
@@ -114,6 +115,8 @@ export function prettyService(service: WholeService, nowMs: number): string {
         ["Healthcheck", healthSections(container.healthcheck)],
         ["Labels", labelTexts(container.labels)],
         ["Mounts", container.mounts.map(mountText)],
+        ["Secrets", referenceTexts(container, "secret")],
+        ["Configs", referenceTexts(container, "config")],
       ],
     ],
     [

@@ -5,7 +5,7 @@ import { createReadStream, existsSync } from "node:fs";
 import { dirname } from "node:path";
 import { SwarmError, errorText } from "../../../proto/base/errors.ts";
 import type { Context } from "../context.ts";
-import type { BackupChunk, RestoreUpload } from "../../../proto/gen/local.ts";
+import type { BackupChunk, RestoreHeader, RestoreUpload } from "../../../proto/gen/local.ts";
 
 const CHUNK_BYTES = 262_144;
 
@@ -52,15 +52,10 @@ async function writePieces(path: string, pieces: AsyncIterable<BackupChunk>): Pr
   }
 }
 
-interface RestoreAt {
-  readonly listenAddr: string;
-  readonly advertiseAddr: string;
-}
-
 /** The messages of a restore from a file, or from `stdin` where it is called "-". Throws NotFound or InvalidArgument for a file that cannot be read, before anything is sent. */
 export async function readBackup(
   path: string,
-  header: RestoreAt,
+  header: RestoreHeader,
   stdin: Context["stdin"],
 ): Promise<AsyncIterable<RestoreUpload>> {
   if (path !== "-") {
@@ -72,9 +67,8 @@ export async function readBackup(
   return uploads(stdin, header);
 }
 
-async function* uploads(source: AsyncIterable<Buffer>, header: RestoreAt): AsyncGenerator<RestoreUpload> {
-  const { advertiseAddr, listenAddr } = header;
-  yield { part: { $case: "header", value: { listenAddr, advertiseAddr } } };
+async function* uploads(source: AsyncIterable<Buffer>, header: RestoreHeader): AsyncGenerator<RestoreUpload> {
+  yield { part: { $case: "header", value: header } };
   for await (const chunk of source)
     for (let at = 0; at < chunk.length; at += CHUNK_BYTES)
       yield { part: { $case: "chunk", value: chunk.subarray(at, at + CHUNK_BYTES) } };

@@ -18,7 +18,7 @@ export function* listFiles(view: ReadTx, { kind, filters, withData }: ListFilesR
     .all()
     .filter(compileFilters(filters, FILTERS))
     .sort((a, b) => compareText(a.spec.name, b.spec.name))
-    .map((file): FileDetails => ({ file, data: withData ? shownData(view, file) : NOTHING, versions: [] }));
+    .map((file) => detailsOf(view, file, withData));
   for (const page of pagesOf(files, FileDetails)) yield { files: page };
 }
 
@@ -30,11 +30,13 @@ export function getFile(view: ReadTx, { kind, ref }: FileRequest): FileDetails {
     createdAtMs: meta.createdAtMs,
     services: users.filter(({ spec }) => versionsIn(spec.task, file.id).includes(number)).map(({ spec }) => spec.name),
   }));
-  return { file, data: shownData(view, file), versions: versions.sort((a, b) => a.number - b.number) };
+  return { ...detailsOf(view, file, true), versions: versions.sort((a, b) => a.number - b.number) };
 }
 
-function shownData(view: ReadTx, file: WholeFile): Uint8Array {
-  return view.configs.get(file.id) === undefined ? NOTHING : (currentVersion(view, file)?.data ?? NOTHING);
+function detailsOf(view: ReadTx, file: WholeFile, withData: boolean): FileDetails {
+  const data = currentVersion(view, file)?.data ?? NOTHING;
+  const isShown = withData && view.configs.get(file.id) !== undefined;
+  return { file, data: isShown ? data : NOTHING, isEmpty: data.length === 0, versions: [] };
 }
 
 const FILTERS: FilterTable<WholeFile> = {

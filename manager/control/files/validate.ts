@@ -2,6 +2,7 @@
 
 import { FileKind } from "../../../proto/gen/files.ts";
 import type { ContainerSpec, FileReference } from "../../../proto/gen/specs.ts";
+import { checkFileTemplate } from "../../../proto/model/file-template.ts";
 import { FILE_BYTES_MAX, FILE_NOUNS, type FileNoun, targetPath } from "../../../proto/model/files.ts";
 import { checkLabels } from "../validate-names.ts";
 import { type Field, checkEnum, checkList, checkText, invalid, refused } from "../validate.ts";
@@ -29,6 +30,7 @@ export function validateFile(noun: FileNoun, { spec, data }: FileContent): void 
       "data",
       `${noun} data must be larger than 0 and at most ${FILE_BYTES_MAX[noun]} bytes; ${spec.name} has ${data.length}`,
     );
+  if (spec.templateDriver !== "") checkFileTemplate({ noun, name: spec.name, data });
 }
 
 /** They share a log entry with the content. */

@@ -126,6 +126,7 @@ function clientOf(dispatcher: () => Dispatcher | undefined): Client<typeof Dispa
     stream: async function* (requests, { signal }) {
       yield* handlers().stream(requests, context(signal));
     },
+    taskFiles: (request, { signal }) => handlers().taskFiles(request, context(signal)),
     leave: async (request, { signal }) => handlers().leave(request, context(signal)),
   };
 }

@@ -110,8 +110,8 @@ test("docker's flags and verbs for what is not here say why, without the usage",
   addSwarm(made.command("swarm"), { signal: new AbortController().signal } as Context);
   const run = (...words: readonly string[]): unknown =>
     made.exitOverride().parse(readCommandLine(made, words).argv, { from: "user" });
-  assert.throws(() => run("service", "create", "--secret", "x", "web"), {
-    message: /^--secret is not supported: .*[^\n]$/,
+  assert.throws(() => run("service", "create", "--isolation", "x", "web"), {
+    message: /^--isolation is not supported: .*[^\n]$/,
   });
   assert.throws(() => run("swarm", "update", "--autolock"), { message: /^--autolock is not supported: / });
   assert.throws(() => run("swarm", "ca", "--rotate", "-q"), { message: /^`swarm ca` is not supported: / });

@@ -108,7 +108,7 @@ test("swap is named alone, whatever the memory beside it becomes", () => {
 });
 
 test("docker's flags for what is not here are refused with the reason", () => {
-  for (const flag of ["--config", "--secret", "--config-rm", "--credential-spec", "--isolation"]) {
+  for (const flag of ["--credential-spec", "--isolation"]) {
     const command = addContainerFlags(new Command()).exitOverride();
     assert.throws(
       () => command.parse([flag, "x"], { from: "user" }),

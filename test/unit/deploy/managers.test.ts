@@ -179,7 +179,7 @@ test("a backup is sent with its header first, and what is no file is refused", a
     const path = join(dir, "state");
     const bytes = Buffer.alloc(600_000, 7);
     await writeFile(path, bytes);
-    const header = { listenAddr: "", advertiseAddr: "eth0" };
+    const header = { listenAddr: "", advertiseAddr: "eth0", passphrase: "" };
     const [first, ...rest] = await gathered(await readBackup(path, header, process.stdin));
     assert.deepEqual(first?.part, { $case: "header", value: header });
     const chunks = rest.map(({ part }) => (part?.$case === "chunk" ? Buffer.from(part.value) : Buffer.alloc(0)));

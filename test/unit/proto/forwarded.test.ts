@@ -35,6 +35,7 @@ const ACCESS = {
   updateTaskStatus: ["anonymous"],
   assignments: ["worker"],
   stream: ["local"],
+  taskFiles: ["local"],
   leave: ["local"],
 } as const;
 
@@ -74,6 +75,7 @@ async function withDoors(body: (ends: Ends) => Promise<void>): Promise<void> {
       told.push(context);
       for await (const frame of requests) yield frame;
     },
+    taskFiles: async function* () {},
     leave: () => Promise.resolve({}),
   };
   const server = new RpcServer({ logger: silentLogger, callerOf });

@@ -25,7 +25,7 @@ const HEADERS = { "content-type": "application/grpc", te: "trailers" } as const;
 const worker = ["worker"] as const;
 const ACCESS = {
   ...{ session: worker, heartbeat: worker, updateTaskStatus: worker },
-  ...{ assignments: worker, stream: worker, leave: worker },
+  ...{ assignments: worker, stream: worker, taskFiles: worker, leave: worker },
 };
 
 async function serving(

@@ -32,6 +32,7 @@ const access = {
   updateTaskStatus: ["worker"] as const,
   assignments: everyone,
   stream: everyone,
+  taskFiles: everyone,
   leave: everyone,
 };
 
@@ -53,6 +54,7 @@ async function withServer(
     stream: async function* (requests) {
       for await (const frame of requests) yield frame;
     },
+    taskFiles: async function* () {},
     leave: () => Promise.resolve({}),
     ...overrides,
   };

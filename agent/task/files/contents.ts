@@ -1,0 +1,50 @@
+// From what the managers sent to the files of a task's container, with their templates filled in. Pure.
+
+import { SwarmError } from "../../../proto/base/errors.ts";
+import type { FileVersion } from "../../../proto/gen/objects.ts";
+import type { FileReference } from "../../../proto/gen/specs.ts";
+import { type TemplateSources, fillInFile } from "../../../proto/model/file-template.ts";
+import { FILE_MODE, FILE_NOUNS, targetPath, versionId } from "../../../proto/model/files.ts";
+import type { WholeTask } from "../../../proto/model/objects.ts";
+import { type NodeFacts, factsOf, filledIn } from "../fill-in.ts";
+
+export interface TaskFile {
+  /** In the container. */
+  readonly path: string;
+  readonly uid: number;
+  readonly gid: number;
+  readonly mode: number;
+  readonly data: Uint8Array;
+}
+
+/** Throws InvalidArgument for a template that cannot be filled in. */
+export function filesOf(task: WholeTask, versions: readonly FileVersion[], node: NodeFacts): readonly TaskFile[] {
+  const { container } = filledIn(task, node).spec;
+  const byId = new Map(versions.map((version) => [version.id, version]));
+  const versionOf = (reference: FileReference): FileVersion => {
+    const version = byId.get(versionId(reference));
+    if (version === undefined) throw new SwarmError("Internal", `the manager did not send ${reference.name}`);
+    return version;
+  };
+  const sources: TemplateSources = {
+    facts: factsOf(task, node),
+    env: container.env,
+    byTarget: (noun, target) => {
+      const reference = container[`${noun}s`].find((each) => each.target === target);
+      return reference && versionOf(reference).data;
+    },
+  };
+  return FILE_NOUNS.flatMap((noun) =>
+    container[`${noun}s`].map((reference) => {
+      const { gid, mode = FILE_MODE, name, uid } = reference;
+      const { data, templateDriver } = versionOf(reference);
+      return {
+        path: targetPath(noun, reference),
+        uid: Number(uid),
+        gid: Number(gid),
+        mode,
+        data: templateDriver === "" ? data : fillInFile({ noun, name, data }, sources),
+      };
+    }),
+  );
+}

@@ -1,0 +1,64 @@
+// `tsswarm secret set` and `config set`: the new content, then the wait for the services that the managers update.
+
+import { setTimeout as sleep } from "node:timers/promises";
+import { isSwarmError } from "../../../proto/base/errors.ts";
+import { Slots } from "../../../proto/base/slots.ts";
+import type { FileRequest, SetFileRequest } from "../../../proto/gen/files.ts";
+import { wholeFile, wholeService } from "../../../proto/model/objects.ts";
+import { isJob } from "../../../proto/model/service-mode.ts";
+import { type Context, failureText, print, warn } from "../context.ts";
+import { converge } from "../service/progress.ts";
+
+export interface SetOptions {
+  readonly detach?: boolean;
+  readonly quiet?: boolean;
+}
+
+const POLL_MS = 50;
+const WATCHES_MAX = 32;
+
+/** The exit status is 1 when a service does not get there; the others are waited for all the same. */
+export async function setFile(context: Context, request: SetFileRequest, options: SetOptions): Promise<void> {
+  const { signal } = context;
+  const { file, serviceIds, unchanged } = await (await context.control()).setFile(request, { signal });
+  const { current, id, spec } = wholeFile(file);
+  const { length } = serviceIds;
+  const updates = length === 0 ? "" : `; updating ${length} service${length === 1 ? "" : "s"}`;
+  print(context, `${spec.name} ${unchanged ? "is unchanged" : "is now"} at version ${current}${updates}`);
+  if (length === 0) return;
+  await untilInSpecs(context, { kind: request.kind, ref: id });
+  if (options.detach === true) return;
+  const watches = new Slots(WATCHES_MAX);
+  const shown = { quiet: options.quiet === true, isAlone: length === 1 };
+  await Promise.all(serviceIds.map((serviceId) => watches.run(() => waitFor(context, serviceId, shown), signal)));
+}
+
+/** Until then a service would seem to have converged, and a rollback would take back the change before this one. */
+async function untilInSpecs(context: Context, request: FileRequest): Promise<void> {
+  const { signal } = context;
+  const control = await context.control();
+  while (wholeFile((await control.getFile(request, { signal })).file).toUpdate.length > 0) await sleep(POLL_MS);
+}
+
+async function waitFor(
+  context: Context,
+  serviceId: string,
+  { isAlone, quiet }: { readonly quiet: boolean; readonly isAlone: boolean },
+): Promise<void> {
+  const { signal } = context;
+  let name = serviceId;
+  try {
+    const { spec, updateStatus } = wholeService(
+      await (await context.control()).getService({ ref: serviceId }, { signal }),
+    );
+    name = spec.name;
+    if (!isJob(spec)) await converge(context, { serviceId, quiet: quiet || !isAlone });
+    const reach =
+      (updateStatus?.canary ?? 0) > 0 ? "its canary has it, the other tasks wait for `service promote`" : "updated";
+    if (!quiet && !signal.aborted) print(context, `${name}: ${isJob(spec) ? "its next run has it" : reach}`);
+  } catch (error) {
+    if (!isSwarmError(error, "FailedPrecondition", "NotFound")) throw error;
+    warn(context, `${name}: ${failureText(error)}`);
+    context.exit(1);
+  }
+}

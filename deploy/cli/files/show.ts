@@ -1,0 +1,47 @@
+// Secrets and configs for people: the rows of `ls`, and `inspect --pretty`.
+
+import { plainText } from "../../../proto/base/plain-text.ts";
+import { humanDuration } from "../../../proto/base/units.ts";
+import type { FileDetails, VersionUse } from "../../../proto/gen/files.ts";
+import type { FileNoun } from "../../../proto/model/files.ts";
+import { wholeFile } from "../../../proto/model/objects.ts";
+import { isoTime } from "../../docker/spec.ts";
+import { labelTexts } from "../format/labels.ts";
+import type { Columns, Row } from "../format/list.ts";
+import { pretty } from "../format/pretty.ts";
+
+export function columnsOf(noun: FileNoun): Columns {
+  const driver: Columns = noun === "secret" ? [["DRIVER", "Driver"]] : [];
+  return [["ID", "ID"], ["NAME", "Name"], ...driver, ["CREATED", "CreatedAt"], ["UPDATED", "UpdatedAt"]];
+}
+
+export function fileRow(noun: FileNoun, { file }: FileDetails, nowMs: number): Row {
+  const { id, meta, spec } = wholeFile(file);
+  return {
+    CreatedAt: `${humanDuration(nowMs - meta.createdAtMs)} ago`,
+    ...(noun === "secret" ? { Driver: "" } : {}),
+    ID: id,
+    Labels: labelTexts(spec.labels).join(","),
+    Name: spec.name,
+    UpdatedAt: `${humanDuration(nowMs - meta.updatedAtMs)} ago`,
+  };
+}
+
+export function prettyFile({ data, file, isEmpty, versions }: FileDetails): string {
+  const { current, id, meta, spec } = wholeFile(file);
+  const versionText = ({ createdAtMs, number, services }: VersionUse): string =>
+    `${number}${number === current ? " (current)" : ""}, of ${isoTime(createdAtMs)}${services.length === 0 ? "" : `: ${services.join(", ")}`}`;
+  const facts = pretty([
+    ["ID", id],
+    ["Name", spec.name],
+    ["Labels", labelTexts(spec.labels)],
+    ["Template driver", spec.templateDriver],
+    ["Created at", isoTime(meta.createdAtMs)],
+    ["Updated at", isoTime(meta.updatedAtMs)],
+    ["Content", isEmpty ? "none: it was restored from a backup that was not sealed" : ""],
+    ["Versions", versions.map(versionText)],
+  ]);
+  return data.length === 0
+    ? facts
+    : `${facts}Data:\n${plainText(Buffer.from(data).toString().replaceAll("\r\n", "\n"))}`;
+}

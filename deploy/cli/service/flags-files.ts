@@ -1,0 +1,56 @@
+// `--secret` and `--config` of a service: NAME, or source=NAME,target=PATH,uid=N,gid=N,mode=0440.
+
+import { SwarmError } from "../../../proto/base/errors.ts";
+import { FileReference } from "../../../proto/gen/specs.ts";
+import { type FileNoun, targetPath } from "../../../proto/model/files.ts";
+import { csvFields } from "./csv.ts";
+import type { ListFlag } from "./list-flags.ts";
+
+export function fileFlag(noun: FileNoun): ListFlag<FileReference> {
+  return {
+    name: noun,
+    type: noun,
+    help: `Specify ${noun}s to expose to the service`,
+    one: `a ${noun} of a service`,
+    removedBy: "its name",
+    parse: (text) => [parseFileReference(text)],
+    get: (spec) => spec.task.container[`${noun}s`],
+    set: (spec, items) => ({
+      ...spec,
+      task: { ...spec.task, container: { ...spec.task.container, [`${noun}s`]: items } },
+    }),
+    // Two at one target are left for the managers to refuse.
+    key: (reference) => `${reference.name.toLowerCase()}:${targetPath(noun, reference)}`,
+    matches: ({ name }, text) => name.toLowerCase() === text.toLowerCase(),
+  };
+}
+
+/** Throws InvalidArgument. */
+export function parseFileReference(text: string): FileReference {
+  const fields = /[=,]/.test(text) ? csvFields(text) : [{ key: "source", value: text }];
+  let reference = FileReference.create();
+  for (const { key, value } of fields) {
+    if (value === undefined) throw invalid(`invalid field '${key}' must be a key=value pair`);
+    reference = { ...reference, ...partOf({ key, value }) };
+  }
+  if (reference.name === "") throw invalid("source is required");
+  return reference;
+}
+
+function partOf({ key, value }: { readonly key: string; readonly value: string }): Partial<FileReference> {
+  if (key === "source" || key === "src") return { name: value };
+  if (key === "target" || key === "uid" || key === "gid") return { [key]: value };
+  if (key === "mode") return { mode: modeOf(value) };
+  throw invalid(`invalid field '${key}': there are source, target, uid, gid and mode`);
+}
+
+/** As Docker reads it: octal after a 0, else decimal. */
+function modeOf(text: string): number {
+  const mode = /^(0o?[0-7]*|[1-9]\d*)$/.test(text) ? Number(text.replace(/^0o?/, "0o0")) : Infinity;
+  if (mode > 0o7777) throw invalid(`invalid mode specified: "${text}": it must be permission bits, as 0440`);
+  return mode;
+}
+
+function invalid(sentence: string): SwarmError {
+  return new SwarmError("InvalidArgument", sentence);
+}

@@ -1,0 +1,57 @@
+// What is secret about a backup: its passphrase, that it really is sealed, and the secrets that one without a seal does not hold.
+
+import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
+import { type FileDetails, FileKind } from "../../../proto/gen/files.ts";
+import type { BackupChunk } from "../../../proto/gen/local.ts";
+import { SEALED_BACKUP } from "../../../proto/model/sealed-backup.ts";
+import { gather } from "../../../proto/rpc/pages.ts";
+import { type Context, warn } from "../context.ts";
+import { readContent } from "../files/content.ts";
+import { linesOf } from "../text.ts";
+
+const PASSPHRASE = { what: "passphrase", bytesMax: 65_536 };
+
+/** The file's text, whatever its line ends are, and without those at its end. Empty: no file is named. Throws InvalidArgument. */
+export async function readPassphrase(context: Context, path: string | undefined): Promise<string> {
+  if (path === undefined) return "";
+  const name = `--passphrase-file ${path}`;
+  const lines = linesOf(await readContent(context, path, PASSPHRASE), name);
+  const passphrase = lines.slice(0, lines.findLastIndex((line) => line !== "") + 1).join("\n");
+  if (passphrase.trim() === "")
+    throw new SwarmError("InvalidArgument", `${name} is empty: write the passphrase into it`);
+  return passphrase;
+}
+
+/** A daemon of the first release does not hear the passphrase: nothing of what it sends then is passed on. */
+export async function* takeBackup(context: Context, passphrase: string): AsyncGenerator<BackupChunk> {
+  let isSure = passphrase === "";
+  for await (const piece of (await context.local()).backup({ passphrase }, { signal: context.signal })) {
+    isSure ||= Buffer.from(piece.chunk).toString().startsWith(SEALED_BACKUP);
+    if (!isSure)
+      throw new SwarmError("FailedPrecondition", "this daemon cannot seal a backup: upgrade and restart it first");
+    yield piece;
+  }
+  if (passphrase === "" && (await secretsOf(context)).length > 0)
+    warn(
+      context,
+      "WARNING: the contents of the swarm's secrets are NOT in this backup: only one with --passphrase-file holds them.",
+    );
+}
+
+export async function warnOfEmptySecrets(context: Context): Promise<void> {
+  const names = (await secretsOf(context)).filter(({ isEmpty }) => isEmpty).map(({ file }) => file?.spec?.name);
+  if (names.length === 0) return;
+  warn(context, `WARNING: the backup did not hold the contents of these secrets: ${names.join(", ")}.`);
+  warn(context, "No new task that needs one starts before 'tsswarm secret set NAME FILE'.");
+}
+
+async function secretsOf(context: Context): Promise<readonly FileDetails[]> {
+  const request = { kind: FileKind.SECRET, filters: [], withData: false };
+  try {
+    return (await gather((await context.control()).listFiles(request, { signal: context.signal }))).files;
+  } catch (error) {
+    // A leader that does not know the call has none.
+    if (isSwarmError(error, "FailedPrecondition")) return [];
+    throw error;
+  }
+}

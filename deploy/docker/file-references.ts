@@ -1,0 +1,35 @@
+// A container's Secrets and Configs in the JSON of Docker's Engine API, both ways. Docker knows no versions: a reference that comes
+// back keeps the one that the service has. Pure.
+
+import type { FileReference } from "../../proto/gen/specs.ts";
+import { FILE_MODE } from "../../proto/model/files.ts";
+import type { Fields } from "./fields.ts";
+import type { Json } from "./spec.ts";
+
+type Word = "Secret" | "Config";
+
+export function referencesJson(references: readonly FileReference[], word: Word): Json {
+  return references.map(({ gid, id, mode = FILE_MODE, name, target, uid }) => ({
+    File: { Name: target, UID: uid, GID: gid, Mode: mode },
+    [`${word}ID`]: id,
+    [`${word}Name`]: name,
+  }));
+}
+
+/** Throws InvalidArgument. */
+export function readReferences(container: Fields, word: Word): FileReference[] {
+  return container.objects(`${word}s`).map((reference) => {
+    if (reference.has("Runtime"))
+      throw reference.invalid("Runtime", "credential specs are for Windows containers, and all nodes run Linux");
+    const file = reference.object("File");
+    return {
+      id: reference.string(`${word}ID`),
+      name: reference.string(`${word}Name`),
+      version: 0,
+      target: file.string("Name"),
+      uid: file.string("UID"),
+      gid: file.string("GID"),
+      mode: file.has("Mode") ? file.integer("Mode", { min: 0, max: 0o7777 }) : undefined,
+    };
+  });
+}

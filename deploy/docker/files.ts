@@ -1,0 +1,38 @@
+// Secrets and configs in the JSON of Docker's Engine API, both ways. Pure.
+
+import type { FileDetails } from "../../proto/gen/files.ts";
+import type { FileSpec } from "../../proto/gen/specs.ts";
+import { wholeFile } from "../../proto/model/objects.ts";
+import type { Fields } from "./fields.ts";
+import { type Json, isoTime } from "./spec.ts";
+
+export const NO_DRIVERS = "there are no secret drivers: the managers keep each secret's content themselves";
+
+export function fileJson({ data, file }: FileDetails): Json {
+  const { id, meta, spec } = wholeFile(file);
+  return {
+    ID: id,
+    Version: { Index: meta.version },
+    CreatedAt: isoTime(meta.createdAtMs),
+    UpdatedAt: isoTime(meta.updatedAtMs),
+    Spec: {
+      Name: spec.name,
+      Labels: spec.labels,
+      ...(data.length === 0 ? {} : { Data: Buffer.from(data).toString("base64") }),
+      ...(spec.templateDriver === "" ? {} : { Templating: { Name: spec.templateDriver } }),
+    },
+  };
+}
+
+/** Throws InvalidArgument. */
+export function readFile(body: Fields): { readonly spec: FileSpec; readonly data: Uint8Array } {
+  if (body.object("Driver").string("Name") !== "") throw body.invalid("Driver", NO_DRIVERS);
+  const encoded = body.string("Data").replace(/[\r\n]/g, "");
+  if (encoded.length % 4 !== 0 || !/^[A-Za-z0-9+/]*={0,2}$/.test(encoded))
+    throw body.invalid("Data", "it must be base64");
+  const templateDriver = body.object("Templating").string("Name");
+  return {
+    spec: { name: body.string("Name"), labels: body.stringMap("Labels"), templateDriver },
+    data: Buffer.from(encoded, "base64"),
+  };
+}

@@ -1,0 +1,36 @@
+// The routes of /secrets and /configs, which are the same.
+
+import { FILE_KINDS, type FileNoun } from "../../proto/model/files.ts";
+import { gather } from "../../proto/rpc/pages.ts";
+import { fileJson, readFile } from "../docker/files.ts";
+import { empty, json } from "./http/answer.ts";
+import type { Route, Routes } from "./route.ts";
+import { versionOf } from "./swarm/asked.ts";
+
+export const SECRET_ROUTES: Routes = { ...routesOf("secret"), ...routesOf("config") };
+
+function routesOf(noun: FileNoun): Readonly<Record<string, Route>> {
+  const kind = FILE_KINDS[noun];
+  return {
+    [`GET /${noun}s`]: async (request, { control }) => {
+      const filters = request.query.filters();
+      const { files } = await gather(control.listFiles({ kind, filters, withData: true }, request));
+      return json(files.map(fileJson));
+    },
+    [`POST /${noun}s/create`]: async (request, { control }) => {
+      const { id } = await control.createFile({ kind, ...readFile(await request.json()) }, request);
+      return json({ ID: id }, 201);
+    },
+    [`GET /${noun}s/{ref}`]: async (request, { control }) =>
+      json(fileJson(await control.getFile({ kind, ref: request.ref }, request))),
+    [`POST /${noun}s/{ref}/update`]: async (request, { control }) => {
+      const version = versionOf(request);
+      await control.updateFile({ kind, ref: request.ref, version, ...readFile(await request.json()) }, request);
+      return empty(200);
+    },
+    [`DELETE /${noun}s/{ref}`]: async (request, { control }) => {
+      await control.removeFile({ kind, ref: request.ref }, request);
+      return empty();
+    },
+  };
+}

@@ -1,0 +1,63 @@
+// A backup under a passphrase: a line that says what it is, a salt, then the chunks of a plain backup, each with its length and sealed
+// with AES-256-GCM under its number. That none is missing at the end is seen by the plain backup's own end.
+
+import { scrypt } from "node:crypto";
+import type { Random } from "../proto/base/random.ts";
+import { SEALED_BACKUP } from "../proto/model/sealed-backup.ts";
+import { Input, lengthOf, unusable } from "./backup.ts";
+import {
+  KEY_BYTES,
+  NONCE_PREFIX_BYTES,
+  SALT_BYTES,
+  type SealKey,
+  seal,
+  secretKey,
+  unseal,
+} from "./replication/seal.ts";
+
+const MAGIC = Buffer.from(SEALED_BACKUP);
+const VERSION = 1;
+const CHUNK_BYTES_MAX = 1_048_576;
+/** Of version 1: 64 MiB, and some tenths of a second for each guess. */
+const COST = { N: 65_536, r: 8, p: 2, maxmem: 134_217_728 };
+
+export async function* sealBackup(
+  chunks: Iterable<Uint8Array>,
+  passphrase: string,
+  random: Random,
+): AsyncGenerator<Uint8Array> {
+  const salt = random.bytes(SALT_BYTES);
+  const key = await keyOf(passphrase, salt);
+  yield Buffer.concat([MAGIC, Buffer.of(VERSION), salt]);
+  let sequence = 0;
+  for (const bytes of chunks) {
+    const sealed = seal(key, { bytes, header: MAGIC, sequence: sequence++ });
+    yield Buffer.concat([lengthOf(sealed), sealed]);
+  }
+}
+
+/** The plain backup; without a passphrase, what comes in. Throws InvalidArgument where backup and passphrase do not go together. */
+export async function* unsealBackup(source: AsyncIterable<Uint8Array>, passphrase: string): AsyncGenerator<Uint8Array> {
+  if (passphrase === "") return yield* source;
+  const input = new Input(source);
+  if (!(await input.take(MAGIC.length)).equals(MAGIC))
+    throw unusable("it is not a sealed backup; for a plain one leave --passphrase-file out");
+  if ((await input.take(1))[0] !== VERSION) throw unusable("it was sealed by a newer tsswarm; use that one");
+  const key = await keyOf(passphrase, await input.take(SALT_BYTES));
+  for (let sequence = 0; !(await input.isOver()); sequence += 1) {
+    const bytes = await input.take(await input.length(CHUNK_BYTES_MAX));
+    const plain = unseal(key, { bytes, header: MAGIC, sequence });
+    if (plain === undefined)
+      throw unusable(sequence === 0 ? "the passphrase is wrong, or it is damaged" : "it is damaged");
+    yield plain;
+  }
+}
+
+function keyOf(passphrase: string, salt: Uint8Array): Promise<SealKey> {
+  return new Promise((resolve, reject) => {
+    scrypt(passphrase.normalize("NFC"), salt, KEY_BYTES, COST, (error, bytes) => {
+      if (error === null) resolve({ id: 1, key: secretKey(bytes), noncePrefix: new Uint8Array(NONCE_PREFIX_BYTES) });
+      else reject(error);
+    });
+  });
+}

@@ -1,0 +1,151 @@
+// Secrets and configs on real nodes: what a container sees, where their text is not, and what becomes of them when they change, when
+// daemons and machines go, and in a backup.
+
+import assert from "node:assert/strict";
+import { randomBytes } from "node:crypto";
+import { existsSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { test } from "node:test";
+import { labDir } from "../../deploy/lab/lab.ts";
+import type { WholeTask } from "../../proto/model/objects.ts";
+import { TaskState } from "../../proto/model/task-state.ts";
+import { eventually } from "./support/bound.ts";
+import { DEMO } from "./support/eyes.ts";
+import { mountsNaming } from "./support/leftovers.ts";
+import { runProgram } from "./support/program.ts";
+import { openTestLab } from "./support/test-lab.ts";
+
+const lab = await openTestLab({ name: "secret", workers: 1 });
+const QUICK = [
+  "--restart-delay",
+  "100ms",
+  "--stop-grace-period",
+  "100ms",
+  "--update-monitor",
+  "100ms",
+  "--rollback-monitor",
+  "100ms",
+];
+const ON_W1 = ["--constraint", "node.hostname==w1", ...QUICK];
+const seen = (task: WholeTask, path: string): string => `/proc/${task.status.container?.pid}/root${path}`;
+const password = (task: WholeTask): string => readFileSync(seen(task, "/run/secrets/db"), "utf8");
+
+function file(name: string, content: string | Buffer): string {
+  writeFileSync(`${lab.scratch}/${name}`, content);
+  return `${lab.scratch}/${name}`;
+}
+
+/** The task that runs, once that is another than `before`. */
+function running(service: string, before?: WholeTask): Promise<WholeTask> {
+  return lab.until((view) =>
+    view.wanted(service).find(({ id, status }) => id !== before?.id && status.state === TaskState.RUNNING),
+  );
+}
+
+test("a user who is not root reads them in a read-only container, with their owners and modes", async () => {
+  assert.equal((await lab.tsswarm("m1", ["secret", "create", "db", "-"], { input: "hush-1" })).code, 0);
+  await lab.run(
+    "config",
+    "create",
+    "--template-driver",
+    "golang",
+    "url",
+    file("url", '{{.Service.Name}}:{{secret "db"}}\\n'),
+  );
+  await lab.run(
+    "config",
+    "create",
+    "start",
+    file("start", "#!/bin/sh\ngrep -q hush /run/secrets/db && exec sleep 1000\n"),
+  );
+  const files = [
+    "--secret",
+    "src=db,uid=70,gid=71,mode=0400",
+    "--config",
+    "src=url,target=/etc/app/url",
+    "--config",
+    "src=start,mode=0555",
+  ];
+  await lab.create("app", ...ON_W1, "--read-only", "--user", "70", ...files, DEMO, "/start");
+  const task = await running("app");
+  assert.equal(await lab.run("exec", task.id, "cat", "/run/secrets/db", "/etc/app/url"), "hush-1app:hush-1\\n");
+  const { gid, mode, uid } = statSync(seen(task, "/run/secrets/db"));
+  assert.deepEqual([uid, gid, mode & 0o7777], [70, 71, 0o400]);
+  assert.throws(() => writeFileSync(seen(task, "/etc/app/url"), "x"), { code: "EROFS" });
+});
+
+test("set rolls the service, and a rollback brings back the version before", async () => {
+  const first = await running("app");
+  assert.equal(
+    await lab.run("secret", "set", "-q", "db", file("db", "hush-2")),
+    "db is now at version 2; updating 1 service\n",
+  );
+  const second = await running("app", first);
+  assert.equal(password(second), "hush-2");
+  assert.equal(readFileSync(seen(second, "/etc/app/url"), "utf8"), "app:hush-2\\n");
+  await lab.run("service", "rollback", "-q", "app");
+  assert.equal(password(await running("app", second)), "hush-1");
+});
+
+test("more of the largest configs than a message holds arrive whole", async () => {
+  const contents = Array.from({ length: 5 }, () => randomBytes(1_024_000));
+  for (const [index, content] of contents.entries())
+    await lab.run("config", "create", `big${index}`, file("big", content));
+  await lab.create("big", ...ON_W1, ...contents.flatMap((_, index) => ["--config", `big${index}`]), DEMO);
+  const task = await running("big");
+  for (const [index, content] of contents.entries())
+    assert.ok(readFileSync(seen(task, `/big${index}`)).equals(content));
+  await lab.remove("big");
+});
+
+test("they stay with a container whose daemons are gone, go with it, and come again from the manager's log", async () => {
+  const task = await running("app");
+  const pid = task.status.container?.pid ?? assert.fail("it runs");
+  const mount =
+    readFileSync(`/proc/${pid}/mountinfo`, "utf8")
+      .split("\n")
+      .find((line) => line.includes("/run/secrets/db")) ?? "";
+  assert.match(mount, / - tmpfs /);
+  await Promise.all([lab.kill("m1"), lab.kill("w1")]);
+  await lab.start("w1");
+  assert.equal(password(task), "hush-1");
+  assert.deepEqual(mountsNaming(`files-${task.status.container?.containerId}`), [], "the node itself does not hold it");
+  await lab.powerOff("w1");
+  await eventually(() => (mountsNaming(mount).length === 0 ? true : undefined));
+  await lab.start("w1");
+  await lab.start("m1");
+  assert.equal(password(await running("app", task)), "hush-1");
+});
+
+test("its text is in no file of any node, in no backup and in no answer", async () => {
+  const [plain, sealed] = [`${lab.scratch}/plain`, `${lab.scratch}/sealed`];
+  assert.match((await lab.tsswarm("m1", ["system", "backup", "-o", plain])).stderr, /secrets are NOT in this backup/);
+  await lab.run("system", "backup", "-o", sealed, "--passphrase-file", file("phrase", "open sesame\n"));
+  const found = await runProgram([
+    "grep",
+    "-rlaE",
+    "hush-[12]",
+    "--exclude-dir=scratch",
+    labDir(lab.lab.name),
+    plain,
+    sealed,
+  ]);
+  assert.equal(found.stdout, "");
+  assert.ok(existsSync(plain) && !readFileSync(sealed).includes("PRIVATE KEY"));
+  for (const line of ["secret inspect db", "config inspect --pretty url", "service inspect app", "service history app"])
+    assert.doesNotMatch(await lab.run(...line.split(" ")), /hush|aHVzaC/);
+});
+
+test("a sealed backup brings its secrets back with its passphrase; a plain one names those that it lacks", async () => {
+  await lab.run("swarm", "leave", "--force");
+  const plain = await lab.tsswarm("m1", ["system", "restore", `${lab.scratch}/plain`]);
+  assert.match(plain.stderr, /did not hold the contents of these secrets: db\./);
+  await lab.run("swarm", "leave", "--force");
+  const restore = ["system", "restore", `${lab.scratch}/sealed`, "--passphrase-file"];
+  assert.match(
+    (await lab.tsswarm("m1", [...restore, file("phrase", "open barley")])).stderr,
+    /the passphrase is wrong/,
+  );
+  await lab.run(...restore, file("phrase", "\uFEFFopen sesame\r\n"));
+  await lab.create("again", "--constraint", "node.role==manager", ...QUICK, "--secret", "db", DEMO);
+  assert.equal(password(await running("again")), "hush-2");
+});
