@@ -15,6 +15,7 @@ import type { CreateRequest, Engine, EngineContainer, EngineExec } from "./types
 export class ContainerEngine implements Engine {
   readonly events: EventBus;
   readonly #parts: EngineParts;
+  readonly #ready = Promise.withResolvers<undefined>();
 
   constructor(options: EngineOptions) {
     this.events = options.events;
@@ -22,6 +23,7 @@ export class ContainerEngine implements Engine {
       ...options,
       directory: new Directory(),
       execs: new Execs(),
+      ready: this.#ready.promise,
       making: new Slots(MAKING_MAX),
       clearing: new Slots(2),
     };
@@ -30,6 +32,11 @@ export class ContainerEngine implements Engine {
   /** Takes up what an earlier daemon left. Before any other call, once; images and volumes are open. */
   open(): Promise<void> {
     return restoreContainers(this.#parts);
+  }
+
+  /** Once the daemon's sockets are there: a container that binds one would get an empty folder before. */
+  beginRestarts(): void {
+    this.#ready.resolve(undefined);
   }
 
   create(request: CreateRequest, signal: AbortSignal): Promise<EngineContainer> {

@@ -25,6 +25,8 @@ export interface EngineOptions extends ContainerParts {
 export interface EngineParts extends EngineOptions {
   readonly directory: Directory;
   readonly execs: Execs;
+  /** Restarts wait for it. */
+  readonly ready: Promise<void>;
   /** Bound on containers made at once. */
   readonly making: Slots;
   /** Bound on folders deleted at once, which would keep every other file call waiting. */

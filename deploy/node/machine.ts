@@ -8,7 +8,6 @@ import {
   ContainerEngine,
   ContainerExecutor,
   Direct,
-  type Engine,
   EventBus,
   ImagePeers,
   ImageProvider,
@@ -40,7 +39,6 @@ import type { NodeDescription } from "../../proto/gen/objects.ts";
 import type { RegistryLogin } from "../../proto/gen/specs.ts";
 import { VERSION } from "../version.ts";
 import { loginFor } from "../credentials/credentials.ts";
-import { bridgeOnly } from "./bridge-only.ts";
 import { Fullness } from "./fullness.ts";
 import type { DaemonOptions } from "./options.ts";
 import { registryOptions } from "./registry-settings.ts";
@@ -71,7 +69,7 @@ export interface Machine {
   readonly network: NodeNetworks;
   /** Of people's containers. */
   readonly networks: MachineNetworks;
-  readonly engine: Engine;
+  readonly engine: ContainerEngine;
   readonly executor: ContainerExecutor;
   readonly describe: () => Promise<NodeDescription>;
 }
@@ -169,7 +167,7 @@ export async function openMachine(surroundings: Surroundings, signal: AbortSigna
   const engine: ContainerEngine = new ContainerEngine({
     ...parts,
     dir: join(stateDir, "engine"),
-    network: bridgeOnly(network),
+    network: networks,
     image: (ref) => images.resolve(ref),
     events,
     random,

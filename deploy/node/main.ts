@@ -75,6 +75,7 @@ async function serve(options: DaemonOptions): Promise<void> {
   server.add(ControlService, control, localAccess(ControlService));
   await server.listenUnix(options.socket);
   await chmod(options.socket, 0o600);
+  machine.engine.beginRestarts();
   logger.info("ready", { socket: options.socket });
   const health = async (signal: AbortSignal): Promise<string> => {
     await answersAt(options.socket, signal);

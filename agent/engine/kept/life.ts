@@ -169,12 +169,11 @@ export class Life {
     const { kept } = this;
     this.#delayMs = nextDelayMs({ lastMs: this.#delayMs, ranMs });
     kept.phase = "restarting";
+    const unlessCalledOff = async (): Promise<void> => {
+      if (this.#cancelRestart === cancel) await this.#runAgain();
+    };
     const cancel = kept.parts.clock.after(this.#delayMs, () => {
-      kept
-        .inTurn(async () => {
-          if (this.#cancelRestart === cancel) await this.#runAgain();
-        })
-        .catch(kept.logged("restart a container"));
+      kept.parts.ready.then(() => kept.inTurn(unlessCalledOff)).catch(kept.logged("restart a container"));
     });
     this.#cancelRestart = cancel;
   }

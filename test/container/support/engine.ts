@@ -68,6 +68,7 @@ export async function openEngine(bed: TestBed, state: string): Promise<TestEngin
   });
   await volumes.open();
   await engine.open();
+  engine.beginRestarts();
   const create: TestEngine["create"] = (script, asked = {}) => {
     const container = { image: "tiny", args: ["sh", "-c", script], ...asked.container };
     const config = ContainerConfig.create({ ...asked, container } as ContainerConfig);
