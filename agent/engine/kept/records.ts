@@ -76,9 +76,11 @@ function read<T>(path: string, type: { decode(bytes: Uint8Array): T }): T | unde
 async function replace(path: string, bytes: Uint8Array, isSynced: boolean): Promise<void> {
   const temporary = `${path}.tmp`;
   try {
-    if (isSynced) return await writeDurably({ path, temporary }, bytes);
-    await writeFile(temporary, bytes, { mode: 0o600 });
-    await rename(temporary, path);
+    if (isSynced) await writeDurably({ path, temporary }, bytes);
+    else {
+      await writeFile(temporary, bytes, { mode: 0o600 });
+      await rename(temporary, path);
+    }
   } catch (error) {
     throw diskError(error, path);
   }

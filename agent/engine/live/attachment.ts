@@ -25,7 +25,10 @@ export class Attached implements Attachment {
   }
 
   connect(session: Session): void {
-    if (this.#isClosed) return session.close();
+    if (this.#isClosed) {
+      session.close();
+      return;
+    }
     this.#session.resolve(session);
     session.stdout.pipe(this.stdout);
     session.stderr.pipe(this.stderr);
@@ -45,9 +48,8 @@ export class Attached implements Attachment {
     this.#options.onClose();
     this.#session.resolve(undefined);
     void this.#session.promise.then((session) => {
-      if (session !== undefined) return session.close();
-      this.stdout.end();
-      this.stderr.end();
+      if (session !== undefined) session.close();
+      else for (const stream of [this.stdout, this.stderr]) stream.end();
     });
   }
 }
