@@ -25,11 +25,14 @@ import { UpdatePass } from "./orchestrator/update.ts";
 import { PassRunner } from "./pass-runner.ts";
 import type { NewId, Pass } from "./pass.ts";
 import { SchedulePass } from "./scheduler/schedule.ts";
+import { DeployPass } from "./stacks/deploy-pass.ts";
 import type { Store } from "./store/store.ts";
 
 /** Everything the leader does, in order. `draw` gives numbers from [0, 1), for jitter; absent: none. */
 export function leaderPasses(newTaskId: NewId, draw: () => number = () => 0): readonly Pass[] {
   return [
+    // The first: one of its steps may need a whole transaction.
+    new DeployPass(newTaskId),
     new FileRollPass(newTaskId),
     new JobPass(newTaskId),
     new GlobalPass(newTaskId),

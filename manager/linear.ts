@@ -48,6 +48,7 @@ export const CONTROL_READS: readonly (keyof ClusterControl)[] = [
   "why",
   "planService",
   "watch",
+  "watchDeployment",
   "logs",
   "capsules",
 ];

@@ -24,6 +24,8 @@ import { type PlanDeps, planService } from "./plan.ts";
 import { rebalance } from "./rebalance.ts";
 import { type SendImageDeps, sendImage } from "./send-image.ts";
 import { listRegistryLogins, removeRegistryLogin, setRegistryLogin } from "./registry-logins.ts";
+import { cancelDeployment, deployStack, removeStack } from "./stack/stacks.ts";
+import { watchDeployment } from "./stack/watch.ts";
 import { steerUpdate } from "./steer-update.ts";
 import { getTask, listTasks } from "./tasks.ts";
 import { updateService } from "./update-service.ts";
@@ -71,6 +73,11 @@ export function createControl(deps: ControlDeps): ClusterControl {
     removeService: (request) => removeService(deps, request),
     steerUpdate: (request) => steerUpdate(deps, request),
     listRevisions: paged((request) => listRevisions(store.view(), request)),
+
+    deployStack: (requests, context) => deployStack(deps, requests, context),
+    removeStack: (request, context) => removeStack(deps, request, context),
+    cancelDeployment: (request, context) => cancelDeployment(deps, request, context),
+    watchDeployment: (request, { signal }) => watchDeployment(store, request, signal),
 
     listTasks: paged((request) => listTasks(store.view(), request)),
     getTask: answering((request) => getTask(store.view(), request)),

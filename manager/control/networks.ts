@@ -13,12 +13,13 @@ import type {
   RemoveResponse,
 } from "../../proto/gen/control.ts";
 import { Network } from "../../proto/gen/objects.ts";
+import type { NetworkSpec } from "../../proto/gen/specs.ts";
 import { newId } from "../../proto/model/ids.ts";
 import { OVERLAY_DRIVER, PREDEFINED_NETWORKS, networkScope } from "../../proto/model/network-driver.ts";
 import { type WholeNetwork, wholeNetwork } from "../../proto/model/objects.ts";
 import { allot, poolsOf } from "../addresses/subnets.ts";
 import type { Store } from "../store/store.ts";
-import type { ReadTx } from "../store/tx.ts";
+import type { ReadTx, WriteTx } from "../store/tx.ts";
 import { type FilterTable, compileFilters, hasLabel, oneOf } from "../../proto/model/filters.ts";
 import { networkTasks, servicesOn, usageOf, usageWarnings, userOf } from "./network-use.ts";
 import { pagesOf } from "../../proto/rpc/pages.ts";
@@ -54,13 +55,16 @@ export async function createNetwork(
     );
   }
   validateNetworkSpec(spec);
-  await store.update((tx) => {
-    if (tx.networks.byName(spec.name).length > 0)
-      throw new SwarmError("AlreadyExists", `network with name ${spec.name} already exists`);
-    const allotment = allot(tx, spec, poolsOf(tx));
-    tx.networks.create(wholeNetwork({ ...Network.create({ id, mtu: mtuOf(spec) }), spec, ...allotment }));
-  });
+  await store.update((tx) => addNetwork(tx, id, spec));
   return { network: findNetwork(store.view(), id), warnings: [] };
+}
+
+/** Of a spec that has been checked. */
+export function addNetwork(tx: WriteTx, id: string, spec: NetworkSpec): void {
+  if (tx.networks.byName(spec.name).length > 0)
+    throw new SwarmError("AlreadyExists", `network with name ${spec.name} already exists`);
+  const allotment = allot(tx, spec, poolsOf(tx));
+  tx.networks.create(wholeNetwork({ ...Network.create({ id, mtu: mtuOf(spec) }), spec, ...allotment }));
 }
 
 export function* listNetworks(view: ReadTx, { filters }: ListRequest): Generator<ListNetworksResponse> {
@@ -95,16 +99,18 @@ export function findNetwork(view: ReadTx, ref: string): WholeNetwork {
 /** Throws FailedPrecondition for one that is in use, PermissionDenied for one that every cluster has. */
 export async function removeNetwork({ store }: NetworkDeps, ref: string): Promise<RemoveResponse> {
   const { id } = findNetwork(store.view(), ref);
-  await store.update((tx) => {
-    const network = findNetwork(tx, id);
-    const { name } = network.spec;
-    if (isPredefined(network))
-      throw new SwarmError("PermissionDenied", `${name} is a pre-defined network and cannot be removed`);
-    const user = userOf(tx, id);
-    if (user !== undefined) throw new SwarmError("FailedPrecondition", `network ${name} is in use by ${user}`);
-    tx.networks.remove(id);
-  });
+  await store.update((tx) => dropNetwork(tx, id));
   return { id };
+}
+
+export function dropNetwork(tx: WriteTx, id: string): void {
+  const network = findNetwork(tx, id);
+  const { name } = network.spec;
+  if (isPredefined(network))
+    throw new SwarmError("PermissionDenied", `${name} is a pre-defined network and cannot be removed`);
+  const user = userOf(tx, id);
+  if (user !== undefined) throw new SwarmError("FailedPrecondition", `network ${name} is in use by ${user}`);
+  tx.networks.remove(id);
 }
 
 /** Those that nobody uses and that the filters let through; one that is taken into use meanwhile stays. */

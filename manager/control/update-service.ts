@@ -75,6 +75,11 @@ export function withSpec(service: WholeService, spec: WholeServiceSpec): WholeSe
   return changedService(service, forward(spec), { canary: 0, atMs: 0 });
 }
 
+/** The service as a rollback to this spec would make it. */
+export function withEarlierSpec(service: WholeService, spec: WholeServiceSpec, atMs: number): WholeService {
+  return changedService(service, { spec, action: "rollback", isRollback: true }, { canary: 0, atMs });
+}
+
 function checkCanary({ canary, rollbackTo }: UpdateServiceRequest): void {
   if (canary === undefined) return;
   checkNumber({ path: "canary", value: canary }, { min: 1, max: CANARY_MAX });

@@ -6,6 +6,7 @@ import { referencesOf } from "../../proto/model/files.ts";
 import type { WholeFileVersion, WholeTaskSpec } from "../../proto/model/objects.ts";
 import { isEnded } from "../../proto/model/task-state.ts";
 import { versionsIn } from "../control/files/use.ts";
+import { needsVersions } from "../control/stack/deployments.ts";
 import { type Pass, type StepResult, visit } from "../pass.ts";
 import type { StoreEvent } from "../store/events.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
@@ -14,15 +15,24 @@ export class FileSweepPass implements Pass {
   readonly name = "sweep files";
   /** Ids of secrets and configs. */
   readonly #dirty = new Set<string>();
+  /** Those that were spared for a deployment. */
+  readonly #spared = new Set<string>();
 
   observe(event: StoreEvent): void {
+    if (event.kind === "deployment") for (const id of this.#spared) this.#dirty.add(id);
     if (event.kind === "secret" || event.kind === "config") this.#dirty.add(event.object.id);
     else if (event.kind === "fileVersion") this.#dirty.add(event.object.fileId);
     for (const spec of givenUp(event)) for (const { id } of referencesOf(spec.container)) this.#dirty.add(id);
   }
 
   run(tx: WriteTx, now: UnixMs, limit: number): UnixMs | null {
-    return visit(tx, this.#dirty, (id) => sweep(tx, id, limit)) ? null : now;
+    const seen = visit(tx, this.#dirty, (id) => {
+      this.#spared.delete(id);
+      if (!needsVersions(tx, id)) return sweep(tx, id, limit);
+      this.#spared.add(id);
+      return 1;
+    });
+    return seen ? null : now;
   }
 }
 

@@ -121,7 +121,7 @@ function mayStart({ node, service }: Place): boolean {
 /** Has the node had what it is to have: of a job its task of the newest run? */
 function isServed(tx: WriteTx, { service, name }: Place): boolean {
   const iteration = service.jobStatus?.iteration ?? 0;
-  if (isJob(service.spec) && iteration === 0) return true;
+  if (isJob(service.spec) && (iteration === 0 || service.jobStatus?.halted === true)) return true;
   const ofRun = tx.tasks.bySlot(name).filter((task) => task.jobIteration === iteration);
   const newest = ofRun.reduce<WholeTask | undefined>(
     (last, task) => (last === undefined || task.generation > last.generation ? task : last),

@@ -34,7 +34,8 @@ export function runOf(tx: ReadTx, service: WholeService): JobRun {
   // A policy that became stricter does not settle a slot whose task was made before.
   for (const { slot } of active) settled.delete(slot);
   active.sort((a, b) => a.slot - b.slot);
-  const isUnfinished = iteration > 0 && settled.size + active.length < (completionsOf(service.spec) ?? 0);
+  const isOpen = iteration > 0 && service.jobStatus?.halted !== true;
+  const isUnfinished = isOpen && settled.size + active.length < (completionsOf(service.spec) ?? 0);
   const isBusy = isUnfinished || isStopping || active.length > 0 || older.length > 0;
   return { settled, active, older, isBusy };
 }

@@ -120,7 +120,7 @@ function obstacleOf(service: WholeService, run: JobRun): string | undefined {
 }
 
 function begun(status: JobStatus, now: UnixMs): JobStatus {
-  return { ...status, iteration: status.iteration + 1, startedAtMs: now, skipped: 0, message: "" };
+  return { ...status, iteration: status.iteration + 1, startedAtMs: now, skipped: 0, message: "", halted: false };
 }
 
 function settledOn(before: JobStatus | undefined, status: JobStatus): JobStatus {

@@ -78,6 +78,7 @@ export class JobPass implements Pass {
   #fill(tx: WriteTx, service: WholeService, { now, limit }: Run): boolean {
     const completions = completionsOf(service.spec);
     if (completions === undefined || service.jobStatus === undefined || service.jobStatus.iteration === 0) return true;
+    if (service.jobStatus.halted) return true;
     const run = runOf(tx, service);
     const left = Math.max(0, completions - run.settled.size);
     if (run.active.length > left) return run.active.slice(left).every((task) => removeTask(tx, task, limit));

@@ -32,6 +32,8 @@ import {
   wholeService,
   wholeTask,
 } from "../../proto/model/objects.ts";
+import { Deployment, DeploymentStep } from "../../proto/gen/stacks.ts";
+import { type Step, type WholeDeployment, withMeta } from "../../proto/model/stack.ts";
 import { type KindDescriptor, type KindName, by } from "./kind.ts";
 import { type SlotName, isSameSlot, slotKey } from "./slot-name.ts";
 
@@ -67,6 +69,11 @@ interface Types {
     };
   };
   readonly revision: { readonly object: WholeRevision; readonly lookups: { readonly byService: string } };
+  readonly deployment: { readonly object: WholeDeployment; readonly lookups: { readonly byStack: string } };
+  readonly deploymentStep: {
+    readonly object: Step;
+    readonly lookups: { readonly byDeployment: string; readonly byObject: string };
+  };
   readonly registryCredential: {
     readonly object: WholeRegistryCredential;
     readonly lookups: {
@@ -148,6 +155,13 @@ export const KINDS: { readonly [K in Kind]: KindDescriptor<K, Objects[K], Lookup
     lookups: { byService: by(({ serviceId }) => serviceId) },
     secrets: {},
     serviceId: ({ serviceId }) => serviceId,
+  },
+  deployment: { message: Deployment, whole: withMeta, lookups: { byStack: by(({ stack }) => stack) }, secrets: {} },
+  deploymentStep: {
+    message: DeploymentStep,
+    whole: withMeta,
+    lookups: { byDeployment: by(({ deploymentId }) => deploymentId), byObject: by(({ objectId }) => objectId) },
+    secrets: {},
   },
   registryCredential: {
     message: RegistryCredential,

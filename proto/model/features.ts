@@ -40,6 +40,13 @@ export const REGISTRY_LOGINS: Feature = {
   otherwise: "refuse",
 };
 
+const STACKS: Feature = {
+  level: 2,
+  what: "deploying or removing a stack",
+  fields: ["Deployment", "DeploymentStep", "Service.jobStatus.halted"],
+  otherwise: "refuse",
+};
+
 const NEARLY_FULL: Feature = {
   level: 2,
   what: "a node whose disk is nearly full",
@@ -56,7 +63,7 @@ const FILES: Feature = {
 };
 
 /** One that is asked for by name (`tx.allows`, `tx.require`) is a constant of its own, and stands here too. */
-export const FEATURES: readonly Feature[] = [IMAGE_DIGEST, REGISTRY_LOGINS, FILES, NEARLY_FULL];
+export const FEATURES: readonly Feature[] = [IMAGE_DIGEST, REGISTRY_LOGINS, FILES, STACKS, NEARLY_FULL];
 
 /** Where specs are in the stored objects, by kind. */
 const PLACES: Readonly<Record<string, readonly (readonly string[])[]>> = {

@@ -12,6 +12,8 @@ export function jobPicture(service: WholeService, tasks: readonly WholeTask[], s
   const { jobStatus, spec } = service;
   if (jobStatus === undefined || jobStatus.specVersion !== service.specVersion) return unbegun({ kind: "waiting" });
   if (scheduleOf(spec) !== undefined) return unbegun({ kind: "complete", message: scheduleText(jobStatus) });
+  if (jobStatus.halted)
+    return unbegun({ kind: "complete", message: "job stopped by the rollback of its stack: --force runs it again" });
   const places = placesOf(tasks.filter((task) => task.jobIteration === jobStatus.iteration));
   // A global job is to end on every node that it has begun on: its tasks are made at once.
   if (isGlobal(spec) && places.size === 0) return unbegun({ kind: "waiting" });

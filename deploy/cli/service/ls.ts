@@ -1,5 +1,6 @@
 // `tsswarm service ls`.
 
+import type { ServiceWithCounts } from "../../../proto/gen/control.ts";
 import { type PortConfig, PortConfig_PublishMode } from "../../../proto/gen/specs.ts";
 import { wholeService } from "../../../proto/model/objects.ts";
 import { completionsOf, isJob, modeOf } from "../../../proto/model/service-mode.ts";
@@ -7,7 +8,7 @@ import { imageTitle } from "../../../proto/model/service-image.ts";
 import { portsInForce, protocolName } from "../../../proto/model/port.ts";
 import { gather } from "../../../proto/rpc/pages.ts";
 import type { Context } from "../context.ts";
-import { type Columns, type Row, formatList } from "../format/list.ts";
+import { type Columns, type ListOptions, type Row, formatList } from "../format/list.ts";
 import { filtersOf } from "../options.ts";
 
 const COLUMNS: Columns = [
@@ -30,6 +31,10 @@ export async function listServices(
   const { services } = await gather(
     control.listServices({ filters: filtersOf(options.filter) }, { signal: context.signal }),
   );
+  printServices(context, services, options);
+}
+
+export function printServices(context: Context, services: readonly ServiceWithCounts[], options: ListOptions): void {
   const rows: Row[] = services.flatMap(({ service, runningTasks, desiredTasks, completedTasks }) => {
     if (service === undefined) return [];
     const { id, spec } = wholeService(service);

@@ -44,7 +44,7 @@ const COLUMNS: Columns = [
 
 const ERROR_LENGTH_MAX = 30;
 /** Of one filter, as the manager allows. */
-const FILTER_VALUES_MAX = 256;
+export const FILTER_VALUES_MAX = 256;
 
 export async function printTasks(context: Context, tasks: readonly Task[], options: TaskListOptions): Promise<void> {
   const control = await context.control();

@@ -1,0 +1,46 @@
+// What one step of a deployment writes. The plan tries every step with these functions on a copy of the state, and the leader's pass
+// then calls the same ones: what the plan accepts is refused later only if the cluster has changed meanwhile.
+
+import { defined } from "../../../proto/base/assert.ts";
+import { Action, type Step, StepKind, StepState, isRemoval, withoutPayload } from "../../../proto/model/stack.ts";
+import type { WriteTx } from "../../store/tx.ts";
+import { dropFile } from "../files/stored.ts";
+import { addNetwork, dropNetwork } from "../networks.ts";
+import { fileNoun, writeFile } from "./files.ts";
+import { liveService } from "./members.ts";
+import { type Writer, remembering, writeService } from "./write-service.ts";
+
+/** Writes the object, and the step as begun. Throws what the API would. */
+export function applyStep(writer: Writer, step: Step): void {
+  const facts = step.action === Action.KEEP ? {} : written(writer, step);
+  const state = step.kind === StepKind.SERVICE && !isRemoval(step) ? StepState.STARTED : StepState.DONE;
+  writer.tx.deploymentSteps.update(withoutPayload({ ...step, ...facts, state }));
+}
+
+function written(writer: Writer, step: Step): Partial<Step> {
+  const { tx } = writer;
+  if (isRemoval(step)) {
+    const remembered = remembering(tx, step);
+    removeObject(tx, step);
+    return remembered;
+  }
+  if (step.kind === StepKind.SERVICE) return writeService(writer, step);
+  if (step.kind !== StepKind.NETWORK) return writeFile(writer, step);
+  const objectId = writer.newId();
+  addNetwork(tx, objectId, defined(step.network, "the spec of a step's network"));
+  return { objectId };
+}
+
+/** What is gone already is no error. Throws for what is in use. */
+export function removeObject(tx: WriteTx, step: Step): void {
+  const { kind, objectId } = step;
+  if (kind === StepKind.SERVICE) {
+    const service = liveService(tx, objectId);
+    if (service !== undefined) tx.services.update({ ...service, pendingDelete: true });
+  } else if (kind === StepKind.NETWORK) {
+    if (tx.networks.get(objectId) !== undefined) dropNetwork(tx, objectId);
+  } else {
+    const file = tx[`${fileNoun(step)}s`].get(objectId);
+    if (file !== undefined) dropFile(tx, fileNoun(step), file);
+  }
+}

@@ -1,0 +1,99 @@
+// A deployment while it is planned: its steps, and a copy of the cluster's objects on which they are tried. Nothing here is stored.
+
+import type { Clock } from "../../../proto/base/clock.ts";
+import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
+import type { WholeFileVersion } from "../../../proto/model/objects.ts";
+import { type Step, type WholeDeployment, stepTitle } from "../../../proto/model/stack.ts";
+import type { Kind, Objects } from "../../store/kinds.ts";
+import { Tables } from "../../store/tables.ts";
+import { Transactions } from "../../store/transaction.ts";
+import type { ReadTx } from "../../store/tx.ts";
+import { applyStep } from "./apply.ts";
+import { newStep } from "./deployments.ts";
+import { stagedContent } from "./files.ts";
+
+export interface Drafted {
+  readonly step: Step;
+  readonly content?: WholeFileVersion | undefined;
+  readonly differences?: readonly string[] | undefined;
+}
+
+/** Objects that are worked on before others get the event loop. */
+const AT_ONCE = 25;
+/** Tasks and revisions are many, and decide nothing here. */
+const COPIED = ["cluster", "node", "network", "service", "secret", "config", "fileVersion"] as const;
+
+interface DraftOptions {
+  /** The cluster as it is. */
+  readonly real: ReadTx;
+  readonly deployment: WholeDeployment;
+  readonly clock: Clock;
+  readonly signal: AbortSignal;
+}
+
+export class Draft {
+  readonly stack: string;
+  readonly real: ReadTx;
+  /** The cluster as it would be after the steps that were tried. */
+  readonly view: ReadTx;
+  readonly steps: Drafted[] = [];
+  readonly warnings: string[] = [];
+  readonly #options: DraftOptions;
+  readonly #tables = new Tables();
+  readonly #transactions = new Transactions(this.#tables);
+  #tried = 0;
+  #ids = 0;
+
+  constructor(options: DraftOptions) {
+    this.#options = options;
+    this.stack = options.deployment.stack;
+    this.real = options.real;
+    this.view = { ...this.#tables.reads, version: 0 };
+    for (const kind of COPIED) for (const object of this.real[`${kind}s`].all()) this.#put(kind, object);
+  }
+
+  /** Answers its position. */
+  add(
+    facts: Partial<Step>,
+    more: { readonly data?: Uint8Array; readonly differences?: readonly string[] } = {},
+  ): number {
+    const step = newStep(this.#options.deployment.id, this.steps.length, facts);
+    const content = more.data === undefined ? undefined : stagedContent(step, more.data);
+    this.steps.push({ step, content, differences: more.differences });
+    this.#put("deploymentStep", step);
+    if (content !== undefined) this.#put("fileVersion", content);
+    return step.position;
+  }
+
+  /** Does something for each, without holding the event loop. What is refused gets the object's title before it. */
+  async map<T, R>(objects: readonly T[], titleOf: (object: T) => string, action: (object: T) => R): Promise<R[]> {
+    const results: R[] = [];
+    for (const object of objects) {
+      try {
+        results.push(action(object));
+      } catch (error) {
+        if (!isSwarmError(error)) throw error;
+        throw new SwarmError(error.code, `${titleOf(object)}: ${error.message}`, { details: error.details });
+      }
+      if (results.length % AT_ONCE === 0) await this.#options.clock.sleep(0, this.#options.signal);
+    }
+    return results;
+  }
+
+  /** Tries the steps that were added since the last call. */
+  async rehearse(): Promise<void> {
+    const steps = this.steps.slice(this.#tried).map(({ step }) => step);
+    this.#tried = this.steps.length;
+    await this.map(steps, stepTitle, (step) => {
+      const tx = this.#transactions.begin({ version: 0, atMs: 0 });
+      applyStep({ tx, deployment: this.#options.deployment, newId: () => `new:${(this.#ids += 1)}` }, step);
+      if (!tx.fits(Infinity, []))
+        throw new SwarmError("InvalidArgument", "it is too large: shorten its environment or labels");
+      this.#transactions.close();
+    });
+  }
+
+  #put<K extends Kind>(kind: K, object: Objects[K]): void {
+    this.#tables.rows[kind].put(object.id, object);
+  }
+}

@@ -1,0 +1,55 @@
+// What belongs to a stack: whatever bears its label, whether it came by a deployment or object by object, as from `docker stack deploy`.
+
+import type { WholeService } from "../../../proto/model/objects.ts";
+import { STACK_LABEL, StepKind } from "../../../proto/model/stack.ts";
+import type { ReadTx } from "../../store/tx.ts";
+import { compareText } from "../text.ts";
+
+interface Labelled {
+  readonly name: string;
+  readonly labels: Readonly<Record<string, string>>;
+}
+
+export interface Member {
+  readonly kind: StepKind;
+  readonly name: string;
+  readonly objectId: string;
+}
+
+export function belongsTo({ labels }: Labelled, stack: string): boolean {
+  return labels[STACK_LABEL] === stack;
+}
+
+export function labelled<T extends Labelled>(spec: T, stack: string): T {
+  return { ...spec, labels: { ...spec.labels, [STACK_LABEL]: stack } };
+}
+
+/** Ends a sentence about an object that is another's. */
+export function ownerText({ labels }: Labelled): string {
+  const stack = labels[STACK_LABEL];
+  return stack === undefined ? "belongs to no stack" : `belongs to stack ${stack}`;
+}
+
+export function liveService(view: ReadTx, id: string): WholeService | undefined {
+  const service = view.services.get(id);
+  return service?.pendingDelete === false ? service : undefined;
+}
+
+export function serviceNamed(view: ReadTx, name: string): WholeService | undefined {
+  return view.services.byName(name).find(({ pendingDelete }) => !pendingDelete);
+}
+
+/** In the order in which Docker removes them; with the services that are being removed already. */
+export function membersOf(view: ReadTx, stack: string): readonly Member[] {
+  const of = (kind: StepKind, objects: readonly { readonly id: string; readonly spec: Labelled }[]): Member[] =>
+    objects
+      .filter(({ spec }) => belongsTo(spec, stack))
+      .map(({ id, spec }) => ({ kind, name: spec.name, objectId: id }))
+      .sort((a, b) => compareText(a.name, b.name));
+  return [
+    ...of(StepKind.SERVICE, view.services.all()),
+    ...of(StepKind.SECRET, view.secrets.all()),
+    ...of(StepKind.CONFIG, view.configs.all()),
+    ...of(StepKind.NETWORK, view.networks.all()),
+  ];
+}

@@ -1,0 +1,68 @@
+// The order of a stack's services: each after those that it depends on, and after the jobs that come before a deploy. It knows no store.
+
+import { StackDependency_Condition, type StackService } from "../../../proto/gen/stacks.ts";
+import { type WholeServiceSpec, wholeServiceSpec } from "../../../proto/model/objects.ts";
+import { isJob, scheduleOf } from "../../../proto/model/service-mode.ts";
+import { refused } from "../validate.ts";
+
+export interface Ordered {
+  readonly spec: WholeServiceSpec;
+  readonly preDeploy: boolean;
+  /** Names of the services that it waits for. */
+  readonly after: readonly string[];
+}
+
+export function runsOnce(spec: WholeServiceSpec): boolean {
+  return isJob(spec) && scheduleOf(spec) === undefined;
+}
+
+/** Throws InvalidArgument for a cycle, and for a wait that could never end. */
+export function inOrder(services: readonly StackService[], warn: (warning: string) => void): readonly Ordered[] {
+  const specs = new Map(services.map(({ spec }) => [spec?.name ?? "", wholeServiceSpec(spec)]));
+  const all = new Map(services.map((service) => [service.spec?.name ?? "", checked(service, { specs, warn })]));
+  const placed = new Map<string, Ordered>();
+  const path = new Set<string>();
+  const place = (name: string, jobs: readonly string[]): void => {
+    const service = all.get(name);
+    if (service === undefined || placed.has(name)) return;
+    if (path.has(name)) {
+      const cycle = [...path, name].slice([...path].indexOf(name));
+      throw refused(
+        "depends_on",
+        `services depend on each other: ${cycle.join(" -> ")}; take one of these out of depends_on`,
+      );
+    }
+    path.add(name);
+    for (const other of service.after) place(other, jobs);
+    path.delete(name);
+    placed.set(name, { ...service, after: [...new Set([...service.after, ...jobs])] });
+  };
+  const jobs = [...all].filter(([, { preDeploy }]) => preDeploy).map(([name]) => name);
+  for (const name of jobs) place(name, []);
+  for (const name of all.keys()) place(name, jobs);
+  return [...placed.values()];
+}
+
+function checked(
+  { dependsOn, preDeploy, ...asked }: StackService,
+  { specs, warn }: { readonly specs: ReadonlyMap<string, WholeServiceSpec>; readonly warn: (warning: string) => void },
+): Ordered {
+  const spec = wholeServiceSpec(asked.spec);
+  const noJob = "which is no job that runs once: give it the mode replicated-job, and no schedule";
+  if (preDeploy && !runsOnce(spec))
+    throw refused("pre_deploy", `x-pre-deploy is set on service ${spec.name}, ${noJob}`);
+  const after = dependsOn.flatMap(({ service, condition }) => {
+    const other = specs.get(service);
+    if (other === undefined) {
+      // Docker takes such a file: one stack is often deployed from several, one after the other.
+      const sentence = `service ${spec.name} depends on ${service}, which is not among the services that are deployed`;
+      if (condition !== StackDependency_Condition.STARTED) throw refused("depends_on", sentence);
+      warn(`${sentence}: it is not waited for`);
+      return [];
+    }
+    if (condition === StackDependency_Condition.COMPLETED && !runsOnce(other))
+      throw refused("depends_on", `service ${spec.name} waits for the completion of ${service}, ${noJob}`);
+    return [service];
+  });
+  return { spec, preDeploy, after };
+}

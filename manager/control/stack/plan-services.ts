@@ -1,0 +1,118 @@
+// The steps for services: those of the file in their order, jobs that have to run again, other users of secrets that change, and what
+// `--prune` removes.
+
+import { Mount_Type } from "../../../proto/gen/specs.ts";
+import type { StackService } from "../../../proto/gen/stacks.ts";
+import { referencesOf } from "../../../proto/model/files.ts";
+import type { WholeService, WholeServiceSpec } from "../../../proto/model/objects.ts";
+import { isIngressPort, printPort } from "../../../proto/model/port.ts";
+import { completionsOf, isJob } from "../../../proto/model/service-mode.ts";
+import { Action, StepKind } from "../../../proto/model/stack.ts";
+import { equalValues } from "../equal.ts";
+import { mapReferences } from "../files/references.ts";
+import { serviceWithCounts } from "../service-counts.ts";
+import { compareText } from "../text.ts";
+import type { Draft } from "./draft.ts";
+import { belongsTo } from "./members.ts";
+import { type Ordered, inOrder, runsOnce } from "./order.ts";
+import { type ServiceChange, changeOf, differencesOf, withForceUpdate } from "./service-change.ts";
+import { resolved } from "./write-service.ts";
+
+const kind = StepKind.SERVICE;
+
+export async function planServices(
+  draft: Draft,
+  services: readonly StackService[],
+  { prune }: { readonly prune: boolean },
+): Promise<void> {
+  const ordered = inOrder(services, (warning) => draft.warnings.push(warning));
+  const changes = withReruns(draft, await draft.map(ordered, titleOf, (asked) => changeOf(draft, asked)));
+  const names = new Set(ordered.map(({ spec }) => spec.name));
+  const others = draft.view.services.all().filter(({ pendingDelete, spec }) => !pendingDelete && !names.has(spec.name));
+  others.sort((a, b) => compareText(a.spec.name, b.spec.name));
+  const { pruned = [], staying = [] } = Object.groupBy(others, ({ spec }) =>
+    prune && belongsTo(spec, draft.stack) ? "pruned" : "staying",
+  );
+  const claims = pruned.map((service) => ({ service, claimed: claimsOf(service.spec) }));
+  const positions = new Map<string, number>();
+  const remove = ({ id, spec: { name } }: WholeService, action: Action, after: readonly number[]): number => {
+    const position = positions.get(name) ?? draft.add({ kind, action, name, objectId: id, after });
+    positions.set(name, position);
+    return position;
+  };
+  await draft.map(changes, titleOf, (change) => {
+    const after = change.after.flatMap((name) => positions.get(name) ?? []);
+    const had = claimsOf(change.before?.spec);
+    const wanted = [...claimsOf(change.spec)].filter((claim) => !had.has(claim));
+    const inTheWay = claims.filter(({ claimed }) => wanted.some((claim) => claimed.has(claim)));
+    const removals = inTheWay.map(({ service }) => remove(service, Action.REMOVE_FIRST, after));
+    positions.set(change.spec.name, addChange(draft, change, [...after, ...removals]));
+  });
+  planOtherUsers(draft, staying);
+  for (const service of pruned) remove(service, Action.REMOVE, []);
+}
+
+function titleOf({ spec }: Ordered): string {
+  return `service ${spec.name}`;
+}
+
+function addChange(
+  draft: Draft,
+  { action, before, differences, spec }: ServiceChange,
+  after: readonly number[],
+): number {
+  const facts = { kind, action, name: spec.name, objectId: before?.id ?? "", after };
+  if (before === undefined || action !== Action.KEEP) return draft.add({ ...facts, service: spec }, { differences });
+  const { runningTasks, desiredTasks } = serviceWithCounts(draft.real, before);
+  if (runningTasks < desiredTasks && !isJob(spec))
+    draft.warnings.push(`service ${spec.name} is unchanged, and runs ${runningTasks} of ${desiredTasks} tasks`);
+  return draft.add(facts);
+}
+
+/** An unchanged job that a changing service waits for runs again if it is a pre-deploy job, or has not completed. */
+function withReruns({ real }: Draft, changes: readonly ServiceChange[]): readonly ServiceChange[] {
+  const awaited = new Set<string>();
+  const isDue = ({ action, before, preDeploy, spec }: ServiceChange): boolean => {
+    if (before === undefined || !runsOnce(spec) || !awaited.has(spec.name)) return false;
+    return (
+      preDeploy || action !== Action.KEEP || serviceWithCounts(real, before).completedTasks < (completionsOf(spec) ?? 1)
+    );
+  };
+  const judged = changes.toReversed().map((asked) => {
+    const spec = withForceUpdate(asked.spec, asked.spec.task.forceUpdate + 1);
+    const differences = [...asked.differences, "the job runs again"];
+    const change = isDue(asked) ? { ...asked, spec, action: Action.UPDATE, differences } : asked;
+    if (change.action !== Action.KEEP) for (const name of change.after) awaited.add(name);
+    return change;
+  });
+  return judged.reverse();
+}
+
+/** What a service cannot share with the one that it succeeds: a renamed database must not run twice on its data. */
+function claimsOf(spec: WholeServiceSpec | undefined): ReadonlySet<string> {
+  if (spec === undefined) return new Set();
+  const written = spec.task.container.mounts.filter(
+    ({ readOnly, source, type }) => !readOnly && source !== "" && type !== Mount_Type.TMPFS,
+  );
+  return new Set([
+    ...written.map(({ source }) => source),
+    ...spec.endpoint.ports.filter((port) => port.publishedPort !== 0 && !isIngressPort(port)).map(printPort),
+    ...spec.task.networks.flatMap(({ addresses }) => addresses),
+  ]);
+}
+
+/** Services that are not in the file get new contents last, and go back with the rest. No job is run again for that. */
+function planOtherUsers(draft: Draft, services: readonly WholeService[]): void {
+  const steps = draft.steps.map(({ step }) => step).filter(({ action }) => action !== Action.KEEP);
+  const files = new Set(steps.filter((step) => step.kind !== kind).map(({ objectId }) => objectId));
+  const after = steps.filter((step) => step.kind === kind).map(({ position }) => position);
+  for (const before of services) {
+    const { id: objectId, spec } = before;
+    if (runsOnce(spec) || !referencesOf(spec.task.container).some(({ id }) => files.has(id))) continue;
+    const service = mapReferences(spec, (each) => (files.has(each.id) ? { ...each, version: 0 } : each));
+    const stored = resolved(draft.view, service);
+    if (equalValues(stored, spec)) continue;
+    const differences = differencesOf(draft.view, before, stored);
+    draft.add({ kind, action: Action.UPDATE, name: spec.name, objectId, after, service }, { differences });
+  }
+}

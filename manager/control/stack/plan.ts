@@ -1,0 +1,100 @@
+// From a stack as it is wanted to the steps that lead there: networks, secrets, configs, then services. Everything is checked and tried
+// before anything is changed.
+
+import { SwarmError } from "../../../proto/base/errors.ts";
+import type { NetworkSpec } from "../../../proto/gen/specs.ts";
+import type { StackFile, StackSpec } from "../../../proto/gen/stacks.ts";
+import { OVERLAY_DRIVER } from "../../../proto/model/network-driver.ts";
+import { Action, StepKind, stepTitle } from "../../../proto/model/stack.ts";
+import { equalValues } from "../equal.ts";
+import { holds } from "../files/stored.ts";
+import { validateFile } from "../files/validate.ts";
+import { validateNetworkSpec } from "../validate-network.ts";
+import { checkUnique, refused } from "../validate.ts";
+import type { Draft } from "./draft.ts";
+import { fileNoun } from "./files.ts";
+import { belongsTo, labelled, ownerText } from "./members.ts";
+import { planServices } from "./plan-services.ts";
+
+/** Throws for the first thing that cannot be, by its name. */
+export async function planStack(draft: Draft, stack: StackSpec, options: { readonly prune: boolean }): Promise<void> {
+  const each = async <T extends { readonly name: string }>(
+    kind: StepKind,
+    specs: readonly T[],
+    plan: (spec: T) => void,
+  ): Promise<void> => {
+    // Two keys of a file may name the same object.
+    const last = new Map(specs.map((spec) => [spec.name, spec]));
+    await draft.map(
+      specs,
+      ({ name }) => stepTitle({ kind, name }),
+      (spec) => {
+        if (last.get(spec.name) === spec) plan(spec);
+        else if (!equalValues(last.get(spec.name), spec))
+          throw refused("name", "it is declared twice, and differently");
+      },
+    );
+  };
+  const services = { path: "services", value: stack.services };
+  checkUnique(
+    services,
+    ({ spec }) => spec?.name ?? "",
+    (name) => `service ${name} is declared twice`,
+  );
+  await each(StepKind.NETWORK, stack.networks, (spec) => planNetwork(draft, spec));
+  await each(StepKind.SECRET, stack.secrets, (file) => planFile(draft, StepKind.SECRET, file));
+  await each(StepKind.CONFIG, stack.configs, (file) => planFile(draft, StepKind.CONFIG, file));
+  await draft.rehearse();
+  await planServices(draft, stack.services, options);
+  await draft.rehearse();
+}
+
+function planNetwork(draft: Draft, asked: NetworkSpec): void {
+  const network = labelled({ ...asked, driver: asked.driver || OVERLAY_DRIVER }, draft.stack);
+  const { name } = network;
+  if (network.ingress) throw refused("ingress", "a cluster has one ingress network, from its beginning");
+  validateNetworkSpec(network);
+  const [found] = draft.view.networks.byName(name);
+  if (found === undefined) {
+    draft.add({ kind: StepKind.NETWORK, action: Action.CREATE, name, network });
+    return;
+  }
+  if (!belongsTo(found.spec, draft.stack)) throw foreign(ownerText(found.spec));
+  const fix = "a network cannot be changed: give it another name, or remove the stack first";
+  if (network.internal && !found.spec.internal) throw refused("internal", `it exists and is not internal; ${fix}`);
+  const differing = Object.entries(network).filter(([key, value]) => !equalValues(value, Reflect.get(found.spec, key)));
+  if (differing.length > 0)
+    draft.warnings.push(
+      `network ${name} differs in ${differing.map(([key]) => key).join(", ")}, and stays as it is; ${fix}`,
+    );
+  draft.add({ kind: StepKind.NETWORK, name, objectId: found.id });
+}
+
+function planFile(draft: Draft, kind: StepKind, { data, ...asked }: StackFile): void {
+  const noun = fileNoun({ kind });
+  const file = labelled(asked, draft.stack);
+  const { name } = file;
+  validateFile(noun, { spec: file, data });
+  const [found] = draft.view[`${noun}s`].byName(name);
+  if (found === undefined) {
+    draft.add({ kind, action: Action.CREATE, name, file }, { data });
+    return;
+  }
+  const isOurs = belongsTo(found.spec, draft.stack);
+  const isSame = holds(draft.view, found, { spec: file, data });
+  if (!isOurs && !isSame) throw foreign(`${ownerText(found.spec)}, with another content`);
+  const differences = [
+    ...(isSame ? [] : [`~ content: version ${found.current} -> ${found.newest + 1}`]),
+    ...(!isOurs || equalValues(found.spec.labels, file.labels) ? [] : ["~ labels"]),
+  ];
+  const facts = { kind, name, objectId: found.id };
+  if (differences.length === 0) draft.add(facts);
+  else draft.add({ ...facts, action: Action.UPDATE, file: { ...file, name: found.spec.name } }, { data, differences });
+}
+
+function foreign(owner: string): SwarmError {
+  return new SwarmError(
+    "AlreadyExists",
+    `it already exists and ${owner}: declare it as external, or choose another name`,
+  );
+}

@@ -1,0 +1,85 @@
+// What a deploy means for one service of its file: whether it is new, another, or the same as the one that runs.
+
+import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
+import { FILE_NOUNS } from "../../../proto/model/files.ts";
+import type { WholeService, WholeServiceSpec } from "../../../proto/model/objects.ts";
+import { modeOf } from "../../../proto/model/service-mode.ts";
+import { specDifferences } from "../../../proto/model/spec-diff.ts";
+import { Action } from "../../../proto/model/stack.ts";
+import { isPaused, isUnderWay } from "../../../proto/model/update-plan.ts";
+import type { ReadTx } from "../../store/tx.ts";
+import { equalValues } from "../equal.ts";
+import { findNetwork } from "../networks.ts";
+import { withKeptDigest } from "../service-image.ts";
+import { withNetworkNames } from "../service-networks.ts";
+import { warningsOf } from "../services.ts";
+import { validateServiceSpec } from "../validate-service.ts";
+import { refused } from "../validate.ts";
+import type { Draft } from "./draft.ts";
+import { belongsTo, labelled, ownerText, serviceNamed } from "./members.ts";
+import type { Ordered } from "./order.ts";
+import { resolved } from "./write-service.ts";
+
+export interface ServiceChange extends Ordered {
+  readonly action: Action;
+  readonly before: WholeService | undefined;
+  readonly differences: readonly string[];
+}
+
+/** Its spec still names networks, secrets and configs: those that are new have no ids yet. */
+export function changeOf(draft: Draft, asked: Ordered): ServiceChange {
+  const { view, stack } = draft;
+  const before = serviceNamed(view, asked.spec.name);
+  const meant = labelled(asked.spec, stack);
+  validateServiceSpec(meant);
+  checkExternal(view, meant);
+  if (before !== undefined) checkSuccessor(before.spec, { spec: meant, stack });
+  const pinned = withKeptDigest(meant, { before: before?.spec, isResolved: true });
+  const spec = withForceUpdate(pinned, before?.spec.task.forceUpdate ?? 0);
+  const stored = resolved(view, spec);
+  draft.warnings.push(...warningsOf(view, stored).map((warning) => `service ${spec.name}: ${warning}`));
+  const change = { ...asked, spec, before, differences: [] };
+  if (before === undefined) return { ...change, action: Action.CREATE };
+  if (!equalValues(before.spec, stored))
+    return { ...change, action: Action.UPDATE, differences: differencesOf(view, before, stored) };
+  if (!isPaused(before.updateStatus) && !isUnderWay(before.updateStatus)) return { ...change, action: Action.KEEP };
+  return { ...change, action: Action.UPDATE, differences: ["its unfinished update goes on"] };
+}
+
+export function differencesOf(view: ReadTx, before: WholeService, spec: WholeServiceSpec): readonly string[] {
+  return specDifferences(withNetworkNames(view, before.spec), withNetworkNames(view, spec));
+}
+
+export function withForceUpdate(spec: WholeServiceSpec, forceUpdate: number): WholeServiceSpec {
+  return { ...spec, task: { ...spec.task, forceUpdate } };
+}
+
+function checkSuccessor(
+  before: WholeServiceSpec,
+  { spec, stack }: { readonly spec: WholeServiceSpec; readonly stack: string },
+): void {
+  const fix = `choose another name, or remove it first ("service rm ${spec.name}")`;
+  if (!belongsTo(before, stack))
+    throw new SwarmError("AlreadyExists", `it already exists and ${ownerText(before)}: ${fix}`);
+  if (modeOf(before) !== modeOf(spec))
+    throw refused("mode", `service mode change is not allowed, from ${modeOf(before)} to ${modeOf(spec)}: ${fix}`);
+}
+
+/** The stack's own are in the view by now: what is missing is external. */
+function checkExternal(view: ReadTx, { task }: WholeServiceSpec): void {
+  const missing = (title: string): SwarmError =>
+    new SwarmError(
+      "NotFound",
+      `${title} is declared as external, but could not be found: create it before the stack is deployed`,
+    );
+  for (const { target } of task.networks) {
+    try {
+      findNetwork(view, target);
+    } catch (error) {
+      throw isSwarmError(error, "NotFound") ? missing(`network "${target}"`) : error;
+    }
+  }
+  for (const noun of FILE_NOUNS)
+    for (const { name } of task.container[`${noun}s`])
+      if (view[`${noun}s`].byName(name).length === 0) throw missing(`${noun} "${name}"`);
+}

@@ -1,0 +1,150 @@
+// The calls that begin and stop deployments. Each answers once its wish is stored: the leader's pass does the work.
+
+import type { Clock } from "../../../proto/base/clock.ts";
+import { SwarmError, errorText } from "../../../proto/base/errors.ts";
+import {
+  type DeployStackRequest,
+  type DeployStackResponse,
+  type Deployment,
+  PlannedStep,
+  type StackRequest,
+} from "../../../proto/gen/stacks.ts";
+import { newId } from "../../../proto/model/ids.ts";
+import { wholeServiceSpec } from "../../../proto/model/objects.ts";
+import { replicasOf } from "../../../proto/model/service-mode.ts";
+import { Action, DeploymentState, StepKind, hasEnded } from "../../../proto/model/stack.ts";
+import { planOf } from "../../../proto/model/update-plan.ts";
+import type { CallContext } from "../../../proto/rpc/caller.ts";
+import { portionsOf } from "../../../proto/rpc/pages.ts";
+import { receiveStack } from "../../../proto/rpc/stack-messages.ts";
+import { isNotTaken } from "../../store/not-taken.ts";
+import type { ReadTx } from "../../store/tx.ts";
+import { authorOf } from "../author.ts";
+import type { ServiceDeps } from "../services.ts";
+import { checkName } from "../validate-names.ts";
+import { checkNumber, checkText } from "../validate.ts";
+import { TIMEOUT_MS, deploymentOf, failing, newStep } from "./deployments.ts";
+import { Draft } from "./draft.ts";
+import { membersOf } from "./members.ts";
+import { planStack } from "./plan.ts";
+import { nextDeployment, submit } from "./submit.ts";
+import { findDeployment } from "./watch.ts";
+
+export interface StackDeps extends ServiceDeps {
+  readonly clock: Clock;
+}
+
+const TIMEOUT_MAX_MS = 30 * 86_400_000;
+/** What a batch of a rolling update is given beside its delay, where nobody says how long the deploy may take. */
+const BATCH_MS = 60_000;
+const WARNINGS_MAX = 200;
+
+/** Throws, with nothing changed, for a stack that cannot be, and while another deployment of it is under way. */
+export async function* deployStack(
+  deps: StackDeps,
+  requests: AsyncIterable<DeployStackRequest>,
+  context: CallContext,
+): AsyncGenerator<DeployStackResponse> {
+  const { options, stack } = await receiveStack(requests);
+  const { dryRun, noRollback } = options;
+  const real = deps.store.view();
+  checkName({ path: "stack name", value: stack.name });
+  checkNumber({ path: "timeout_ms", value: options.timeoutMs }, { min: 0, max: TIMEOUT_MAX_MS });
+  const facts = factsOf(deps, options, context);
+  const deployment = nextDeployment(real, { ...facts, noRollback });
+  const draft = new Draft({ real, deployment, clock: deps.clock, signal: context.signal });
+  if (dryRun) await planStack(draft, stack, options);
+  else if (deploymentOf(real, facts) === undefined) {
+    checkIdle(real, stack.name);
+    await planStack(draft, stack, options);
+    const timeoutMs = options.timeoutMs || defaultTimeoutMs(draft);
+    await submit(deps.store, (tx) => {
+      checkIdle(tx, stack.name);
+      return { deployment: { ...deployment, timeoutMs }, steps: draft.steps };
+    }).catch(leaveToCaller);
+  }
+  yield { steps: [], warnings: draft.warnings.slice(0, WARNINGS_MAX) };
+  if (dryRun) for (const steps of portionsOf(plannedSteps(draft), PlannedStep)) yield { steps, warnings: [] };
+}
+
+/** Ends a deployment that is under way. Throws NotFound when there is nothing of the stack. */
+export async function removeStack(deps: StackDeps, request: StackRequest, context: CallContext): Promise<Deployment> {
+  const { store } = deps;
+  const facts = factsOf(deps, request, context);
+  const { author, id, stack } = facts;
+  if (deploymentOf(store.view(), facts) === undefined)
+    await submit(store, (tx) => {
+      const members = membersOf(tx, stack);
+      const other = deploymentOf(tx, { stack, requestId: "" });
+      if (other !== undefined && !hasEnded(other))
+        tx.deployments.update({ ...other, state: DeploymentState.FAILED, reason: `${author} is removing the stack` });
+      else if (members.length === 0) throw new SwarmError("NotFound", `nothing found in stack: ${stack}`);
+      const steps = members.map((member, at) => ({ step: newStep(id, at, { ...member, action: Action.REMOVE }) }));
+      return { deployment: nextDeployment(tx, { ...facts, isRemoval: true }), steps };
+    });
+  return findDeployment(store.view(), facts);
+}
+
+/** Rolls a deploy back. Of a rollback it ends the waiting: what is not yet back gets its old spec at once. */
+export async function cancelDeployment(
+  deps: StackDeps,
+  request: StackRequest,
+  context: CallContext,
+): Promise<Deployment> {
+  await deps.store.update((tx) => {
+    const deployment = deploymentOf(tx, request);
+    const reason = `cancelled by ${authorOf(tx, context, deps.members())}`;
+    if (deployment?.state === DeploymentState.DEPLOYING)
+      tx.deployments.update(failing({ ...deployment, noRollback: false }, reason, tx.atMs));
+    else if (deployment?.state === DeploymentState.ROLLING_BACK)
+      tx.deployments.update({ ...deployment, deadlineAtMs: 0 });
+    else throw new SwarmError("FailedPrecondition", `stack ${request.stack} has no deploy that can be cancelled`);
+  });
+  return findDeployment(deps.store.view(), request);
+}
+
+function factsOf(
+  { members, random, store }: StackDeps,
+  { stack, requestId }: StackRequest,
+  context: CallContext,
+): Pick<Deployment, "id" | "stack" | "requestId" | "author"> {
+  checkText({ path: "request_id", value: requestId }, 64);
+  const id = newId(random);
+  return { id, stack, requestId: requestId || id, author: authorOf(store.view(), context, members()) };
+}
+
+function checkIdle(view: ReadTx, stack: string): void {
+  const other = deploymentOf(view, { stack, requestId: "" });
+  if (other === undefined || hasEnded(other)) return;
+  const [what, cancel] = other.isRemoval ? ["removed", ""] : ["deployed", `, or stop it with "stack cancel ${stack}"`];
+  throw new SwarmError(
+    "FailedPrecondition",
+    `stack ${stack} is being ${what} by ${other.author}: wait for that with "stack wait ${stack}"${cancel}`,
+  );
+}
+
+/** Managers repeat a call that the log did not take; this one's messages are used up, so its caller has to. */
+function leaveToCaller(error: unknown): never {
+  throw isNotTaken(error) ? new SwarmError("Unavailable", errorText(error)) : error;
+}
+
+function defaultTimeoutMs({ steps, view }: Draft): number {
+  const times = steps.map(({ step }) => {
+    if (step.action !== Action.UPDATE || step.kind !== StepKind.SERVICE) return 0;
+    const spec = wholeServiceSpec(step.service);
+    const { parallelism, delayMs } = planOf(spec.update);
+    const batches = Math.ceil((replicasOf(spec) ?? view.nodes.count()) / parallelism);
+    return Math.max(0, batches - 1) * (delayMs + BATCH_MS);
+  });
+  return Math.min(
+    TIMEOUT_MAX_MS,
+    times.reduce((sum, ms) => sum + ms, TIMEOUT_MS),
+  );
+}
+
+function plannedSteps({ steps }: Draft): readonly PlannedStep[] {
+  return steps.map(({ step: { kind, action, name, after }, differences = [] }) => ({
+    ...{ kind, action, name, differences },
+    after: after.map((position) => steps[position]?.step.name ?? ""),
+  }));
+}

@@ -1,0 +1,62 @@
+// Hands a planned deployment to the leader's pass. Most fit in one transaction. A larger one is STORING until its last step is
+// written; one that stays so has changed nothing, gives way to the next, and is forgotten.
+
+import { SwarmError } from "../../../proto/base/errors.ts";
+import { Deployment } from "../../../proto/gen/stacks.ts";
+import { DeploymentState, type WholeDeployment, withMeta } from "../../../proto/model/stack.ts";
+import type { Store } from "../../store/store.ts";
+import type { ReadTx, WriteTx } from "../../store/tx.ts";
+import { entering, newestDeployment } from "./deployments.ts";
+import type { Drafted } from "./draft.ts";
+
+const OBJECTS_AT_ONCE = 100;
+/** Between two of its transactions. */
+const STORING_MS = 60_000;
+
+/** The one after the stack's newest. */
+export function nextDeployment(view: ReadTx, facts: Partial<Deployment> & { readonly stack: string }): WholeDeployment {
+  return withMeta(Deployment.create({ ...facts, number: (newestDeployment(view, facts.stack)?.number ?? 0) + 1 }));
+}
+
+/** `begin` runs in the first transaction. Throws FailedPrecondition when another deployment of the stack has come between. */
+export async function submit(
+  store: Store,
+  begin: (tx: WriteTx) => { readonly deployment: WholeDeployment; readonly steps: readonly Drafted[] },
+): Promise<void> {
+  const first = await store.update((tx) => {
+    const { deployment, steps } = begin(tx);
+    if ((newestDeployment(tx, deployment.stack)?.number ?? 0) >= deployment.number) throw overtaken(deployment);
+    tx.deployments.create(deployment);
+    return { deployment, rest: writeSome(tx, deployment, steps) };
+  });
+  const { deployment } = first;
+  let { rest } = first;
+  const goOn = (tx: WriteTx): readonly Drafted[] => {
+    const newest = newestDeployment(tx, deployment.stack);
+    if (newest?.id !== deployment.id || newest.deadlineAtMs <= tx.atMs) throw overtaken(deployment);
+    return writeSome(tx, deployment, rest);
+  };
+  while (rest.length > 0) rest = await store.update(goOn);
+}
+
+/** One at least; answers the others. */
+function writeSome(tx: WriteTx, deployment: WholeDeployment, steps: readonly Drafted[]): readonly Drafted[] {
+  let count = 0;
+  for (const { step, content } of steps) {
+    if (count > 0 && !tx.fits(OBJECTS_AT_ONCE, content === undefined ? [step] : [step, content])) break;
+    tx.deploymentSteps.create(step);
+    if (content !== undefined) tx.fileVersions.create(content);
+    count += 1;
+  }
+  const state = deployment.isRemoval ? DeploymentState.REMOVING : DeploymentState.DEPLOYING;
+  const storing = { ...deployment, deadlineAtMs: tx.atMs + STORING_MS };
+  tx.deployments.update(count < steps.length ? storing : entering(deployment, state, tx.atMs));
+  return steps.slice(count);
+}
+
+function overtaken({ stack }: WholeDeployment): SwarmError {
+  return new SwarmError(
+    "FailedPrecondition",
+    `another deploy or removal of stack ${stack} began at the same time, and this one changed nothing: see "stack wait ${stack}"`,
+  );
+}

@@ -1,0 +1,55 @@
+// One deployment for somebody who waits for it: all of it as it is now, then what changes, until it has ended.
+
+import { SwarmError } from "../../../proto/base/errors.ts";
+import { type DeploymentProgress, DeploymentStep, type StackRequest } from "../../../proto/gen/stacks.ts";
+import { type Step, type WholeDeployment, hasEnded, withoutPayload } from "../../../proto/model/stack.ts";
+import { childOf } from "../../../proto/base/abort.ts";
+import { portionsOf } from "../../../proto/rpc/pages.ts";
+import type { Store } from "../../store/store.ts";
+import type { ReadTx } from "../../store/tx.ts";
+import { committedChanges } from "../changes.ts";
+import { deploymentOf, stepsOf } from "./deployments.ts";
+
+export function findDeployment(view: ReadTx, request: StackRequest): WholeDeployment {
+  const deployment = deploymentOf(view, request);
+  if (deployment === undefined) throw new SwarmError("NotFound", `no recent deploy of stack ${request.stack} is known`);
+  return deployment;
+}
+
+export async function* watchDeployment(
+  store: Store,
+  request: StackRequest,
+  signal: AbortSignal,
+): AsyncGenerator<DeploymentProgress> {
+  const first = findDeployment(store.view(), request);
+  const { id } = first;
+  const present = messages(stepsOf(store.view(), id), first);
+  if (hasEnded(first)) return yield* present;
+  const watching = childOf(signal);
+  try {
+    const later = committedChanges(store, watching.signal);
+    yield* present;
+    for await (const { events } of later) {
+      const steps = events.flatMap(({ kind, object }) =>
+        kind === "deploymentStep" && object.deploymentId === id ? [object] : [],
+      );
+      const [deployment] = events.flatMap(({ kind, object }) =>
+        kind === "deployment" && object.id === id ? [object] : [],
+      );
+      yield* messages(steps, deployment);
+      if (deployment !== undefined && hasEnded(deployment)) return;
+    }
+  } finally {
+    watching.abort(new SwarmError("Cancelled", "the watch is over"));
+    watching.release();
+  }
+}
+
+function* messages(
+  changed: readonly Step[],
+  deployment: WholeDeployment | undefined,
+): Generator<DeploymentProgress, void> {
+  const brief = changed.map((step) => ({ ...withoutPayload(step), specBefore: undefined }));
+  for (const steps of portionsOf(brief, DeploymentStep)) yield { steps, deployment: undefined };
+  if (deployment !== undefined) yield { steps: [], deployment };
+}

@@ -1,0 +1,101 @@
+// A deployment that failed makes the stack what it was. Services go back in the order in which they went forward, so that each old one
+// finds the old ones that it depends on; what was created goes when nothing new uses it any more.
+
+import { isJob } from "../../proto/model/service-mode.ts";
+import { wholeServiceSpec } from "../../proto/model/objects.ts";
+import { Action, DeploymentState, type Step, StepKind, StepState } from "../../proto/model/stack.ts";
+import { wantsToRun } from "../../proto/model/task-state.ts";
+import { isPaused } from "../../proto/model/update-plan.ts";
+import { undoFile } from "../control/stack/files.ts";
+import { liveService } from "../control/stack/members.ts";
+import { restoreService } from "../control/stack/write-service.ts";
+import { resumed } from "../control/steer-update.ts";
+import { stopTask } from "../orchestrator/new-task.ts";
+import { finish, hasStopped, release, removeService } from "./remove.ts";
+import { countText, standingOf } from "./standing.ts";
+import { NoRoom, type Turn, attempt, current, mark, write } from "./turn.ts";
+
+export function goBack(turn: Turn): void {
+  for (const step of turn.steps()) undoAtOnce(turn, step);
+  const services = turn.steps().filter(({ kind }) => kind === StepKind.SERVICE);
+  const created = services.filter(({ action }) => action === Action.CREATE);
+  const haveStopped = (steps: readonly Step[]): boolean =>
+    turn.isOverdue || steps.every((step) => hasStopped(turn.tx, current(turn, step)));
+  const removeCreated = (): void => {
+    for (const step of created) if (!isSettled(turn, step)) removeService(turn, step, StepState.UNDONE);
+  };
+  if (services.some((step) => step.action === Action.REMOVE_FIRST && step.specBefore !== undefined)) {
+    removeCreated();
+    if (!haveStopped(created)) return;
+  }
+  if (!restoreInOrder(turn, services)) return;
+  removeCreated();
+  if (!haveStopped(services.filter(({ state }) => state !== StepState.SKIPPED))) return;
+  for (const step of turn.steps()) if (!isSettled(turn, step)) release(turn, step);
+  finish(turn, DeploymentState.ROLLED_BACK);
+}
+
+function isSettled(turn: Turn, step: Step): boolean {
+  return current(turn, step).state >= StepState.UNDONE;
+}
+
+/** What waits for nothing: steps that never began, new services that never ran, contents of secrets, jobs. */
+function undoAtOnce(turn: Turn, step: Step): void {
+  const { action, kind, specBefore, state } = step;
+  if (isSettled(turn, step)) return;
+  if (specBefore !== undefined) {
+    if (action === Action.UPDATE && isJob(wholeServiceSpec(specBefore))) restore(turn, step);
+  } else if (state === StepState.WAITING || action === Action.KEEP) mark(turn, step, { state: StepState.SKIPPED });
+  else if (kind === StepKind.SERVICE) {
+    if (state === StepState.STARTED) removeService(turn, step, StepState.UNDONE);
+  } else if (action === Action.UPDATE)
+    orFail(turn, step, () => {
+      undoFile(turn.tx, step);
+      mark(turn, step, { state: StepState.UNDONE });
+    });
+}
+
+function orFail(turn: Turn, step: Step, action: () => void): void {
+  const message = attempt(turn, action);
+  if (message !== undefined) mark(turn, step, { state: StepState.FAILED, message });
+}
+
+/** True when all are back, or given up. */
+function restoreInOrder(turn: Turn, services: readonly Step[]): boolean {
+  const back = new Set<number>();
+  for (const step of services) {
+    if (!step.after.every((position) => back.has(position))) continue;
+    if (step.specBefore !== undefined && !isSettled(turn, step)) restore(turn, step);
+    if (step.specBefore === undefined || isSettled(turn, step)) back.add(step.position);
+  }
+  return back.size === services.length;
+}
+
+function restore(turn: Turn, step: Step): void {
+  if (step.state !== StepState.UNDOING)
+    orFail(turn, step, () => mark(turn, step, { objectId: restoreService(turn, step), state: StepState.UNDOING }));
+  if (!isSettled(turn, step)) mark(turn, step, watch(turn, current(turn, step)));
+}
+
+function watch(turn: Turn, step: Step): Partial<Step> {
+  const { tx } = turn;
+  const service = liveService(tx, step.objectId);
+  if (service === undefined) return { state: StepState.FAILED, message: "somebody has removed it" };
+  if (service.jobStatus?.halted === true) {
+    const wanted = tx.tasks.byService(service.id).filter((task) => wantsToRun(task.desiredState));
+    if (!wanted.every((task) => stopTask(tx, task, turn.limit))) throw new NoRoom();
+    return { state: StepState.UNDONE, message: "not run again" };
+  }
+  const standing = standingOf(tx, service);
+  const { ready, wanted, failure, trouble } = standing;
+  const count = countText(standing, service);
+  const { updateStatus: status } = service;
+  tx.looked(wanted);
+  // A task failed on the way back, and the next one of its slot runs: the old spec is not at fault.
+  if (isPaused(status) && ready === standing.fresh)
+    write(turn, () => tx.services.update({ ...service, updateStatus: resumed(status) }));
+  if (ready >= Math.min(wanted, step.runningBefore ?? wanted)) return { state: StepState.UNDONE, message: count };
+  if (failure === undefined && !turn.isOverdue) return { message: trouble?.reason ?? "" };
+  const why = (failure ?? trouble)?.reason ?? "the time is up";
+  return { state: StepState.FAILED, message: `it has its old spec again, with ${count}; ${why}` };
+}

@@ -1,0 +1,98 @@
+// Carries out the stored deployments of stacks, and forgets those that are over. All that it goes by is in the store, so a new leader
+// goes on where the last one stopped. It writes services as the API does; their tasks are the other passes' work.
+
+import type { UnixMs } from "../../proto/base/clock.ts";
+import { DeploymentState, STACK_LABEL, StepState, hasEnded } from "../../proto/model/stack.ts";
+import { newestDeployment } from "../control/stack/deployments.ts";
+import { type NewId, type Pass, earlier, visit } from "../pass.ts";
+import type { StoreEvent } from "../store/events.ts";
+import type { WriteTx } from "../store/tx.ts";
+import { goBack } from "./back.ts";
+import { goForward } from "./forward.ts";
+import { goOnRemoving, release } from "./remove.ts";
+import { NoRoom, type Turn, beginTurn, write } from "./turn.ts";
+
+/** Between two looks that no task or service of the stack has asked for: times pass, nodes go down. */
+const LOOK_MS = 250;
+const DEFERRED_LOOK_MS = 5_000;
+/** A large stack is not looked at after every commit: it rests a millisecond for so many tasks. */
+const TASKS_PER_REST_MS = 50;
+/** How long the outcome of a stack's newest deployment can be asked for, and that of the others. */
+const NEWEST_KEPT_MS = 7 * 86_400_000;
+const OLDER_KEPT_MS = 300_000;
+
+export class DeployPass implements Pass {
+  readonly name = "stacks";
+  readonly #newId: NewId;
+  /** Names of stacks. */
+  readonly #dirty = new Set<string>();
+  /** Of those with deployments: when to look again at the latest, and at the earliest after a change of their tasks. */
+  readonly #wakes = new Map<string, { at: UnixMs; readonly soonest: UnixMs }>();
+
+  constructor(newId: NewId) {
+    this.#newId = newId;
+  }
+
+  observe({ kind, object }: StoreEvent): void {
+    if (kind === "deployment") this.#dirty.add(object.stack);
+    else if (kind === "task" || kind === "service") {
+      const labels = kind === "task" ? object.serviceLabels : object.spec.labels;
+      const wake = this.#wakes.get(labels[STACK_LABEL] ?? "");
+      if (wake !== undefined) wake.at = wake.soonest;
+    }
+  }
+
+  run(tx: WriteTx, now: UnixMs, limit: number): UnixMs | null {
+    for (const [stack, { at }] of this.#wakes) if (at <= now) this.#dirty.add(stack);
+    const seen = visit(tx, this.#dirty, (stack) => {
+      try {
+        return this.#stack(tx, stack, { now, limit });
+      } catch (error) {
+        if (error instanceof NoRoom) return "full";
+        throw error;
+      }
+    });
+    return seen ? earlier([...this.#wakes.values()].map(({ at }) => at)) : now;
+  }
+
+  #stack(tx: WriteTx, stack: string, run: { readonly now: UnixMs; readonly limit: number }): number {
+    this.#wakes.delete(stack);
+    const { looks } = tx;
+    const deployments = tx.deployments.byStack(stack);
+    const at = earlier(deployments.map((each) => advance(beginTurn(tx, each, { ...run, newId: this.#newId }))));
+    if (at === null) return 1;
+    const restMs = Math.floor((tx.looks - looks) / TASKS_PER_REST_MS);
+    const soonest = deployments.every(hasEnded) ? at : run.now + restMs;
+    this.#wakes.set(stack, { at: Math.max(at, soonest), soonest });
+    return deployments.length;
+  }
+}
+
+/** Answers when to look again. */
+function advance(turn: Turn): UnixMs | null {
+  const { deployment, now } = turn;
+  if (hasEnded(deployment)) return clearUp(turn);
+  if (deployment.state === DeploymentState.STORING) return turn.isOverdue ? forget(turn) : deployment.deadlineAtMs;
+  if (deployment.state === DeploymentState.DEPLOYING) goForward(turn);
+  else if (deployment.state === DeploymentState.REMOVING) goOnRemoving(turn);
+  else goBack(turn);
+  return now + LOOK_MS;
+}
+
+function clearUp(turn: Turn): UnixMs | null {
+  const { deployment, now, tx } = turn;
+  const isNewest = newestDeployment(tx, deployment.stack)?.id === deployment.id;
+  // A later deployment may want the object again.
+  const deferred = isNewest ? turn.steps().filter(({ state }) => state === StepState.DEFERRED) : [];
+  for (const step of deferred) release(turn, step);
+  if (deferred.length > 0) return now + DEFERRED_LOOK_MS;
+  const until = deployment.meta.updatedAtMs + (isNewest ? NEWEST_KEPT_MS : OLDER_KEPT_MS);
+  return until > now ? until : forget(turn);
+}
+
+function forget(turn: Turn): null {
+  const { deployment, tx } = turn;
+  for (const { id } of turn.steps()) write(turn, () => tx.deploymentSteps.remove(id));
+  write(turn, () => tx.deployments.remove(deployment.id));
+  return null;
+}

@@ -1,0 +1,91 @@
+// A deployment on its way forward: begins every step whose turn has come, watches those that have begun, and says when all of it stands
+// or something has failed. A service is watched until the very end, also after others have built on it.
+
+import { printDuration } from "../../proto/base/units.ts";
+import type { WholeService } from "../../proto/model/objects.ts";
+import { Action, DeploymentState, type Step, StepKind, StepState, stepTitle } from "../../proto/model/stack.ts";
+import { isPaused, isRollback, isUnderWay } from "../../proto/model/update-plan.ts";
+import { applyStep } from "../control/stack/apply.ts";
+import { entering, failing } from "../control/stack/deployments.ts";
+import { liveService } from "../control/stack/members.ts";
+import { hasStopped } from "./remove.ts";
+import { type Failure, type Standing, countText, standingOf } from "./standing.ts";
+import { type Turn, attempt, conclude, current, mark } from "./turn.ts";
+
+/** `running`: all tasks do, but not yet for long enough. */
+type Verdict = { readonly kind: "steady" | "running" } | ({ readonly kind: "waiting" | "failed" } & Failure);
+
+export function goForward(turn: Turn): void {
+  const { deployment, now } = turn;
+  const steps = turn.steps().filter(({ action }) => action !== Action.REMOVE);
+  const awaited = new Set(steps.flatMap(({ action, after }) => (action === Action.KEEP ? [] : after)));
+  const passed = new Set<number>();
+  let isSteady = true;
+  let late: Failure | undefined;
+  for (const step of steps) {
+    if (step.state === StepState.WAITING && !step.after.every((position) => passed.has(position))) continue;
+    // An unchanged service that is down holds up only those that need it.
+    const isPassedOver = step.action === Action.KEEP && !awaited.has(step.position);
+    const verdict: Verdict = isPassedOver ? { kind: "steady" } : advance(turn, current(turn, step));
+    isSteady &&= verdict.kind === "steady";
+    if (verdict.kind === "failed") return fail(turn, named(step, verdict));
+    if (verdict.kind === "waiting") late ??= named(step, verdict);
+    else passed.add(step.position);
+  }
+  if (isSteady) conclude(turn, entering(deployment, DeploymentState.REMOVING, now));
+  else if (turn.isOverdue && late !== undefined)
+    fail(turn, { ...late, reason: `not done after ${printDuration(deployment.timeoutMs)}: ${late.reason}` });
+}
+
+function named(step: Step, { reason, taskId }: Failure): Failure {
+  return { reason: `${stepTitle(step)}: ${reason}`, taskId };
+}
+
+function fail(turn: Turn, { reason, taskId = "" }: Failure): void {
+  conclude(turn, { ...failing(turn.deployment, reason, turn.now), failedTaskId: taskId });
+}
+
+function advance(turn: Turn, step: Step): Verdict {
+  if (step.state === StepState.WAITING) {
+    const reason = attempt(turn, () => applyStep(turn, step));
+    if (reason !== undefined) return { kind: "failed", reason };
+  }
+  if (step.kind !== StepKind.SERVICE) return { kind: "steady" };
+  if (step.action !== Action.REMOVE_FIRST) return watch(turn, current(turn, step));
+  return hasStopped(turn.tx, step) ? { kind: "steady" } : { kind: "waiting", reason: "its tasks have not stopped" };
+}
+
+function watch(turn: Turn, step: Step): Verdict {
+  const isKept = step.action === Action.KEEP;
+  if (isKept && step.state === StepState.DONE) return { kind: "steady" };
+  const service = liveService(turn.tx, step.objectId);
+  if (service === undefined) return { kind: "failed", reason: "it was removed during the deploy" };
+  const standing = standingOf(turn.tx, service);
+  turn.tx.looked(standing.wanted);
+  const failure = (isKept ? undefined : updateFailure(step, { service, standing })) ?? standing.failure;
+  if (failure !== undefined) return { kind: "failed", ...failure };
+  const count = countText(standing, service);
+  if (standing.ready < standing.wanted) {
+    const { reason, taskId } = standing.trouble ?? {};
+    mark(turn, step, { state: StepState.STARTED, message: reason ?? "" });
+    return { kind: "waiting", reason: reason === undefined ? count : `${count}; ${reason}`, taskId };
+  }
+  mark(turn, step, { state: StepState.DONE, message: count });
+  const isWatched = standing.steadyAtMs > turn.now || isUnderWay(service.updateStatus);
+  return { kind: isWatched && !isKept && !turn.isOverdue ? "running" : "steady" };
+}
+
+/** The service's own update has given up, or somebody has stopped it. */
+function updateFailure(
+  step: Step,
+  { service, standing }: { readonly service: WholeService; readonly standing: Standing },
+): Failure | undefined {
+  const { updateStatus: status } = service;
+  if (status === undefined) return undefined;
+  const isBack = service.specVersion !== step.specVersion && isRollback(status);
+  // An update takes a program that has done its work for one that ended too early.
+  const isStopped = isPaused(status) && standing.completed < standing.wanted;
+  if (!isBack && !isStopped) return undefined;
+  const reason = status.reason || status.message;
+  return { reason, taskId: /termination of task (\w+)/.exec(reason)?.[1] };
+}

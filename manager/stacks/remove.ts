@@ -1,0 +1,76 @@
+// Takes objects of a stack away: services first, and what they used once their tasks have stopped. For `stack rm`, for `--prune`, and for
+// what a failed deploy has created.
+
+import { Action, DeploymentState, type Step, StepKind, StepState, stepTitle } from "../../proto/model/stack.ts";
+import { isEnded, wantsToRun } from "../../proto/model/task-state.ts";
+import { removeObject } from "../control/stack/apply.ts";
+import { isOutOfTheWay } from "../orchestrator/slots.ts";
+import type { ReadTx } from "../store/tx.ts";
+import { type Turn, attempt, conclude, mark, write } from "./turn.ts";
+
+const FAILURES_NAMED_MAX = 10;
+
+/** Of a service: nothing that was told to stop still runs, as far as nodes that are up can say. */
+export function hasStopped(tx: ReadTx, { objectId }: Step): boolean {
+  const service = tx.services.get(objectId);
+  if (service === undefined) return true;
+  const tasks = tx.tasks.byService(objectId);
+  if (!service.pendingDelete) return tasks.every((task) => wantsToRun(task.desiredState) || isOutOfTheWay(tx, task));
+  // What has ended is forgotten in a moment, and with the last task the service, which has addresses until then.
+  return tasks.length > 0 && tasks.every((task) => !isEnded(task.status.state) && isOutOfTheWay(tx, task));
+}
+
+export function goOnRemoving(turn: Turn): void {
+  const steps = turn.steps().filter(({ action }) => action === Action.REMOVE);
+  const services = steps.filter(({ kind }) => kind === StepKind.SERVICE);
+  for (const step of services) if (step.state === StepState.WAITING) removeService(turn, step, StepState.DONE);
+  if (!turn.isOverdue && !services.every((step) => hasStopped(turn.tx, step))) return;
+  for (const step of steps) if (step.kind !== StepKind.SERVICE && step.state === StepState.WAITING) release(turn, step);
+  finish(turn, DeploymentState.COMPLETE);
+}
+
+export function removeService(turn: Turn, step: Step, state: StepState): void {
+  write(turn, () => {
+    removeObject(turn.tx, step);
+    mark(turn, step, { state });
+  });
+}
+
+/** Removes a network, a secret or a config; later, where only tasks that cannot be stopped now are in the way. */
+export function release(turn: Turn, step: Step): void {
+  const message = attempt(turn, () => {
+    removeObject(turn.tx, step);
+    mark(turn, step, { state: step.action === Action.REMOVE ? StepState.DONE : StepState.UNDONE });
+  });
+  if (message === undefined) return;
+  mark(turn, step, { state: isComingFree(turn.tx, step) ? StepState.DEFERRED : StepState.FAILED, message });
+}
+
+/** Is it a network that services have left, or are leaving, and that none wants? */
+function isComingFree(tx: ReadTx, { objectId }: Step): boolean {
+  const services = tx.services.all();
+  const users = services.filter(({ spec }) => spec.task.networks.some(({ target }) => target === objectId));
+  if (users.length > 0) return users.every(({ pendingDelete }) => pendingDelete);
+  const isThere = ({ networkId }: { readonly networkId: string }): boolean => networkId === objectId;
+  return services.some(
+    ({ id, endpoint }) =>
+      endpoint?.virtualAddresses.some(isThere) === true ||
+      tx.tasks.byService(id).some((task) => !isEnded(task.status.state) && task.networks.some(isThere)),
+  );
+}
+
+/** Ends the deployment in this state, unless a step has failed. */
+export function finish(turn: Turn, state: DeploymentState): void {
+  const { deployment } = turn;
+  const failed = turn.steps().filter((step) => step.state === StepState.FAILED);
+  if (failed.length === 0) return conclude(turn, { ...deployment, state });
+  const verb = state === DeploymentState.COMPLETE ? "remove" : "roll back";
+  const lines = failed
+    .slice(0, FAILURES_NAMED_MAX)
+    .map((step) => `failed to ${verb} ${stepTitle(step)}: ${step.message}`);
+  conclude(turn, {
+    ...deployment,
+    state: DeploymentState.FAILED,
+    reason: [deployment.reason, ...lines].join("\n").trim(),
+  });
+}

@@ -1,0 +1,125 @@
+// How far the tasks of a service are from its spec, for a deployment that waits for it. Reads only, so that every leader judges alike.
+// A task with a health check is RUNNING only once it is healthy: nothing here asks for health by itself.
+
+import type { UnixMs } from "../../proto/base/clock.ts";
+import { ContainerStatus_Health, NodeStatus_State } from "../../proto/gen/objects.ts";
+import { NodeSpec_Availability } from "../../proto/gen/specs.ts";
+import type { WholeService, WholeTask } from "../../proto/model/objects.ts";
+import { hasRegistered } from "../../proto/model/registered.ts";
+import { completionsOf, isGlobal, isJob, replicasOf, scheduleOf } from "../../proto/model/service-mode.ts";
+import { taskName } from "../../proto/model/task-name.ts";
+import { TaskState, wantsToRun } from "../../proto/model/task-state.ts";
+import { currentPlan } from "../../proto/model/update-plan.ts";
+import { isOutdated } from "../orchestrator/outdated.ts";
+import { type Slot, hasHadItsRun, slotsOf } from "../orchestrator/slots.ts";
+import { meetsPlacement } from "../placement/filters.ts";
+import type { ReadTx } from "../store/tx.ts";
+
+/** Failures in a row of one slot that fail its service. */
+const FAILURES_MAX = 3;
+/** The same for a server that exits: many do so until their database is up. */
+const EXITS_MAX = 5;
+/** A program that exits with 0 and is started again no sooner than this is meant to. */
+const PERIODIC_MIN_MS = 60_000;
+const OWN_ENDS: readonly TaskState[] = [TaskState.COMPLETE, TaskState.FAILED, TaskState.REJECTED];
+
+export interface Failure {
+  readonly reason: string;
+  readonly taskId?: string | undefined;
+}
+
+export interface Standing {
+  readonly wanted: number;
+  /** Slots whose task is of the present spec; those of them that run or have done their work; those that have done it. */
+  readonly fresh: number;
+  readonly ready: number;
+  readonly completed: number;
+  /** When all that run will have done so for the service's monitoring time. */
+  readonly steadyAtMs: UnixMs;
+  /** What went wrong last in a slot that is not ready. */
+  readonly trouble: Failure | undefined;
+  /** Trouble that waiting does not mend. */
+  readonly failure: Failure | undefined;
+}
+
+export function standingOf(tx: ReadTx, service: WholeService): Standing {
+  const { spec } = service;
+  const nodes = isGlobal(spec) ? nodesFor(tx, service) : undefined;
+  const isIdle = scheduleOf(spec) !== undefined || (isBegun(service) && service.jobStatus?.halted === true);
+  const fresh = (isIdle ? [] : slotsOf(tx, service.id)).filter(
+    ({ current }) => nodes?.has(current.nodeId) !== false && isFresh(tx, current, service),
+  );
+  const stages = Object.groupBy(fresh, (slot) => stageOf(tx, slot, service));
+  const { running = [], completed = [], waiting = [] } = stages;
+  const troubles = (slots: readonly Slot[]): Failure | undefined =>
+    slots.map((slot) => troubleOf(slot, service)).find((trouble) => trouble !== undefined);
+  const lastStart = running.reduce((last, { current }) => Math.max(last, current.runningAtMs), 0);
+  return {
+    wanted: isIdle ? 0 : (nodes?.size ?? replicasOf(spec) ?? completionsOf(spec) ?? 0),
+    fresh: fresh.length,
+    ready: running.length + completed.length,
+    completed: completed.length,
+    steadyAtMs: lastStart + currentPlan(service).monitorMs,
+    trouble: troubles(waiting),
+    failure: troubles(waiting.filter((slot) => isHopeless(slot, service))),
+  };
+}
+
+/** "2/3 running" */
+export function countText({ ready, wanted, completed }: Standing, { spec }: WholeService): string {
+  if (scheduleOf(spec) !== undefined) return "scheduled";
+  return `${Math.min(ready, wanted)}/${wanted} ${isJob(spec) || completed > 0 ? "completed" : "running"}`;
+}
+
+/** After an election every node is unknown for a moment: those count. */
+function nodesFor(tx: ReadTx, { spec }: WholeService): ReadonlySet<string> {
+  const nodes = tx.nodes
+    .all()
+    .filter((node) => node.status.state !== NodeStatus_State.DOWN && hasRegistered(node))
+    .filter((node) => node.spec.availability === NodeSpec_Availability.ACTIVE)
+    .filter((node) => meetsPlacement(node, spec.task.placement));
+  return new Set(nodes.map(({ id }) => id));
+}
+
+/** Is the job's newest run that of its present spec? */
+function isBegun({ jobStatus, specVersion }: WholeService): boolean {
+  return jobStatus?.specVersion === specVersion;
+}
+
+function isFresh(tx: ReadTx, task: WholeTask, service: WholeService): boolean {
+  if (!isJob(service.spec)) return !isOutdated(tx, task, service);
+  return isBegun(service) && task.jobIteration === service.jobStatus?.iteration;
+}
+
+function stageOf(tx: ReadTx, slot: Slot, service: WholeService): "running" | "completed" | "waiting" {
+  const { current } = slot;
+  if (current.status.state === TaskState.COMPLETE && hasHadItsRun(current, service)) return "completed";
+  if (isJob(service.spec)) return "waiting";
+  const isPeriodic = (service.spec.task.restart.delayMs ?? 0) >= PERIODIC_MIN_MS;
+  if (isPeriodic && lastEnded(slot, service)?.status.state === TaskState.COMPLETE) return "completed";
+  const isUp = current.status.state === TaskState.RUNNING && wantsToRun(current.desiredState);
+  return isUp && tx.nodes.get(current.nodeId)?.status.state !== NodeStatus_State.DOWN ? "running" : "waiting";
+}
+
+function lastEnded({ tasks }: Slot, service: WholeService): WholeTask | undefined {
+  return tasks.findLast((task) => task.specVersion === service.specVersion && OWN_ENDS.includes(task.status.state));
+}
+
+function troubleOf(slot: Slot, service: WholeService): Failure | undefined {
+  const task = slot.current.status.error === "" ? lastEnded(slot, service) : slot.current;
+  if (task === undefined) return undefined;
+  const { error, state } = task.status;
+  const why = state === TaskState.COMPLETE ? "it exits by itself; for work that ends use mode: replicated-job" : error;
+  return { reason: `task ${taskName(task)}: ${why || "it failed"}`, taskId: task.id };
+}
+
+function isHopeless(slot: Slot, service: WholeService): boolean {
+  const { current } = slot;
+  if (hasHadItsRun(current, service)) return true;
+  const { state, container } = lastEnded(slot, service)?.status ?? {};
+  if (state === TaskState.REJECTED) return current.quickFailures >= FAILURES_MAX;
+  // Who says how many attempts there are gets them all.
+  if (service.spec.task.restart.maxAttempts > 0) return false;
+  if (isJob(service.spec) || state === TaskState.COMPLETE) return current.restarts >= FAILURES_MAX;
+  return current.quickFailures >= (container?.health === ContainerStatus_Health.UNHEALTHY ? FAILURES_MAX : EXITS_MAX);
+}

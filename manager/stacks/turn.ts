@@ -1,0 +1,67 @@
+// One look at one deployment within a run of the passes: its steps as they are now, and writes that are made whole or not at all.
+
+import type { UnixMs } from "../../proto/base/clock.ts";
+import { SwarmError, errorText, isSwarmError } from "../../proto/base/errors.ts";
+import { type Step, type WholeDeployment, withoutPayload } from "../../proto/model/stack.ts";
+import { equalValues } from "../control/equal.ts";
+import { stepsOf } from "../control/stack/deployments.ts";
+import type { Writer } from "../control/stack/write-service.ts";
+import type { NewId } from "../pass.ts";
+import type { WriteTx } from "../store/tx.ts";
+
+/** The transaction is full. What was written before stays, and the next run goes on. */
+export class NoRoom extends Error {}
+
+export interface Turn extends Writer {
+  readonly now: UnixMs;
+  readonly limit: number;
+  /** By position, as they are in the transaction. */
+  readonly steps: () => readonly Step[];
+  readonly isOverdue: boolean;
+}
+
+export function beginTurn(
+  tx: WriteTx,
+  deployment: WholeDeployment,
+  run: { readonly now: UnixMs; readonly limit: number; readonly newId: NewId },
+): Turn {
+  const steps = (): readonly Step[] => stepsOf(tx, deployment.id);
+  return { ...run, tx, deployment, steps, isOverdue: run.now >= deployment.deadlineAtMs };
+}
+
+/** The step as it is now: writing one service may change the step of another. */
+export function current({ tx }: Turn, step: Step): Step {
+  return tx.deploymentSteps.get(step.id) ?? step;
+}
+
+/** Throws NoRoom, with the writes undone. */
+export function write({ tx, limit }: Turn, action: () => void): void {
+  const isFirst = tx.changeCount === 0;
+  tx.nested(() => {
+    action();
+    if (tx.fits(isFirst ? Infinity : limit, [])) return;
+    throw isFirst ? new SwarmError("ResourceExhausted", "the change is too large for the log") : new NoRoom();
+  });
+}
+
+/** As `write`; answers why the store refused it, if it did. */
+export function attempt(turn: Turn, action: () => void): string | undefined {
+  try {
+    write(turn, action);
+    return undefined;
+  } catch (error) {
+    if (!isSwarmError(error)) throw error;
+    return errorText(error);
+  }
+}
+
+/** Writes the step where the change makes it another. It has had its turn, and needs its payload no more. */
+export function mark(turn: Turn, step: Step, change: Partial<Step>): void {
+  const before = current(turn, step);
+  const after = { ...withoutPayload(before), message: "", ...change };
+  if (!equalValues(before, after)) write(turn, () => turn.tx.deploymentSteps.update(after));
+}
+
+export function conclude(turn: Turn, deployment: WholeDeployment): void {
+  write(turn, () => turn.tx.deployments.update(deployment));
+}

@@ -1,0 +1,47 @@
+// What managers and the command both know of stacks: the label that says whose an object is, and the words for deployments and their steps.
+
+import { Meta } from "../gen/objects.ts";
+import {
+  type Deployment,
+  type DeploymentStep,
+  DeploymentStep_Action as Action,
+  DeploymentStep_Kind as StepKind,
+  DeploymentStep_State as StepState,
+  Deployment_State as DeploymentState,
+} from "../gen/stacks.ts";
+
+export { Action, DeploymentState, StepKind, StepState };
+
+export const STACK_LABEL = "com.docker.stack.namespace";
+
+export type WholeDeployment = Deployment & { readonly meta: Meta };
+export type Step = DeploymentStep & { readonly meta: Meta };
+
+export function withMeta<T extends Deployment | DeploymentStep>(object: T): T & { readonly meta: Meta } {
+  return { ...object, meta: object.meta ?? Meta.create() };
+}
+
+export function hasEnded({ state }: Deployment): boolean {
+  return state >= DeploymentState.COMPLETE;
+}
+
+const NOUNS: Readonly<Record<StepKind, string>> = {
+  [StepKind.NETWORK]: "network",
+  [StepKind.SECRET]: "secret",
+  [StepKind.CONFIG]: "config",
+  [StepKind.SERVICE]: "service",
+};
+
+/** "service shop_web" */
+export function stepTitle({ kind, name }: Pick<DeploymentStep, "kind" | "name">): string {
+  return `${NOUNS[kind]} ${name}`;
+}
+
+export function isRemoval({ action }: Pick<DeploymentStep, "action">): boolean {
+  return action === Action.REMOVE || action === Action.REMOVE_FIRST;
+}
+
+/** The step without what it was to write. */
+export function withoutPayload(step: Step): Step {
+  return { ...step, network: undefined, file: undefined, service: undefined };
+}
