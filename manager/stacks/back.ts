@@ -5,15 +5,13 @@ import { isJob } from "../../proto/model/service-mode.ts";
 import { wholeServiceSpec } from "../../proto/model/objects.ts";
 import { Action, DeploymentState, type Step, StepKind, StepState } from "../../proto/model/stack.ts";
 import { wantsToRun } from "../../proto/model/task-state.ts";
-import { isPaused } from "../../proto/model/update-plan.ts";
 import { undoFile } from "../control/stack/files.ts";
 import { liveService } from "../control/stack/members.ts";
 import { restoreService } from "../control/stack/write-service.ts";
-import { resumed } from "../control/steer-update.ts";
 import { stopTask } from "../orchestrator/new-task.ts";
 import { finish, hasStopped, release, removeService } from "./remove.ts";
 import { countText, standingOf } from "./standing.ts";
-import { NoRoom, type Turn, attempt, current, mark, write } from "./turn.ts";
+import { NoRoom, type Turn, attempt, current, mark, resume } from "./turn.ts";
 
 export function goBack(turn: Turn): void {
   for (const step of turn.steps()) undoAtOnce(turn, step);
@@ -89,11 +87,9 @@ function watch(turn: Turn, step: Step): Partial<Step> {
   const standing = standingOf(tx, service);
   const { ready, wanted, failure, trouble } = standing;
   const count = countText(standing, service);
-  const { updateStatus: status } = service;
   tx.looked(wanted);
   // A task failed on the way back, and the next one of its slot runs: the old spec is not at fault.
-  if (isPaused(status) && ready === standing.fresh)
-    write(turn, () => tx.services.update({ ...service, updateStatus: resumed(status) }));
+  if (ready === standing.fresh) resume(turn, service);
   if (ready >= Math.min(wanted, step.runningBefore ?? wanted)) return { state: StepState.UNDONE, message: count };
   if (failure === undefined && !turn.isOverdue) return { message: trouble?.reason ?? "" };
   const why = (failure ?? trouble)?.reason ?? "the time is up";

@@ -9,8 +9,8 @@ import { applyStep } from "../control/stack/apply.ts";
 import { entering, failing } from "../control/stack/deployments.ts";
 import { liveService } from "../control/stack/members.ts";
 import { hasStopped } from "./remove.ts";
-import { type Failure, type Standing, countText, standingOf } from "./standing.ts";
-import { type Turn, attempt, conclude, current, mark } from "./turn.ts";
+import { type Failure, countText, standingOf } from "./standing.ts";
+import { type Turn, attempt, conclude, current, mark, resume } from "./turn.ts";
 
 /** `running`: all tasks do, but not yet for long enough. */
 type Verdict = { readonly kind: "steady" | "running" } | ({ readonly kind: "waiting" | "failed" } & Failure);
@@ -62,7 +62,10 @@ function watch(turn: Turn, step: Step): Verdict {
   if (service === undefined) return { kind: "failed", reason: "it was removed during the deploy" };
   const standing = standingOf(turn.tx, service);
   turn.tx.looked(standing.wanted);
-  const failure = (isKept ? undefined : updateFailure(step, { service, standing })) ?? standing.failure;
+  // An update takes a program that has done its work for one that ended too early.
+  const isWorkDone = standing.completed > 0 && standing.ready === standing.fresh;
+  const isResumed = isWorkDone && !isRollback(service.updateStatus) && resume(turn, service);
+  const failure = (isKept || isResumed ? undefined : updateFailure(step, service)) ?? standing.failure;
   if (failure !== undefined) return { kind: "failed", ...failure };
   const count = countText(standing, service);
   if (standing.ready < standing.wanted) {
@@ -71,21 +74,16 @@ function watch(turn: Turn, step: Step): Verdict {
     return { kind: "waiting", reason: reason === undefined ? count : `${count}; ${reason}`, taskId };
   }
   mark(turn, step, { state: StepState.DONE, message: count });
-  const isWatched = standing.steadyAtMs > turn.now || isUnderWay(service.updateStatus);
+  const isWatched = standing.steadyAtMs > turn.now || isResumed || isUnderWay(service.updateStatus);
   return { kind: isWatched && !isKept && !turn.isOverdue ? "running" : "steady" };
 }
 
 /** The service's own update has given up, or somebody has stopped it. */
-function updateFailure(
-  step: Step,
-  { service, standing }: { readonly service: WholeService; readonly standing: Standing },
-): Failure | undefined {
+function updateFailure(step: Step, service: WholeService): Failure | undefined {
   const { updateStatus: status } = service;
   if (status === undefined) return undefined;
   const isBack = service.specVersion !== step.specVersion && isRollback(status);
-  // An update takes a program that has done its work for one that ended too early.
-  const isStopped = isPaused(status) && standing.completed < standing.wanted;
-  if (!isBack && !isStopped) return undefined;
+  if (!isBack && !isPaused(status)) return undefined;
   const reason = status.reason || status.message;
   return { reason, taskId: /termination of task (\w+)/.exec(reason)?.[1] };
 }

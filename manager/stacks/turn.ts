@@ -2,10 +2,13 @@
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { SwarmError, errorText, isSwarmError } from "../../proto/base/errors.ts";
+import type { WholeService } from "../../proto/model/objects.ts";
 import { type Step, type WholeDeployment, withoutPayload } from "../../proto/model/stack.ts";
+import { isPaused } from "../../proto/model/update-plan.ts";
 import { equalValues } from "../control/equal.ts";
 import { stepsOf } from "../control/stack/deployments.ts";
 import type { Writer } from "../control/stack/write-service.ts";
+import { resumed } from "../control/steer-update.ts";
 import type { NewId } from "../pass.ts";
 import type { WriteTx } from "../store/tx.ts";
 
@@ -60,6 +63,13 @@ export function mark(turn: Turn, step: Step, change: Partial<Step>): void {
   const before = current(turn, step);
   const after = { ...withoutPayload(before), message: "", ...change };
   if (!equalValues(before, after)) write(turn, () => turn.tx.deploymentSteps.update(after));
+}
+
+/** Lets its update go on. False where that was not paused. */
+export function resume(turn: Turn, service: WholeService): boolean {
+  const { updateStatus: status } = service;
+  if (isPaused(status)) write(turn, () => turn.tx.services.update({ ...service, updateStatus: resumed(status) }));
+  return isPaused(status);
 }
 
 export function conclude(turn: Turn, deployment: WholeDeployment): void {

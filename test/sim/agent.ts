@@ -11,6 +11,7 @@ import {
 } from "../../proto/gen/dispatcher.ts";
 import { NodeDescription, type Task, TaskStatus } from "../../proto/gen/objects.ts";
 import { Resources } from "../../proto/gen/specs.ts";
+import { VERSION } from "../../proto/model/levels.ts";
 import { TaskState, isEnded, wantsToRun } from "../../proto/model/task-state.ts";
 import type { CallContext } from "../../proto/rpc/caller.ts";
 import type { Running } from "./machine.ts";
@@ -54,6 +55,7 @@ export function describe(nodeId: string): NodeDescription {
   return {
     ...NodeDescription.create(),
     hostname: nodeId,
+    engineVersion: VERSION,
     resources: Resources.create({ nanoCpus: 8e9, memoryBytes: 8e9 }),
   };
 }

@@ -1,6 +1,7 @@
 // `npm run sim -- SEED` replays one simulation and prints what happens in it. `npm run sim -- --seeds 1000 [--from 1]` runs many, on
 // every processor, and prints the first that fails; `--twice 5` runs every fifth one again and compares, `--regressions` begins
-// with those that once failed. `--scale` measures placing among thousands of nodes. What a run does depends on its seed alone.
+// with those that once failed. `--scale` measures placing among thousands of nodes. `--stacks` deploys stacks under the same
+// faults. What a run does depends on that and its seed alone.
 
 import { availableParallelism } from "node:os";
 import { fileURLToPath } from "node:url";
@@ -17,6 +18,7 @@ interface Job {
   readonly seeds: readonly number[];
   /** Every so many seeds are run a second time, which must give the same run; 0: none. */
   readonly twice: number;
+  readonly stacks: boolean;
 }
 
 interface Report {
@@ -30,16 +32,16 @@ const PROGRESS_EVERY = 100;
 /** What three semi-spaces of --max-semi-space-size=8, which deploy/bin/tsswarmd has, come to. */
 const YOUNG_MB = 24;
 
-async function runOne(seed: number, { twice }: Pick<Job, "twice">): Promise<Report> {
-  const outcome = await simulate({ seed });
+async function runOne(seed: number, { twice, stacks }: Job): Promise<Report> {
+  const outcome = await simulate({ seed, stacks });
   if (twice === 0 || seed % twice !== 0 || outcome.violation !== undefined) return { seed, outcome };
-  const again = await simulate({ seed });
+  const again = await simulate({ seed, stacks });
   const isSame = again.hash === outcome.hash && again.events === outcome.events;
   return { seed, outcome: isSame ? outcome : { ...outcome, violation: "the same seed gives another run" } };
 }
 
-async function work({ seeds, twice }: Job): Promise<void> {
-  for (const seed of seeds) defined(parentPort, "the parent").postMessage(await runOne(seed, { twice }));
+async function work(job: Job): Promise<void> {
+  for (const seed of job.seeds) defined(parentPort, "the parent").postMessage(await runOne(seed, job));
 }
 
 /** Runs the seeds on several threads. The failed ones, lowest first; it stops soon after the first. */
@@ -69,20 +71,20 @@ async function many(job: Job): Promise<readonly Report[]> {
   return failed.sort((a, b) => a.seed - b.seed);
 }
 
-async function replay(seed: number): Promise<boolean> {
-  const outcome = await simulate({ seed, onTrace: (line) => console.log(line) });
+async function replay(seed: number, stacks: boolean): Promise<boolean> {
+  const outcome = await simulate({ seed, stacks, onTrace: (line) => console.log(line) });
   const { violation, ...rest } = outcome;
   console.log(JSON.stringify(rest));
   console.log(violation === undefined ? `seed ${seed}: everything held` : `seed ${seed} FAILED: ${violation}`);
   return violation === undefined;
 }
 
-async function show({ seed, outcome }: Report): Promise<void> {
+async function show({ seed, outcome }: Report, stacks: boolean): Promise<void> {
   const lines: string[] = [];
-  await simulate({ seed, onTrace: (line) => lines.push(line) });
+  await simulate({ seed, stacks, onTrace: (line) => lines.push(line) });
   console.log(`seed ${seed} FAILED: ${outcome.violation ?? ""}`);
   console.log(lines.slice(-LINES_SHOWN).join("\n"));
-  console.log(`all of it: npm run sim -- ${seed}`);
+  console.log(`all of it: npm run sim -- ${stacks ? "--stacks " : ""}${seed}`);
 }
 
 /** In a thread with the heap of a daemon. */
@@ -107,6 +109,7 @@ async function main(): Promise<boolean> {
       from: { type: "string", default: "1" },
       twice: { type: "string", default: "0" },
       regressions: { type: "boolean", default: false },
+      stacks: { type: "boolean", default: false },
       scale: { type: "boolean", default: false },
     },
   });
@@ -116,13 +119,13 @@ async function main(): Promise<boolean> {
     throw new RangeError("one seed is replayed, or --seeds many are run");
   if (values.seeds === undefined) {
     if (values.regressions) throw new RangeError("--regressions go with --seeds");
-    return replay(wholeNumber("the seed", seed));
+    return replay(wholeNumber("the seed", seed), values.stacks);
   }
   const from = wholeNumber("--from", values.from);
   const drawn = Array.from({ length: wholeNumber("--seeds", values.seeds, 1) }, (_, place) => from + place);
   const seeds = [...new Set([...(values.regressions ? REGRESSIONS : []), ...drawn])];
-  const [first] = await many({ seeds, twice: wholeNumber("--twice", values.twice) });
-  if (first !== undefined) await show(first);
+  const [first] = await many({ seeds, stacks: values.stacks, twice: wholeNumber("--twice", values.twice) });
+  if (first !== undefined) await show(first, values.stacks);
   return first === undefined;
 }
 

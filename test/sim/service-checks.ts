@@ -105,6 +105,7 @@ export function restProblem(view: ReadTx, service: WholeService): string | undef
   const { name } = spec;
   if (pendingDelete) return `service ${name} is not removed`;
   if (isUnderWay(updateStatus)) return `the update of ${name} has not ended: ${updateStatus.message}`;
+  if (service.jobStatus?.halted === true) return undefined;
   const tasks = view.tasks.byService(service.id);
   const completed = tasks.filter((task) => isOfNewestRun(task, service) && isDone(task));
   switch (spec.mode.$case) {

@@ -21,6 +21,7 @@ import { People } from "./people.ts";
 import { Network, type NetworkState } from "./network.ts";
 import type { SimProcess } from "./process.ts";
 import { Registers, swapModel } from "./registers.ts";
+import { Releases } from "./releases.ts";
 import { Scheduler } from "./scheduler.ts";
 import { ServiceChecks, restProblem } from "./service-checks.ts";
 import { WORKERS, createBallast, createWorkers } from "./work.ts";
@@ -57,6 +58,8 @@ export interface Outcome {
 
 export interface SimulationOptions {
   readonly seed: number;
+  /** Stacks are deployed, in place of what people do otherwise. */
+  readonly stacks?: boolean;
   /** Each line of what happens, as it does. */
   readonly onTrace?: (line: string) => void;
 }
@@ -75,6 +78,7 @@ class Simulation {
   readonly #registers: Registers;
   readonly #serviceChecks = new ServiceChecks();
   readonly #people: People;
+  readonly #releases: Releases | undefined;
   readonly #agents: SimAgent[] = [];
   readonly #machines: Machine[] = [];
   readonly #admin: Admin;
@@ -103,6 +107,7 @@ class Simulation {
       },
     });
     this.#people = new People(this.#fork());
+    this.#releases = options.stacks === true ? new Releases(this.#fork(), trace) : undefined;
     this.#registers = new Registers({ count: 3, random: this.#fork(), trace });
     this.#makeMachines();
     const after = (ms: number, action: () => void): (() => void) => this.#scheduler.after(ms, action);
@@ -136,7 +141,8 @@ class Simulation {
 
   async #play(): Promise<void> {
     await this.#form();
-    const clients = this.#random.int(1, 7);
+    const releases = this.#releases;
+    const clients = releases === undefined ? this.#random.int(1, 7) : 0;
     const pauseMs = 20 + this.#random.float() ** 2 * 300;
     for (let client = 0; client < clients; client += 1) this.#client(pauseMs);
     this.#startAgents();
@@ -151,7 +157,7 @@ class Simulation {
       after: (ms, action) => this.#scheduler.after(ms, action),
     });
     nemesis.start();
-    await this.#until(this.#random.int(5_000, 20_000), () => false);
+    await this.#until(releases === undefined ? this.#random.int(5_000, 20_000) : Releases.FAULTS_MS, () => false);
     this.#trace("the faults stop");
     nemesis.end();
     this.#isFaulty = false;
@@ -159,6 +165,8 @@ class Simulation {
     this.#checks.check(isLed, () => `no leader within ${LEADER_MS} ms after the faults stopped`);
     await this.#until(2_000, () => false);
     this.#isWorking = false;
+    const isDeployed = (): boolean => releases?.isOver(this.#admin.leader()?.store.view()) ?? true;
+    this.#checks.check(await this.#until(Releases.END_MS, isDeployed), () => "a deploy does not end");
     await this.#mend();
     await this.#rest();
     await this.#judge();
@@ -320,7 +328,7 @@ class Simulation {
       snapshotEvery: (this.#ballast > 0 ? 60 : 5) + Math.round(random.float() ** 2 * 60),
       keptEntries: random.int(0, 30),
       // A record takes half a segment at most: the largest change of these clusters is a few KiB.
-      segmentBytes: 1_024 * (this.#ballast > 0 ? 256 : random.int(16, 64)),
+      segmentBytes: 1_024 * (this.#ballast > 0 || this.#releases !== undefined ? 256 : random.int(16, 64)),
       fill: async (store: Store) => {
         await this.#registers.create(store);
         await createMachines(store, this.#machines);
@@ -347,6 +355,7 @@ class Simulation {
   #onWrite(store: Store): void {
     try {
       checkAlways(store.view());
+      this.#releases?.look(store.view());
       const problem = this.#serviceChecks.look(store.view());
       this.#checks.check(problem === undefined, () => problem ?? "");
     } catch (error) {
@@ -413,7 +422,7 @@ class Simulation {
         clusterId: CLUSTER,
         nowMs: () => this.#scheduler.nowMs,
         leader: () => this.#admin.leader(),
-        mayFail: () => this.#isFaulty,
+        mayFail: () => this.#isFaulty && this.#releases === undefined,
         slowness: random.float() < 0.5 ? 0 : random.float() * 0.8,
       });
       this.#agents.push(agent);
@@ -439,7 +448,7 @@ class Simulation {
       this.#scheduler.after(500 + random.float() * 2_500, () => {
         if (!this.#isFaulty) return;
         const leader = this.#admin.leader();
-        if (leader !== undefined) leader.process.run(() => void this.#people.act(leader.store));
+        leader?.process.run(() => void (this.#releases?.deploy(leader) ?? this.#people.act(leader.store)));
         next();
       });
     };

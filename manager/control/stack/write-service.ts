@@ -103,7 +103,7 @@ function put({ tx, deployment, newId }: Writer, service: WholeService, action: s
   const isSame = equalValues(before?.spec, service.spec);
   const revised = isSame ? service : addRevision(tx, service, { id: newId(), author: deployment.author, action });
   if (before === undefined) tx.services.create(revised);
-  else tx.services.update(revised);
+  else tx.services.update(withoutOldPorts(revised, before.spec));
 }
 
 /** From those services that the deployment is still going to change or remove. */
@@ -117,16 +117,20 @@ function takePorts(writer: Writer, { id, spec }: WholeService, isToCome: (step: 
     const same = wanted.get(printPort(port));
     return same === undefined || !(isIngressPort(same) || isIngressPort(port));
   };
-  const without = <T extends { readonly ports: readonly PortConfig[] }>(endpoint: T): T => ({
-    ...endpoint,
-    ports: endpoint.ports.filter(stays),
-  });
   for (const step of tx.deploymentSteps.byDeployment(deployment.id)) {
     const other = step.action !== Action.KEEP && isToCome(step) ? liveService(tx, step.objectId) : undefined;
     if (other === undefined || other.id === id || other.spec.endpoint.ports.every(stays)) continue;
     tx.deploymentSteps.update(remembering(tx, step));
-    const changed = withSpec(other, { ...other.spec, endpoint: without(other.spec.endpoint) });
-    const endpoint = other.endpoint === undefined ? undefined : without(other.endpoint);
-    put(writer, { ...changed, endpoint }, `port moved to ${spec.name}`);
+    const endpoint = { ...other.spec.endpoint, ports: other.spec.endpoint.ports.filter(stays) };
+    put(writer, withSpec(other, { ...other.spec, endpoint }), `port moved to ${spec.name}`);
   }
+}
+
+/** Ports that it no longer asks for are free for the next step, which comes before the allocator's turn. */
+function withoutOldPorts(service: WholeService, before: WholeServiceSpec): WholeService {
+  const { endpoint, spec } = service;
+  if (endpoint === undefined) return service;
+  const old = new Set(before.endpoint.ports.map(printPort));
+  for (const port of spec.endpoint.ports) old.delete(printPort(port));
+  return { ...service, endpoint: { ...endpoint, ports: endpoint.ports.filter((port) => !old.has(printPort(port))) } };
 }
