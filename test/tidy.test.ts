@@ -89,6 +89,13 @@ const LAYERS: readonly Layer[] = [
     forbidden: PURE,
   })),
   {
+    name: "manager/stacks",
+    files: /^manager\/stacks\//,
+    may: /^(manager\/(store|placement|orchestrator|control)\/|manager\/pass\.ts$|proto\/(model|base|gen)\/)/,
+    packages: NONE,
+    forbidden: PURE,
+  },
+  {
     name: "manager/control",
     files: /^manager\/control\//,
     may: /^(manager\/(store|placement|addresses)\/|proto\/)/,

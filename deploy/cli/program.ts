@@ -51,6 +51,12 @@ export const NOUNS: readonly Noun[] = [
     load: async () => (await import("./files/files.ts")).fileVerbs("config"),
   },
   {
+    name: "stack",
+    group: MANAGEMENT,
+    description: "Manage applications that are deployed from Compose files",
+    load: async () => (await import("./stack/stack.ts")).addStack,
+  },
+  {
     name: "capsule",
     group: MANAGEMENT,
     description: "Show what is left of tasks that have ended",

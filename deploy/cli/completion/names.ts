@@ -3,6 +3,7 @@
 
 import { abortable } from "../../../proto/base/abort.ts";
 import { FileKind } from "../../../proto/gen/files.ts";
+import { STACK_LABEL } from "../../../proto/model/stack.ts";
 import { taskName } from "../../../proto/model/task-name.ts";
 import { gather } from "../../../proto/rpc/pages.ts";
 import type { Listed } from "../container/ps.ts";
@@ -31,6 +32,10 @@ const KINDS: Readonly<Record<string, Ask>> = {
   service: async (context, signal) => {
     const { services } = await gather((await context.control()).listServices(ALL, { signal }));
     return services.map(({ service }) => service?.spec?.name);
+  },
+  stack: async (context, signal) => {
+    const { services } = await gather((await context.control()).listServices(ALL, { signal }));
+    return services.map(({ service }) => service?.spec?.labels[STACK_LABEL]);
   },
   task: async (context, signal) => {
     const filters = [{ key: "desired-state", values: ["running"] }];

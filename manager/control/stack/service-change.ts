@@ -6,6 +6,7 @@ import type { WholeService, WholeServiceSpec } from "../../../proto/model/object
 import { modeOf } from "../../../proto/model/service-mode.ts";
 import { specDifferences } from "../../../proto/model/spec-diff.ts";
 import { Action } from "../../../proto/model/stack.ts";
+import { wantsToRun } from "../../../proto/model/task-state.ts";
 import { isPaused, isUnderWay } from "../../../proto/model/update-plan.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { equalValues } from "../equal.ts";
@@ -42,8 +43,13 @@ export function changeOf(draft: Draft, asked: Ordered): ServiceChange {
   if (before === undefined) return { ...change, action: Action.CREATE };
   if (!equalValues(before.spec, stored))
     return { ...change, action: Action.UPDATE, differences: differencesOf(view, before, stored) };
-  if (!isPaused(before.updateStatus) && !isUnderWay(before.updateStatus)) return { ...change, action: Action.KEEP };
+  if (!isHalfUpdated(draft.real, before)) return { ...change, action: Action.KEEP };
   return { ...change, action: Action.UPDATE, differences: ["its unfinished update goes on"] };
+}
+
+function isHalfUpdated(view: ReadTx, { id, specVersion, updateStatus }: WholeService): boolean {
+  if (!isUnderWay(updateStatus)) return isPaused(updateStatus);
+  return view.tasks.byService(id).some((task) => wantsToRun(task.desiredState) && task.specVersion !== specVersion);
 }
 
 export function differencesOf(view: ReadTx, before: WholeService, spec: WholeServiceSpec): readonly string[] {

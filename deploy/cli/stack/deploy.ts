@@ -1,0 +1,58 @@
+// `tsswarm stack deploy` and `stack diff`: compose files go to the managers, which plan and do the rest.
+
+import { plainText } from "../../../proto/base/plain-text.ts";
+import { systemRandom } from "../../../proto/base/random.ts";
+import type { DeployOptions, PlannedStep, StackSpec } from "../../../proto/gen/stacks.ts";
+import { newId } from "../../../proto/model/ids.ts";
+import { Action } from "../../../proto/model/stack.ts";
+import { gather } from "../../../proto/rpc/pages.ts";
+import { stackMessages } from "../../../proto/rpc/stack-messages.ts";
+import { type Context, print, warn } from "../context.ts";
+import type { Flags } from "./deploy-flags.ts";
+import { readStack } from "./files.ts";
+import { followDeployment } from "./follow.ts";
+import { shareLogins, withDigests } from "./images.ts";
+import { persisting } from "./persist.ts";
+import { planLines, planSummary } from "./report.ts";
+
+export async function deploy(context: Context, name: string, flags: Flags): Promise<void> {
+  if (flags.plan === true) return showPlan(context, name, flags);
+  const stack = await prepare(context, name, flags);
+  const { prune = false, timeout: timeoutMs = 0 } = flags;
+  const requestId = newId(systemRandom);
+  if (flags.withRegistryAuth === true) await shareLogins(context, stack);
+  await send(context, stack, { requestId, prune, timeoutMs, noRollback: flags.rollback === false });
+  await followDeployment(context, { stack: name, requestId }, flags);
+}
+
+async function showPlan(context: Context, name: string, flags: Flags): Promise<void> {
+  const steps = await plan(context, name, flags);
+  print(context, plainText([...planLines(steps), "", planSummary(steps)].join("\n")));
+}
+
+export async function showDifferences(context: Context, name: string, flags: Flags): Promise<void> {
+  const changes = (await plan(context, name, flags)).filter(({ action }) => action !== Action.KEEP);
+  for (const line of planLines(changes.map((step) => ({ ...step, after: [] })))) print(context, plainText(line));
+  if (changes.length > 0 && flags.exitCode === true) context.exit(2);
+}
+
+async function plan(context: Context, name: string, flags: Flags): Promise<readonly PlannedStep[]> {
+  return send(context, await prepare(context, name, flags), { prune: flags.prune === true, dryRun: true });
+}
+
+async function prepare(context: Context, name: string, flags: Flags): Promise<StackSpec> {
+  return withDigests(context, await readStack(context, name, flags), flags.resolveImage);
+}
+
+async function send(
+  context: Context,
+  stack: StackSpec,
+  options: Partial<DeployOptions>,
+): Promise<readonly PlannedStep[]> {
+  const control = await context.control();
+  const { steps, warnings } = await persisting(context, () =>
+    gather(control.deployStack(stackMessages(stack, options), { signal: context.signal })),
+  );
+  for (const warning of warnings) warn(context, warning);
+  return steps;
+}

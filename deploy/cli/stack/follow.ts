@@ -1,0 +1,82 @@
+// Shows what the managers do with a deployment, whichever of them leads. It only looks on: leaving changes nothing.
+
+import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
+import { plainText } from "../../../proto/base/plain-text.ts";
+import type { Deployment, DeploymentStep, StackRequest } from "../../../proto/gen/stacks.ts";
+import { Action, DeploymentState, hasEnded } from "../../../proto/model/stack.ts";
+import { type Context, print, warn } from "../context.ts";
+import { persisting } from "./persist.ts";
+import { actionLines, failureText, stepLines } from "./report.ts";
+
+const OUTPUT_LINES = 10;
+
+export interface FollowOptions {
+  readonly quiet?: boolean;
+  /** Says what will be done, and does not wait for it. */
+  readonly detach?: boolean;
+}
+
+/** Until its end. Sets the exit status, and says why, where that is no success. */
+export async function followDeployment(context: Context, request: StackRequest, options: FollowOptions): Promise<void> {
+  const { deployment, isChange } = await showSteps(context, request, options);
+  if (options.detach === true) return;
+  if (deployment.state !== DeploymentState.COMPLETE) {
+    await showOutput(context, deployment.failedTaskId);
+    warn(context, failureText(deployment));
+    context.exit(1);
+  } else if (!deployment.isRemoval && options.quiet !== true)
+    print(context, `Stack ${deployment.stack} is ${isChange ? "deployed" : "up to date"}`);
+}
+
+export async function showSteps(
+  context: Context,
+  { stack, requestId }: StackRequest,
+  { quiet = false, detach = false }: FollowOptions,
+): Promise<{ readonly deployment: Deployment; readonly isChange: boolean }> {
+  const control = await context.control();
+  const known = new Map<string, DeploymentStep>();
+  let last: Deployment | undefined;
+  const watch = async (heard: () => void): Promise<Deployment> => {
+    const request = { stack, requestId: last?.requestId ?? requestId };
+    for await (const { steps, deployment } of control.watchDeployment(request, { signal: context.signal })) {
+      heard();
+      for (const step of steps) {
+        const lines = detach ? actionLines(step) : stepLines(step, { before: known.get(step.id), quiet });
+        for (const line of lines) print(context, plainText(line));
+        known.set(step.id, step);
+      }
+      if (deployment === undefined) continue;
+      if (detach || hasEnded(deployment)) return deployment;
+      if (deployment.state === DeploymentState.ROLLING_BACK && last?.state !== deployment.state && !quiet)
+        print(context, plainText(`Failed: ${deployment.reason}`));
+      last = deployment;
+    }
+    throw new SwarmError("Unavailable", "the manager stopped answering");
+  };
+  try {
+    const deployment = await persisting(context, watch);
+    return { deployment, isChange: known.values().some(({ action }) => action !== Action.KEEP) };
+  } catch (error) {
+    if (last !== undefined) warn(context, `The managers carry on: "tsswarm stack wait ${stack}" shows how it ends.`);
+    throw error;
+  }
+}
+
+/** The last lines that a failed task wrote: its service may be gone by now, and its logs with it. */
+async function showOutput(context: Context, task: string): Promise<void> {
+  if (task === "") return;
+  const control = await context.control();
+  const request = { task, service: "", nodeRef: "", withLog: true };
+  try {
+    for await (const { capsules } of control.capsules(request, { signal: context.signal })) {
+      const capsule = capsules[0]?.capsule;
+      if (capsule === undefined || capsule.log.length === 0) continue;
+      warn(context, `Last output of task ${capsule.taskName} (${task}):`);
+      for (const { data } of capsule.log.slice(-OUTPUT_LINES)) warn(context, `  ${Buffer.from(data).toString()}`);
+      return;
+    }
+  } catch (error) {
+    // The reason is told without it.
+    if (!isSwarmError(error)) throw error;
+  }
+}

@@ -1,0 +1,39 @@
+// The images of a stack before it is sent: their digests, as --resolve-image says, and the logins that nodes need for them.
+
+import type { StackService, StackSpec } from "../../../proto/gen/stacks.ts";
+import { registryOfImage } from "../../../proto/model/image-reference.ts";
+import type { Context } from "../context.ts";
+import { shareLogin } from "../registry/cluster-logins.ts";
+import { type Pinned, pinnedImage, withPinned } from "../service/pinned-image.ts";
+import { servicesOf } from "./lists.ts";
+
+const LOOKUPS_AT_ONCE = 8;
+
+/** A service whose image is not looked up, or not found, keeps the digest that it has for that name: a registry that is down restarts nothing. */
+export async function withDigests(context: Context, stack: StackSpec, mode: string): Promise<StackSpec> {
+  if (mode === "never") return stack;
+  const deployed = mode === "changed" ? await servicesOf(context, stack.name) : [];
+  const before = new Map(deployed.map(({ service }) => [service?.spec?.name, imageOf({ spec: service?.spec })]));
+  const isAsked = (service: StackService): boolean => before.get(service.spec?.name) !== imageOf(service);
+  const images = new Set(stack.services.filter(isAsked).map(imageOf)).values();
+  const found = new Map<string, Pinned>();
+  const lookUp = async (): Promise<void> => {
+    for (const image of images) found.set(image, await pinnedImage(context, image, {}));
+  };
+  await Promise.all(Array.from({ length: LOOKUPS_AT_ONCE }, lookUp));
+  const services = stack.services.map((service) => {
+    const pinned = isAsked(service) ? found.get(imageOf(service)) : undefined;
+    if (service.spec === undefined || pinned === undefined || pinned.imageDigest === "") return service;
+    return { ...service, spec: withPinned(service.spec, pinned) };
+  });
+  return { ...stack, services };
+}
+
+export async function shareLogins(context: Context, { services }: StackSpec): Promise<void> {
+  const byRegistry = new Map(services.map(imageOf).map((image) => [registryOfImage(image), image]));
+  for (const image of byRegistry.values()) await shareLogin(context, image);
+}
+
+function imageOf({ spec }: Pick<StackService, "spec">): string {
+  return spec?.task?.container?.image ?? "";
+}

@@ -1,0 +1,61 @@
+// `tsswarm stack ls`, `ps` and `services`. A stack is what bears its label, whoever deployed it.
+
+import { SwarmError } from "../../../proto/base/errors.ts";
+import type { ServiceWithCounts } from "../../../proto/gen/control.ts";
+import type { Task } from "../../../proto/gen/objects.ts";
+import { STACK_LABEL } from "../../../proto/model/stack.ts";
+import { gather } from "../../../proto/rpc/pages.ts";
+import { type Context, warn } from "../context.ts";
+import { type Columns, type ListOptions, formatList } from "../format/list.ts";
+import { filtersOf } from "../options.ts";
+import { printServices } from "../service/ls.ts";
+import { FILTER_VALUES_MAX, type TaskListOptions, printTasks } from "../service/tasks.ts";
+
+const COLUMNS: Columns = [
+  ["NAME", "Name"],
+  ["SERVICES", "Services"],
+];
+
+export async function listStacks(context: Context, options: ListOptions): Promise<void> {
+  const services = await labelled(context, STACK_LABEL);
+  const stacks = Map.groupBy(services, ({ service }) => service?.spec?.labels[STACK_LABEL] ?? "");
+  const rows = [...stacks].map(([name, { length }]) => ({ Name: name, Services: String(length) }));
+  rows.sort((a, b) => a.Name.localeCompare(b.Name, "en", { numeric: true }));
+  context.stdout.write(formatList({ rows, columns: COLUMNS, id: "Name" }, options));
+}
+
+export async function listStackServices(context: Context, stack: string, options: TaskListOptions): Promise<void> {
+  const services = await servicesOf(context, stack, options.filter);
+  if (services.length === 0) warn(context, `Nothing found in stack: ${stack}`);
+  else printServices(context, services, options);
+}
+
+export async function listStackTasks(context: Context, stack: string, options: TaskListOptions): Promise<void> {
+  const control = await context.control();
+  const ids = (await servicesOf(context, stack)).map(({ service }) => service?.id ?? "");
+  let tasks: readonly Task[] = [];
+  while (ids.length > 0) {
+    const filters = [...filtersOf(options.filter), { key: "service", values: ids.splice(0, FILTER_VALUES_MAX) }];
+    tasks = tasks.concat((await gather(control.listTasks({ filters }, { signal: context.signal }))).tasks);
+  }
+  if (tasks.length === 0) throw new SwarmError("NotFound", `nothing found in stack: ${stack}`);
+  await printTasks(context, tasks, options);
+}
+
+export function servicesOf(
+  context: Context,
+  stack: string,
+  filter?: readonly string[],
+): Promise<readonly ServiceWithCounts[]> {
+  return labelled(context, `${STACK_LABEL}=${stack}`, filter);
+}
+
+async function labelled(
+  context: Context,
+  label: string,
+  filter?: readonly string[],
+): Promise<readonly ServiceWithCounts[]> {
+  const control = await context.control();
+  const filters = [...filtersOf(filter), { key: "label", values: [label] }];
+  return (await gather(control.listServices({ filters }, { signal: context.signal }))).services;
+}

@@ -1,0 +1,25 @@
+// Calls about stacks outlast an election or a restart of the daemon: they carry an id, so making one again does no harm.
+
+import { setTimeout as sleep } from "node:timers/promises";
+import { isSwarmError } from "../../../proto/base/errors.ts";
+import type { Context } from "../context.ts";
+
+const PATIENCE_MS = 60_000;
+const PAUSE_MS = 250;
+
+/** `heard`: an answer has come, and the patience begins anew. A daemon that never answered is not waited for. */
+export async function persisting<T>(context: Context, call: (heard: () => void) => Promise<T>): Promise<T> {
+  const contact: { wasMade: boolean; lostAt?: number | undefined } = { wasMade: false };
+  for (;;) {
+    try {
+      return await call(() => Object.assign(contact, { wasMade: true, lostAt: undefined }));
+    } catch (error) {
+      if (!isSwarmError(error, "Unavailable", "Internal")) throw error;
+      contact.wasMade ||= error.details["from"] === "daemon";
+      contact.lostAt ??= context.now();
+      if (!contact.wasMade || context.now() - contact.lostAt >= PATIENCE_MS) throw error;
+      await sleep(PAUSE_MS);
+      context.signal.throwIfAborted();
+    }
+  }
+}

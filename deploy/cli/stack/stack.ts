@@ -1,0 +1,74 @@
+// `tsswarm stack`: whole applications from compose files. Each verb loads what it needs: `stack config` speaks to no daemon.
+
+import type { Command } from "commander";
+import type { Context } from "../context.ts";
+import { FORMAT_HELP, collectFilter } from "../options.ts";
+import type { TaskListOptions } from "../service/tasks.ts";
+import { addConfig } from "./config.ts";
+import { addDeploy } from "./deploy-flags.ts";
+
+const FILTER_HELP = "Filter output based on conditions provided";
+
+export function addStack(command: Command, context: Context): void {
+  addDeploy(command, context);
+  addConfig(command, context);
+
+  command
+    .command("ls")
+    .alias("list")
+    .description("List stacks")
+    .option("--format <string>", FORMAT_HELP)
+    .action(async (options: { format?: string }) => (await import("./lists.ts")).listStacks(context, options));
+
+  command
+    .command("ps")
+    .description("List the tasks in the stack")
+    .option("-f, --filter <filter>", `${FILTER_HELP} (id, name, node, desired-state)`, collectFilter)
+    .option("--format <string>", FORMAT_HELP)
+    .option("--no-resolve", "Do not map IDs to Names")
+    .option("--no-trunc", "Do not truncate output")
+    .option("-q, --quiet", "Only display task IDs")
+    .argument("<stack>")
+    .action(async (stack: string, options: TaskListOptions) =>
+      (await import("./lists.ts")).listStackTasks(context, stack, options),
+    );
+
+  command
+    .command("services")
+    .description("List the services in the stack")
+    .option("-f, --filter <filter>", `${FILTER_HELP} (id, label, mode, name)`, collectFilter)
+    .option("--format <string>", FORMAT_HELP)
+    .option("-q, --quiet", "Only display IDs")
+    .argument("<stack>")
+    .action(async (stack: string, options: TaskListOptions) =>
+      (await import("./lists.ts")).listStackServices(context, stack, options),
+    );
+
+  command
+    .command("rm")
+    .aliases(["remove", "down"])
+    .description("Remove one or more stacks")
+    .option("-d, --detach", "Do not wait for stack removal")
+    .argument("<stack...>")
+    .action(async (stacks: readonly string[], options: { detach?: boolean }) =>
+      (await import("./stop.ts")).removeStacks(context, stacks, options),
+    );
+
+  command
+    .command("wait")
+    .description("Wait for the latest deploy or removal of a stack, and exit with its status")
+    .option("-q, --quiet", "Suppress progress output")
+    .argument("<stack>")
+    .action(async (stack: string, options: { quiet?: boolean }) =>
+      (await import("./follow.ts")).followDeployment(context, { stack, requestId: "" }, options),
+    );
+
+  command
+    .command("cancel")
+    .description("Stop a deploy that is under way, and roll it back")
+    .option("-d, --detach", "Do not wait for the rollback")
+    .argument("<stack>")
+    .action(async (stack: string, options: { detach?: boolean }) =>
+      (await import("./stop.ts")).cancelDeploy(context, stack, options),
+    );
+}

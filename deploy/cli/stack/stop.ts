@@ -1,0 +1,36 @@
+// `tsswarm stack rm` and `stack cancel`.
+
+import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
+import { systemRandom } from "../../../proto/base/random.ts";
+import { newId } from "../../../proto/model/ids.ts";
+import { DeploymentState } from "../../../proto/model/stack.ts";
+import { type Context, print, warn } from "../context.ts";
+import { forEachRef } from "../refs.ts";
+import { type FollowOptions, followDeployment, showSteps } from "./follow.ts";
+import { persisting } from "./persist.ts";
+import { failureText } from "./report.ts";
+
+export async function removeStacks(context: Context, stacks: readonly string[], options: FollowOptions): Promise<void> {
+  const control = await context.control();
+  await forEachRef(context, stacks, async (stack) => {
+    const request = { stack, requestId: newId(systemRandom) };
+    try {
+      await persisting(context, () => control.removeStack(request, { signal: context.signal }));
+    } catch (error) {
+      if (!isSwarmError(error, "NotFound")) throw error;
+      warn(context, `Nothing found in stack: ${stack}`);
+      return;
+    }
+    await followDeployment(context, request, options);
+  });
+}
+
+export async function cancelDeploy(context: Context, stack: string, options: FollowOptions): Promise<void> {
+  const control = await context.control();
+  const { requestId } = await control.cancelDeployment({ stack, requestId: "" }, { signal: context.signal });
+  if (options.detach === true) return;
+  const { deployment } = await showSteps(context, { stack, requestId }, {});
+  if (deployment.state !== DeploymentState.ROLLED_BACK)
+    throw new SwarmError("FailedPrecondition", failureText(deployment));
+  print(context, `Stack ${stack} is rolled back`);
+}
