@@ -288,12 +288,12 @@ export class ReplicatedLogLoop {
 
   /**
    * A certificate says what a node was when it was made. So while somebody leads, members alone are heard, and that leader: this log may be
-   * older than it.
+   * older than it. A silent leader counts as none, for a learner stands in no election and would never forget it.
    */
   #hears(id: RaftId): boolean {
     if (this.peers.isMember(id)) return true;
-    const { leader } = this.node.basicStatus();
-    return leader === 0 || leader === id;
+    const { leader, role } = this.node.basicStatus();
+    return role !== "leader" && (leader === id || !this.peers.isReachable(leader, { byAnswers: true }));
   }
 
   #check(error: StepError | null, message: Message): void {

@@ -16,4 +16,6 @@ export const REGRESSIONS: readonly number[] = [
   1576,
   // A successor that ran was to move on before the task that it had followed was stopped.
   1934,
+  // A new manager whose first leader died before it had sent the membership heard no later one.
+  172,
 ];

@@ -310,3 +310,14 @@ test("proposals that no majority stores are given up in time, and nothing is tak
     );
     assert.equal(await group.write(group.lead()), "committed");
   }));
+
+test("a new member whose leader dies before it has sent anything hears the next one", () =>
+  withGroup({ members: 3, seed: 16 }, async (group) => {
+    const first = group.lead().self.raftId;
+    const learner = await group.joinAsLearner(4);
+    group.network.cut(learner.self.raftId, first);
+    await group.settle(group.clock.sleep(500, group.never));
+    assert.deepEqual(learner.log.members(), []);
+    group.kill(first);
+    await group.until("it knows the others", () => learner.log.members().length === 4);
+  }));
