@@ -4,7 +4,8 @@
 import { dirname, join } from "node:path";
 import { ORIGIN, mapNamed, placeOf, refusal } from "../place.ts";
 import { type Reading, absolutePath } from "../reading.ts";
-import { LATEST_VERSION, readModel } from "../schema/model.ts";
+import { readModel } from "../schema/model.ts";
+import { LATEST_VERSION } from "../schema/version.ts";
 import type { Include, Model, Service } from "../types.ts";
 import { settleEnvironments, withEnvFiles } from "./environment.ts";
 import { resolveExtends } from "./extends.ts";

@@ -58,6 +58,8 @@ const RULES: Readonly<Record<Dialect, Readonly<Record<string, Rule>>>> = {
     "configs.*": replaced,
     "services.*.networks.*.aliases": replaced,
     "services.*.labels.*": replaced,
+    "services.*.build.labels.*": replaced,
+    "services.*.sysctls.*": replaced,
     "services.*.deploy.labels.*": replaced,
     "services.*.logging.options.*": replaced,
     "services.*.ports": sorted<Port>(
@@ -86,7 +88,7 @@ function unlessEmpty({ base, over = "" }: Pair): unknown {
 
 export function mergeModels({ base, over }: { readonly base: Model; readonly over: Model }, dialect: Dialect): Model {
   const { services, networks, volumes, secrets, configs } = over;
-  const taken = dialect === "stack" ? { services, networks, volumes, secrets, configs } : over;
+  const taken = dialect === "stack" ? { services, networks, volumes, secrets, configs, [ORIGIN]: over[ORIGIN] } : over;
   return merge({ base, over: taken }, { path: "", dialect }) as Model;
 }
 

@@ -48,11 +48,9 @@ export function orNull<T>(read: Reader<T>): Reader<T | undefined> {
 }
 
 function child({ path, reading }: Field, key: string, node: Node): Field {
-  const field = { node, path: [...path, key], reading };
   if (path.length > DEPTH_MAX) throw refusal(node.at, `values are nested more than ${DEPTH_MAX} deep`);
   reading.spend(node.at, 1);
-  if (node.at.tag !== undefined) needCompose(field);
-  return field;
+  return { node, path: [...path, key], reading };
 }
 
 /** The value of one key, unread; undefined where there is none. */

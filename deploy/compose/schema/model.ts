@@ -3,21 +3,12 @@
 
 import { type Named, isMapping, refusal } from "../place.ts";
 import type { Dependency, Model, Service } from "../types.ts";
-import { type Field, composeOnly, extension, fields, list, needCompose, objects } from "./field.ts";
+import { type Field, composeOnly, extension, fields, list, named, objects } from "./field.ts";
 import { config, network, secret, volume } from "./resources.ts";
 import { shortFor } from "./service-forms.ts";
 import { service } from "./service.ts";
 import { anything, text, textOrTexts } from "./values.ts";
-
-/** The newest that `docker stack` knows, and what a file without a version has. */
-export const LATEST_VERSION = "3.13";
-
-function version(field: Field): string {
-  const written = text(field);
-  if (written === "" || written === "3") return LATEST_VERSION;
-  if (!/^3\.(\d|1[0-3])$/.test(written)) needCompose(field);
-  return written;
-}
+import { checkAge, version } from "./version.ts";
 
 const include = shortFor("path", fields({ path: textOrTexts, env_file: textOrTexts, project_directory: text }));
 
@@ -27,7 +18,7 @@ const top = fields(
     name: composeOnly(text),
     include: composeOnly(list(include)),
     services: objects(service),
-    networks: objects(network),
+    networks: named(network),
     volumes: objects(volume),
     secrets: objects(secret),
     configs: objects(config),
@@ -38,7 +29,9 @@ const top = fields(
 
 export function readModel(field: Field): Model {
   if (field.node.kind !== "mapping") throw refusal(field.node.at, "top-level object must be a mapping");
-  return top(field);
+  const model = top(field);
+  checkAge(field, model);
+  return model;
 }
 
 /** In either dialect. */

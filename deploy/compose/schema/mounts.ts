@@ -26,7 +26,7 @@ const longMount = fields({
   image: composeOnly(anything),
 });
 
-const WINDOWS_PATH = /^([a-z]:[\\/]|\\\\)/i;
+const WINDOWS_PATH = /^([a-z]:[\\/]|\\\\[^.\\])/i;
 /** A letter and a colon begin a path of Windows. */
 const SECTION = /((?:\p{L}:)?[^:]*)(?::|$)/guy;
 
@@ -50,11 +50,13 @@ function shortMount(field: Field): ServiceMount {
     throw wrong(field, `invalid spec: ${written}: empty section between colons`);
   if (sections.length > 3) throw wrong(field, `invalid spec: ${written}: too many colons`);
   const [source = "", target, flags = ""] = sections;
-  if (target === undefined) return placed(field, { type: "volume", target: source });
+  const isCompose = field.reading.dialect === "compose";
+  const plainVolume = isCompose ? placed(field, {}) : undefined;
+  if (target === undefined) return placed(field, { type: "volume", target: source, volume: plainVolume });
   const isBind = /^([./~]|\\\\|\p{L}:)/u.test(source);
   const last = (pattern: RegExp): string | undefined => flags.split(",").findLast((each) => pattern.test(each));
   const propagation = last(/^r?(private|shared|slave)$/);
-  const ofCompose = isBind && field.reading.dialect === "compose";
+  const ofCompose = isBind && isCompose;
   const bind = ofCompose ? { propagation, create_host_path: true, selinux: last(/^z$/i) } : { propagation };
   return placed(field, {
     type: isBind ? "bind" : "volume",
@@ -62,7 +64,7 @@ function shortMount(field: Field): ServiceMount {
     target,
     read_only: last(/^r[ow]$/) === "ro",
     bind: ofCompose || propagation !== undefined ? placed(field, bind) : undefined,
-    volume: last(/^nocopy$/) === undefined ? undefined : placed(field, { nocopy: true }),
+    volume: last(/^nocopy$/) !== undefined ? placed(field, { nocopy: true }) : isBind ? undefined : plainVolume,
   });
 }
 

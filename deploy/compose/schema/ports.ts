@@ -54,8 +54,9 @@ function shortPorts(field: Field): readonly Port[] {
       published: from,
       protocol,
     });
-  if (field.reading.dialect === "compose") return outers.length > targets.length ? [port(outer, 0)] : outers.map(port);
-  if (namesAddress({ host_ip: address }))
+  const isCompose = field.reading.dialect === "compose";
+  if (isCompose && outers.length > targets.length) return [port(outer, 0)];
+  if (!isCompose && namesAddress({ host_ip: address }))
     field.reading.warnings.add(field.node.at, `ignoring IP-address (${written}): services listen on all addresses`);
   return sortedBy(outers.map(port), ({ target }) => String(target));
 }

@@ -1,7 +1,7 @@
 // The networks, volumes, secrets and configs at the top of a file, and what they share: being external, under a name of their own.
 // Contents of files are not read here.
 
-import { resolve } from "node:path";
+import { mapNamed } from "../place.ts";
 import { absolutePath } from "../reading.ts";
 import type { FileObject, Network, Resource, Volume } from "../types.ts";
 import { type Field, type Reader, composeOnly, extension, fields, list, member, placed, wrong } from "./field.ts";
@@ -14,14 +14,11 @@ function external(field: Field): boolean {
   return field.node.kind === "mapping" || flag(field);
 }
 
-/** Gives what is external its name. Only that keeps its x- keys with `docker stack`. */
+/** Gives what is external its name. */
 function resource<T extends Resource>(read: Reader<T>): Reader<T> {
   return (field) => {
     const found = read(field);
-    if (found.external === true) return Object.assign({ name: "" }, found, { name: externalName(field, found) });
-    if (field.reading.dialect === "compose") return found;
-    const extras = Object.keys(found).filter((key) => key.startsWith("x-") && key !== "x-cluster-spec");
-    return { ...found, ...Object.fromEntries(extras.map((key) => [key, undefined])) };
+    return found.external === true ? Object.assign({ name: "" }, found, { name: externalName(field, found) }) : found;
   };
 }
 
@@ -33,8 +30,13 @@ function externalName(field: Field, { name = "" }: Resource): string {
   return old;
 }
 
-function orEmpty<T extends object>(read: Reader<T>): Reader<Partial<T>> {
-  return (field) => (field.node.kind === "null" ? placed<Partial<T>>(field, {}) : read(field));
+/** It may be empty, and `docker stack` keeps its x- keys only when it is external. */
+function networkOrVolume(read: Reader<Network>): Reader<Network> {
+  return (field) => {
+    const found: Network = field.node.kind === "null" ? placed(field, {}) : resource(read)(field);
+    if (found.external === true || field.reading.dialect === "compose") return found;
+    return mapNamed<unknown, unknown>(found, (value, key) => (/^x-(?!cluster-spec$)/.test(key) ? undefined : value));
+  };
 }
 
 const ipam = fields({
@@ -63,7 +65,7 @@ const NETWORK = {
   enable_ipv6: composeOnly(flag),
 };
 
-export const network: Reader<Network> = orEmpty(resource(fields(NETWORK, extensions)));
+export const network: Reader<Network> = networkOrVolume(fields(NETWORK, extensions));
 
 const topologies = list(fields({ segments: labels }, passedOver));
 const CLUSTER_VOLUME = {
@@ -82,7 +84,7 @@ const VOLUME = {
   labels,
   "x-cluster-spec": fields(CLUSTER_VOLUME, passedOver),
 };
-const anyVolume = orEmpty(resource(fields(VOLUME, extensions)));
+const anyVolume = networkOrVolume(fields(VOLUME, extensions));
 
 export function volume(field: Field): Volume {
   const found = anyVolume(field);
@@ -101,9 +103,7 @@ function withFile(read: Reader<FileObject>): Reader<FileObject> {
     if (found.external === true) return found;
     if (driver !== "" && file !== undefined) throw wrong(field, "driver and file conflict; only use one");
     if (file !== undefined) return { ...found, file: absolutePath(file, field.reading) };
-    return driver === "" && field.reading.dialect === "stack"
-      ? { ...found, file: resolve(field.reading.folder) }
-      : found;
+    return driver === "" && field.reading.dialect === "stack" ? { ...found, file: field.reading.folder } : found;
   };
 }
 

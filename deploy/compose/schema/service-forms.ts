@@ -72,11 +72,17 @@ export function hosts(field: Field): readonly string[] {
   return sortedBy(all, String);
 }
 
+/** Compose makes a path absolute, for each included file has a folder of its own. */
+function context(field: Field): string {
+  const written = text(field);
+  return field.reading.dialect === "stack" || written.includes(":") ? written : absolutePath(written, field.reading);
+}
+
 export const build: Reader<unknown> = shortFor(
   "context",
   fields(
     {
-      context: text,
+      context,
       dockerfile: text,
       args: variables,
       labels,

@@ -132,6 +132,7 @@ export const textOrTexts: Reader<readonly string[]> = unique(oneOrList(text));
 /** A list of texts that is the short form of a mapping. */
 export function listed<T>(field: Field, entryOf: (text: string) => readonly [string, T]): Named<T> {
   const items = list((item) => ({ at: item.node.at, entry: entryOf(text(item)) }))(field);
+  if (new Set(items.map(({ entry }) => JSON.stringify(entry))).size < items.length) needCompose(field);
   const keys = new Map(items.map(({ at, entry: [key] }) => [key, at]));
   const entries = Object.fromEntries(items.map(({ entry }) => entry));
   return { ...entries, [ORIGIN]: { at: field.node.at, keys, kind: "names" } };

@@ -10,8 +10,8 @@ export interface Parsed {
 
 /** Characters that are read again, in all; past it the error stands. */
 const REREAD_MAX = 8_000_000;
-/** Quoted texts, comments and brackets. */
-const FLOW_TOKEN = /(?<!\w)(?:"[^"\\]*(?:\\.[^"\\]*)*"|(?:'[^']*')+)|(?<=\s)#[^\n]*|[[\]{}]/gs;
+/** Quoted texts, comments, brackets, and a dash that is an item by itself. */
+const FLOW_TOKEN = /(?<!\w)(?:"[^"\\]*(?:\\.[^"\\]*)*"|(?:'[^']*')+)|(?<=\s)#[^\n]*|[[\]{}]|-(?=[,\]])(?<=[[,]\s*-)/gs;
 
 /** Every scalar is a string, and aliases are left alone. Errors stay in the documents. */
 export function parseLeniently(written: string): Parsed {
@@ -47,17 +47,23 @@ function firstFault({ documents }: Parsed): { readonly document: Document; reado
 function mended(text: string, parsed: Parsed): { readonly text: string; readonly end: number } | undefined {
   const fault = firstFault(parsed);
   if (fault === undefined) return undefined;
+  // A | or > that stands right below its key.
+  if (/^[|>][-+]? *\n/.test(text.slice(fault.offset)))
+    return { text: `${text.slice(0, fault.offset)} ${text.slice(fault.offset)}`, end: fault.offset + 2 };
   const start = lastOpening(fault.document, fault.offset);
   const length = start === undefined ? 0 : flowLength(text.slice(start));
   if (start === undefined || start + length <= fault.offset) return undefined;
   const column = Math.min(start - text.lastIndexOf("\n", start), 100);
   const indented = text.slice(start, start + length).replaceAll("\n", `\n${" ".repeat(column)}`);
   if (indented.length > REREAD_MAX) return undefined;
-  // Nor does the standard know \' between double quotes.
-  const flow = indented.replace(FLOW_TOKEN, (token) =>
-    token.startsWith('"') ? token.replace(/\\./gs, (escape) => (escape === "\\'" ? "'" : escape)) : token,
-  );
+  const flow = indented.replace(FLOW_TOKEN, standard);
   return { text: text.slice(0, start) + flow + text.slice(start + length), end: start + flow.length + 1 };
+}
+
+/** The standard knows neither [wget, -O, -] nor \' between double quotes. */
+function standard(token: string): string {
+  if (token === "-") return '"-"';
+  return token.startsWith('"') ? token.replace(/\\./gs, (escape) => (escape === "\\'" ? "'" : escape)) : token;
 }
 
 function lastOpening(document: Document, before: number): number | undefined {

@@ -1,0 +1,54 @@
+// The version line. It refuses nothing here, but `docker stack` refuses other versions than 3.x, and keys that are newer than the file's
+// version; such a file was written for Compose, and is read by its rules.
+
+import type { Node } from "../text/tree.ts";
+import type { Model } from "../types.ts";
+import { type Field, needCompose } from "./field.ts";
+import { text } from "./values.ts";
+
+/** The newest that `docker stack` knows, and what a file without a version has. */
+export const LATEST_VERSION = "3.13";
+
+/** By the minor version that brought them. * is any name or index, "x-" any extension. */
+const NEW_KEYS: Readonly<Record<number, readonly string[]>> = {
+  1: ["secrets", "services.*.secrets"],
+  2: ["networks.*.attachable", "services.*.deploy.endpoint_mode"],
+  3: ["configs", "services.*.configs", "services.*.deploy.placement.preferences"],
+  4: ["x-", "volumes.*.name", "services.*.deploy.update_config.order", "services.*.healthcheck.start_period"],
+  5: [
+    "networks.*.name",
+    "secrets.*.name",
+    "configs.*.name",
+    "services.*.deploy.resources.reservations.generic_resources",
+  ],
+  6: ["services.*.volumes.*.tmpfs"],
+  7: ["services.*.x-", "services.*.init", "services.*.deploy.rollback_config"],
+  8: ["secrets.*.template_driver", "configs.*.template_driver", "services.*.deploy.placement.max_replicas_per_node"],
+  9: ["services.*.deploy.resources.limits.pids"],
+  12: ["services.*.healthcheck.start_interval"],
+  13: ["services.*.oom_score_adj", "services.*.networks.*.driver_opts"],
+};
+
+export function version(field: Field): string {
+  const written = text(field);
+  if (written === "" || written === "3") return LATEST_VERSION;
+  if (!/^3\.(\d|1[0-3])$/.test(written)) needCompose(field);
+  return written;
+}
+
+/** For the top of a file, and what was read of it. */
+export function checkAge(field: Field, model: Model): void {
+  const minor = Number((model.version ?? LATEST_VERSION).slice("3.".length));
+  const newer = Object.entries(NEW_KEYS).flatMap(([since, paths]) => (Number(since) > minor ? paths : []));
+  if (newer.some((path) => has(field.node, path.split(".")))) needCompose(field);
+}
+
+function has(node: Node, [step, ...rest]: readonly string[]): boolean {
+  if (step === undefined) return true;
+  if (node.kind === "list") return step === "*" && node.items.some((item) => has(item, rest));
+  if (node.kind !== "mapping") return false;
+  // Adding x-pre-deploy changes nothing else of a file.
+  const fits = (key: string): boolean =>
+    step === "x-" ? /^x-(?!pre-deploy$)/.test(key) : step === "*" || key === step;
+  return [...node.entries].some(([key, value]) => fits(key) && has(value, rest));
+}
