@@ -1,11 +1,12 @@
 // A project as `docker stack config` prints it: long forms, names sorted, and nothing that is empty, zero or false unless that differs
 // from not being said. Files of today's Compose are printed with $ as $$, as Compose does, so that they can be read again.
 
-import { stringify } from "yaml";
+import { Scalar, stringify } from "yaml";
 import type { Project } from "./load.ts";
 import { ORIGIN, isMapping, mapNamed, sortedBy } from "./place.ts";
 import type { Reading } from "./reading.ts";
 import { SERVICE_KEYS } from "./schema/service.ts";
+import { plainScalar } from "./text/scalar.ts";
 import type { Service } from "./types.ts";
 
 const TOP_KEYS = ["version", "name", "services", "networks", "volumes", "secrets", "configs"];
@@ -24,7 +25,7 @@ const ALWAYS = new RegExp(
   ].join("|")})$`,
 );
 const WITH_COMPOSE =
-  /\.(command|entrypoint|required|content|scale|soft|hard|mem_swappiness|create_host_path|enable_ipv4)$/;
+  /\.(command|entrypoint|required|content|scale|soft|hard|mem_swappiness|create_host_path|enable_ipv[46])$/;
 /** What a deploy heeds, and `docker stack config` leaves out. */
 const ONLY_WITH_COMPOSE = /\.(host_ip|bind\.(create_host_path|recursive|selinux)|volume\.labels|tmpfs\.mode)$/;
 
@@ -33,7 +34,13 @@ export function printProject({ model, reading }: Project): string {
     inOrder({ ...service, env_file: service.env_file?.map(({ path }) => path) }, SERVICE_KEYS),
   );
   const document = shown(inOrder({ ...model, services }, TOP_KEYS), "", reading);
-  return stringify(document, { compat: "yaml-1.1", lineWidth: 0, aliasDuplicateObjects: false, blockQuote: "literal" });
+  return stringify(document, {
+    compat: "yaml-1.1",
+    lineWidth: 0,
+    aliasDuplicateObjects: false,
+    blockQuote: "literal",
+    doubleQuotedAsJSON: true,
+  });
 }
 
 /** Merging puts new keys at the end. */
@@ -43,13 +50,13 @@ function inOrder(mapping: object, keys: readonly string[]): object {
 
 function shown(value: unknown, path: string, reading: Reading): unknown {
   const isCompose = reading.dialect === "compose";
-  if (typeof value === "string") return isCompose && reading.interpolates ? value.split("$").join("$$") : value;
+  if (typeof value === "string") return asText(isCompose && reading.interpolates ? value.split("$").join("$$") : value);
   if (Array.isArray(value)) return value.map((item) => shown(item, path, reading));
   if (!isMapping(value)) return value;
   const entries = Object.entries(value).filter(([, each]) => each !== undefined);
   if (value[ORIGIN]?.kind !== "fields")
     return new Map(
-      sortedBy(entries, ([name]) => name).map(([name, each]) => [name, shown(each, `${path}.*`, reading)]),
+      sortedBy(entries, ([name]) => name).map(([name, each]) => [asText(name), shown(each, `${path}.*`, reading)]),
     );
   const kept = new Map<string, unknown>();
   for (const [key, each] of entries) {
@@ -61,10 +68,16 @@ function shown(value: unknown, path: string, reading: Reading): unknown {
   return kept;
 }
 
+/** In quotes where Docker's parser would take it for something else, and where blanks at its start could get lost. */
+function asText(text: string): string | Scalar {
+  if (text === "" || (plainScalar(text).kind === "string" && !/^\s/.test(text))) return text;
+  return Object.assign(new Scalar(text), { type: Scalar.QUOTE_DOUBLE });
+}
+
 function isEmpty(value: unknown, key: string): boolean {
   if (value instanceof Map) return value.size === 0;
   if (Array.isArray(value)) return value.length === 0;
-  if (key === "memory") return value === "0";
+  if (key === "memory") return value instanceof Scalar && value.value === "0";
   if (key === "delay" || key === "monitor") return value === "0s";
   return value === "" || value === 0 || value === false || value === null;
 }

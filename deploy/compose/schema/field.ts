@@ -3,7 +3,7 @@
 
 import type { SwarmError } from "../../../proto/base/errors.ts";
 import { type Named, ORIGIN, type Origin, type Place, type Placed, own, refusal } from "../place.ts";
-import type { Reading } from "../reading.ts";
+import { CHARACTERS_PER_VALUE, type Reading } from "../reading.ts";
 import type { Node } from "../text/tree.ts";
 import type { Said } from "../types.ts";
 
@@ -49,7 +49,7 @@ export function orNull<T>(read: Reader<T>): Reader<T | undefined> {
 
 function child({ path, reading }: Field, key: string, node: Node): Field {
   if (path.length > DEPTH_MAX) throw refusal(node.at, `values are nested more than ${DEPTH_MAX} deep`);
-  reading.spend(node.at, 1);
+  reading.spend(node.at, 1 + key.length / CHARACTERS_PER_VALUE);
   return { node, path: [...path, key], reading };
 }
 
@@ -124,6 +124,5 @@ export function placed<T extends object>(field: Field, value: T, keys: Origin["k
 
 function additional(field: Field, why = ""): SwarmError {
   const key = field.path.at(-1) ?? "";
-  const cause = /[^\S ]|\p{Cf}/u.test(key) ? ": it holds a no-break space or another invisible character" : why;
-  return wrong({ ...field, path: field.path.slice(0, -1) }, `Additional property ${key} is not allowed${cause}`);
+  return wrong({ ...field, path: field.path.slice(0, -1) }, `Additional property ${key} is not allowed${why}`);
 }

@@ -12,9 +12,20 @@ export const LATEST_VERSION = "3.13";
 /** By the minor version that brought them. * is any name or index, "x-" any extension. */
 const NEW_KEYS: Readonly<Record<number, readonly string[]>> = {
   1: ["secrets", "services.*.secrets"],
-  2: ["networks.*.attachable", "services.*.deploy.endpoint_mode"],
+  2: [
+    "networks.*.attachable",
+    "services.*.ports.*.target",
+    "services.*.volumes.*.type",
+    "services.*.deploy.endpoint_mode",
+  ],
   3: ["configs", "services.*.configs", "services.*.deploy.placement.preferences"],
-  4: ["x-", "volumes.*.name", "services.*.deploy.update_config.order", "services.*.healthcheck.start_period"],
+  4: [
+    "x-",
+    "volumes.*.name",
+    "services.*.build.target",
+    "services.*.deploy.update_config.order",
+    "services.*.healthcheck.start_period",
+  ],
   5: [
     "networks.*.name",
     "secrets.*.name",

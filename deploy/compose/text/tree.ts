@@ -34,6 +34,9 @@ export interface YamlDocument {
 export function documentsOf({ file, text }: { readonly file: string; readonly text: string }): readonly YamlDocument[] {
   const parsed = parseLeniently(text);
   const placeAt = (offset: number): Place => ({ file, line: parsed.lineOf(offset) });
+  // As pages of the web have them. In a text of several lines one may be meant; before a key with nothing behind it, hardly.
+  const pasted = text.search(/^ *\u00A0[ \u00A0]*[\w.-]+:$/m);
+  if (pasted >= 0) throw refusal(placeAt(pasted), "the line is indented with a no-break space: use plain blanks");
   return parsed.documents.map((document) => {
     let root: Node | undefined;
     return {

@@ -3,10 +3,12 @@
 
 import { readFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
+import { test } from "node:test";
 import { isDeepStrictEqual } from "node:util";
 import { diskFiles } from "../../../../deploy/cli/stack/disk.ts";
 import type { Request } from "../../../../deploy/compose/load.ts";
 import { isMapping } from "../../../../deploy/compose/place.ts";
+import { conformanceFiles, testEachFile } from "../../../raft/support/conformance.ts";
 
 export interface Case {
   readonly name: string;
@@ -18,6 +20,18 @@ export interface Case {
 }
 
 const HOME = "/nonexistent";
+
+/** How a message begins that names file and line. */
+export const PLACE: RegExp = /^[^\s:]+:\d+: \S/;
+
+/** One test for each case that `picks` takes. */
+export function testEachCase(what: string, run: (each: Case) => void, picks = (_: Case): boolean => true): void {
+  const options = { ending: "/cmd" };
+  const found = conformanceFiles("compose", options);
+  // It says so, as for all missing data.
+  if (found.kind === "absent") testEachFile("compose", () => undefined, options);
+  else for (const each of found.files.map(caseOf).filter(picks)) test(`${what}: ${each.name}`, () => run(each));
+}
 
 /** Of the path of its file `cmd`. */
 export function caseOf(cmd: string): Case {

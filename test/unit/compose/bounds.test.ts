@@ -1,0 +1,73 @@
+// Small files that stand for very much, or for no end: each is refused with its place. Large honest ones are taken.
+// Nothing is timed; without its bound a case would not end.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { type Texts, projectOf, shop, web } from "./support/project.ts";
+import { PLACE } from "./support/suite.ts";
+
+function lines(count: number, line: (index: number) => string): string {
+  return Array.from({ length: count }, (_, index) => `${line(index)}\n`).join("");
+}
+
+const doublingIncludes = Array.from(
+  { length: 30 },
+  (_, n) => [`${n}.yml`, `include: [${n + 1}.yml, ${n + 1}.yml]`] as const,
+);
+
+const ENDLESS: readonly (readonly [string, Texts, RegExp])[] = [
+  [
+    "aliases that double",
+    `x-0: &a0 [a]\n${lines(40, (n) => `x-${n + 1}: &a${n + 1} [*a${n}, *a${n}]`)}`,
+    /more than 500000 values/,
+  ],
+  [
+    "aliases of a long text",
+    `x-0: &a ${"a".repeat(100_000)}\nx-1: [${"*a,".repeat(1_000)}]`,
+    /more than 500000 values/,
+  ],
+  [
+    "aliases of a long key",
+    `x-0: &a {${"a".repeat(100_000)}: 1}\nx-1: [${"*a,".repeat(1_000)}]`,
+    /more than 500000 values/,
+  ],
+  ["an alias within its anchor", "x-a: &a [*a]", /no anchor &a ends before this/],
+  [
+    "aliases that nest",
+    `x-0: &a0 [a]\n${lines(200, (n) => `x-${n + 1}: &a${n + 1} [*a${n}]`)}`,
+    /nested more than 100/,
+  ],
+  ["brackets that nest", `x-a: ${"[".repeat(20_000)}${"]".repeat(20_000)}`, /nested/],
+  ["defaults that nest", web(`user: ${"${A:-".repeat(100)}${"}".repeat(100)}`), /nested more than 32/],
+  [
+    "variables that double",
+    { "compose.yml": web("env_file: [{path: e}]"), e: `A=a\n${"A=$A$A\n".repeat(60)}` },
+    /more than|longer than/,
+  ],
+  [
+    "includes in a circle",
+    { "compose.yml": "include: [a.yml]", "a.yml": "include: [compose.yml]" },
+    /compose.yml -> a.yml -> compose.yml/,
+  ],
+  [
+    "includes that double",
+    { "compose.yml": "include: [0.yml]", ...Object.fromEntries(doublingIncludes), "30.yml": web() },
+    /more than 500000 values/,
+  ],
+  ["extends in a circle", `${web("extends: a")}  a: {extends: web}`, /web in compose.yml -> a in compose.yml -> web/],
+];
+
+for (const [what, texts, message] of ENDLESS)
+  test(`${what}: refused`, () => {
+    assert.throws(
+      () => projectOf(texts),
+      (error: Error) => PLACE.test(error.message) && message.test(error.message),
+    );
+  });
+
+test("500 services that share 100 variables and wait for each other", () => {
+  const shared = `x-env: &env\n${lines(100, (n) => `  V${n}: value`)}`;
+  const services = lines(500, (n) => `  s${n}: {image: x, environment: *env, depends_on: [s${n + 1}, s${n + 2}]}`);
+  const { spec } = shop(`${shared}services:\n${services}`);
+  assert.equal(spec.services.filter((each) => each.spec?.task?.container?.env.length === 100).length, 500);
+});

@@ -1,0 +1,148 @@
+// What the suite has no answers for: today's Compose format (extends, include, profiles, .env files, its merging), and the YAML that
+// Docker takes beyond the standard.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { printedServices, printedWeb, projectOf, web } from "./support/project.ts";
+
+const TODAY = "name: shop\n";
+
+test("a service extends one of another file, whose paths begin at that file, and only that one is read", () => {
+  const printed = printedWeb({
+    "compose.yml": web(
+      "extends: {file: lib/base.yml, service: app}",
+      "dns: [b, c]",
+      "cap_add: !override [B]",
+      "user: !reset",
+    ),
+    "lib/base.yml": `services:
+  root: {env_file: app.env, dns: [a, b], command: one, user: me}
+  app: {extends: root, cap_add: [A], command: two}
+  other: {image: "\${MISSING:?}"}`,
+    "lib/app.env": "A=1",
+  });
+  assert.deepEqual(printed, { cap_add: ["B"], command: ["two"], dns: ["a", "b", "c"], environment: { A: "1" } });
+});
+
+test("an included file has its own folder and .env, and is taken once however often it is included", () => {
+  const files = {
+    "compose.yml": `include: [db/db.yml, {path: again.yml}]\n${web("depends_on: [db]", "user: u$TAG")}`,
+    "again.yml": "include: [db/db.yml]",
+    "db/db.yml": "services: {db: {image: 'pg:$TAG', user: $WHO, volumes: ['./data:/data']}}",
+    "db/.env": "TAG=17\nWHO=file",
+  };
+  assert.deepEqual(printedServices(files, { env: { WHO: "shell" } }), {
+    db: {
+      image: "pg:17",
+      user: "shell",
+      volumes: [{ type: "bind", source: "/app/db/data", target: "/data", bind: { create_host_path: true } }],
+    },
+    web: { image: "nginx", user: "u", depends_on: { db: { condition: "service_started", required: true } } },
+  });
+});
+
+test("profiles choose services, and what the others need may be missing", () => {
+  const file = `${web()}  a: {image: x, profiles: [a]}\n  b: {image: x, profiles: [b], env_file: no.env}`;
+  assert.deepEqual(Object.keys(printedServices(file)), ["web"]);
+  assert.deepEqual(Object.keys(printedServices(file, { profiles: ["a"] })), ["a", "web"]);
+  assert.deepEqual(Object.keys(printedServices(file, { env: { COMPOSE_PROFILES: "x, a" } })), ["a", "web"]);
+  assert.throws(() => projectOf(file, { profiles: ["*"] }), /compose.yml:5: env file: open \/app\/no.env/);
+});
+
+test(".env is read on request; the shell wins over it, and a later file over an earlier one", () => {
+  const files = { "compose.yml": web("user: $A/$B/$C"), ".env": "A=1\nB=1\nC=1", "prod.env": "B=${A}2" };
+  assert.deepEqual(printedWeb(files), { user: "//" });
+  assert.deepEqual(printedWeb(files, { envFiles: [".env", "prod.env"], env: { C: "3" } }), { user: "1/12/3" });
+});
+
+test("an env file has quotes and comments to Compose, and none to docker stack or when it is raw", () => {
+  const read = (file: string): unknown =>
+    printedWeb({ "compose.yml": file, e: `A="a\\nb" # c\nB='$A'` })["environment"];
+  assert.deepEqual(read(web("env_file: e")), { A: '"a\\nb" # c', B: "'$A'" });
+  assert.deepEqual(read(web("env_file: [e, {path: no, required: false}]")), { A: "a\nb", B: "$$A" });
+  assert.deepEqual(read(web("env_file: [{path: e, format: raw}]")), { A: '"a\\nb" # c', B: "'$$A'" });
+  assert.deepEqual(read(`version: "3.6"\n${web("env_file: e", "init: true")}`), { A: "a\nb", B: "$$A" });
+});
+
+test("a fault in an env file is named by its line, without the value", () => {
+  const files = { "compose.yml": web(), ".env": "A='two\nlines'\n\nB=\"hunter2" };
+  assert.throws(() => projectOf(files, { envFiles: [".env"] }), { message: ".env:4: B: a quote is not closed" });
+});
+
+test("Compose merges networks key by key, and settles env files last", () => {
+  const { model } = projectOf({
+    "compose.yml": `${TODAY}${web("environment: {A: own}")}networks: {default: {internal: true}}`,
+    "compose.prod.yml": `${web("env_file: e")}networks: {default: {attachable: true}}`,
+    e: "A=file",
+  });
+  assert.equal(model.services?.["web"]?.environment?.["A"], "own");
+  assert.equal(JSON.stringify(model.networks), '{"default":{"internal":true,"attachable":true}}');
+});
+
+test("a merge loses no second use of a secret, no alias and no log option", () => {
+  const secrets = [
+    { source: "s", target: "a" },
+    { source: "s", target: "b" },
+  ];
+  const printed = printedWeb({
+    "compose.yml": web(
+      `secrets: ${JSON.stringify(secrets)}`,
+      "networks: {n: {aliases: [a]}}",
+      "logging: {driver: local}",
+    ),
+    "compose.prod.yml": web("networks: {n: {}}", "logging: {options: {max-file: 2}}"),
+  });
+  assert.deepEqual(printed, {
+    secrets,
+    networks: { n: { aliases: ["a"] } },
+    logging: { driver: "local", options: { "max-file": "2" } },
+  });
+});
+
+test("alternatives, nested defaults and messages with a dash", () => {
+  const forms = [
+    "${A:+x$A}",
+    "${E:+x}",
+    "${E+x}",
+    "${N:-${E:-${A}}}",
+    "${A:-${N:?unused}}",
+    "${A:?non-empty}",
+    "${A:-{a}}",
+    "$COMPOSE_PROJECT_NAME",
+  ];
+  const printed = printedWeb(TODAY + web(`command: ${JSON.stringify(forms)}`), { env: { A: "1", E: "" } });
+  assert.deepEqual(printed, { command: ["x1", "", "x", "1", "1", "1", "1", "shop"] });
+});
+
+test("YAML that only Docker's parser takes, with the lines after it still right", () => {
+  const lines = [
+    "entrypoint: [",
+    "wget, -O, -, # it's",
+    '"b"',
+    "]",
+    "user: \"it\\'s",
+    'me"#c',
+    "command:",
+    "|",
+    "  a b",
+  ];
+  assert.deepEqual(printedWeb(web(...lines)), {
+    entrypoint: ["wget", "-O", "-", "b"],
+    user: "it's me",
+    command: ["a", "b"],
+  });
+  assert.throws(() => projectOf(web(...lines, "nope: 1")), /compose.yml:13: services.web Additional property nope/);
+  assert.throws(() => projectOf(web('user: "open', 'hostname: "h"')), /compose.yml:4: invalid YAML: Missing closing/);
+});
+
+test("names that JavaScript has a meaning for are names", () => {
+  const printed = printedWeb(web("environment: {__proto__: a, constructor: , B: $toString}"));
+  assert.equal(JSON.stringify(printed), '{"environment":{"B":"","__proto__":"a","constructor":null}}');
+});
+
+test("what may not be meant is said once, with its places", () => {
+  assert.deepEqual(projectOf(web("user: $A", "hostname: $A", "labels: {v: 1.10}")).reading.doubts.lines(), [
+    "compose.yml:4: variable A is not set, and is taken as empty (also line 5)",
+    "compose.yml:6: 1.10 is read as 1.1: put it in quotes to keep it",
+  ]);
+});
