@@ -24,7 +24,6 @@ function checkTest(field: Field<readonly string[]>): void {
   const [kind, ...words] = field.value;
   if (kind === undefined) return;
   checkArguments(field);
-  const ok = kind === "NONE" ? words.length === 0 : kind === "CMD-SHELL" ? words.length === 1 : kind === "CMD";
-  if (!ok || (kind === "CMD" && (words[0] ?? "") === "") || (kind === "CMD-SHELL" && words[0] === ""))
-    throw invalid(field, 'a check is ["NONE"], ["CMD", PROGRAM, WORD...] or ["CMD-SHELL", LINE]');
+  const ok = kind === "NONE" ? words.length === 0 : ["CMD", "CMD-SHELL"].includes(kind) && (words[0] ?? "") !== "";
+  if (!ok) throw invalid(field, 'a check is ["NONE"], ["CMD", PROGRAM, WORD...] or ["CMD-SHELL", LINE]');
 }

@@ -55,16 +55,6 @@ function checkReserved({ limits, reservations }: WholeTaskSpec): void {
     throw refused("task.reservations.pids", "pids cannot be reserved: set task.limits.pids instead");
   if (limits.generic.length > 0)
     throw refused("task.limits.generic", "generic resources have no limit: set task.reservations.generic instead");
-  if (limits.memoryBytes !== 0 && reservations.memoryBytes > limits.memoryBytes)
-    throw refused(
-      "task.reservations.memory_bytes",
-      `the memory reservation (${reservations.memoryBytes} bytes) is above the limit (${limits.memoryBytes} bytes)`,
-    );
-  if (limits.nanoCpus !== 0 && reservations.nanoCpus > limits.nanoCpus)
-    throw refused(
-      "task.reservations.nano_cpus",
-      `the cpu reservation (${reservations.nanoCpus / 1e9}) is above the limit (${limits.nanoCpus / 1e9})`,
-    );
 }
 
 function checkRestart({ path, value: restart }: Field<RestartPolicy>): void {

@@ -97,8 +97,13 @@ const OF_COMPOSE: Readonly<Record<string, readonly number[]>> = {
   "${A:+b}, and a $ that begins no variable": [644, 645],
 };
 
+function servicesIn(texts: readonly string[]): ReadonlySet<string> {
+  return new Set(texts.flatMap((text) => Object.keys((parse(text) as { readonly services: object }).services)));
+}
+
 testEachCase("stack config", ({ number, isAccepted, expected, request }) => {
   const printed = (): unknown => parse(printProject(loadProject(request)));
+  const written = request.paths.map((path) => request.files.text(`${request.cwd}/${path}`));
   if (isAccepted) {
     const rule = WANTED.find(({ ours }) => number in ours);
     const wanted = Object.entries(rule?.ours[number] ?? {}).map(([path, value]) => [`services.${path}`, value]);
@@ -108,6 +113,6 @@ testEachCase("stack config", ({ number, isAccepted, expected, request }) => {
       rule?.reason,
     );
   } else if (Object.values(OF_COMPOSE).flat().includes(number))
-    assert.notDeepEqual((printed() as { readonly services: unknown }).services, {});
+    assert.deepEqual(servicesIn([printProject(loadProject({ ...request, profiles: ["*"] }))]), servicesIn(written));
   else assert.throws(printed, { name: "SwarmError", message: PLACE });
 });

@@ -25,7 +25,11 @@ const HOME = "/nonexistent";
 export const PLACE: RegExp = /^[^\s:]+:\d+: \S/;
 
 /** One test for each case that `picks` takes. */
-export function testEachCase(what: string, run: (each: Case) => void, picks = (_: Case): boolean => true): void {
+export function testEachCase(
+  what: string,
+  run: (each: Case) => void | Promise<void>,
+  picks: (each: Case) => boolean = () => true,
+): void {
   const options = { ending: "/cmd" };
   const found = conformanceFiles("compose", options);
   // It says so, as for all missing data.
