@@ -3,6 +3,11 @@
 import { IMAGE_ROUTES } from "./images/store.ts";
 import { REGISTRY_ROUTES } from "./images/registry.ts";
 import { VOLUME_ROUTES } from "./volumes.ts";
+import { CLUSTER_ROUTES } from "./swarm/cluster.ts";
+import { NODE_ROUTES } from "./swarm/nodes.ts";
+import { SERVICE_ROUTES } from "./swarm/services.ts";
+import { TASK_ROUTES } from "./swarm/tasks.ts";
+import { SWARM_LOG_ROUTES } from "./swarm/logs.ts";
 import type { Routes } from "./route.ts";
 import { SECRET_ROUTES } from "./secrets.ts";
 import { PING_ROUTES } from "./system/ping.ts";
@@ -13,4 +18,9 @@ export const ROUTES: Routes = {
   ...REGISTRY_ROUTES,
   ...VOLUME_ROUTES,
   ...SECRET_ROUTES,
+  ...CLUSTER_ROUTES,
+  ...NODE_ROUTES,
+  ...SERVICE_ROUTES,
+  ...TASK_ROUTES,
+  ...SWARM_LOG_ROUTES,
 };

@@ -17,21 +17,26 @@ export async function labUp(lab: Lab, signal: AbortSignal): Promise<void> {
       `lab "${lab.name}" exists; take it down with 'tsswarm lab down --name ${lab.name}' or choose another --name`,
     );
   try {
-    await saveLab(lab);
-    await makeSwitch(lab, signal);
-    for (const node of lab.nodes) await plugNode(lab, node, signal);
-    await Promise.all(
-      lab.nodes.map(async (node) => {
-        await startDaemon(lab, node);
-        await untilUp(lab, node, signal);
-      }),
-    );
+    await startNodes(lab, signal);
     await formCluster(lab, signal);
     for (const node of lab.nodes) await loadImage(lab, node, DEMO_IMAGE, signal);
   } catch (error) {
     await labDown(lab, AbortSignal.timeout(60_000));
     throw error;
   }
+}
+
+/** Machines with their daemons, in no cluster and without images. */
+export async function startNodes(lab: Lab, signal: AbortSignal): Promise<void> {
+  await saveLab(lab);
+  await makeSwitch(lab, signal);
+  for (const node of lab.nodes) await plugNode(lab, node, signal);
+  await Promise.all(
+    lab.nodes.map(async (node) => {
+      await startDaemon(lab, node);
+      await untilUp(lab, node, signal);
+    }),
+  );
 }
 
 /** Processes, namespaces, cgroups, files: in the order in which each lets go of the next. */

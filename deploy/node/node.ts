@@ -41,6 +41,7 @@ import { diskUsage } from "./disk-usage.ts";
 import { notManager } from "./door.ts";
 import { giveUpManager } from "./give-up-manager.ts";
 import { healthOf } from "./health.ts";
+import { withImageEvents } from "./image-events.ts";
 import { nodeInfo } from "./info.ts";
 import { leaveWarning } from "./leave-warning.ts";
 import type { Machine, Surroundings } from "./machine.ts";
@@ -79,7 +80,7 @@ export class SwarmNode {
 
   constructor(options: SwarmNodeOptions) {
     this.#options = options;
-    this.imageDoor = createImageDoor(options.machine);
+    this.imageDoor = withImageEvents(createImageDoor(options.machine), options.machine.engine.events);
     this.volumeDoor = createVolumeDoor(options.machine.volumes);
   }
 

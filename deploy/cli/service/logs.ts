@@ -1,6 +1,7 @@
 // `tsswarm service logs`: the lines of all tasks, each with its task and node before it.
 
 import { parseMoment } from "../../../proto/base/moment.ts";
+import { nanoTime } from "../../../proto/base/nano-time.ts";
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import type { TaskLogLine } from "../../../proto/gen/control.ts";
 import { wholeNode } from "../../../proto/model/objects.ts";
@@ -121,16 +122,11 @@ async function write(
   entry: { readonly line: JoinedLine; readonly flags: LogsFlags; readonly label: string },
 ): Promise<void> {
   const { first, data, isWhole } = entry.line;
-  const stamp = entry.flags.timestamps === true ? `${timestamp(first.line?.atUs ?? 0)} ` : "";
+  const stamp = entry.flags.timestamps === true ? `${nanoTime(first.line?.atUs ?? 0)} ` : "";
   const before = entry.label + stamp;
   // What a program left without a newline would run into the next task's label.
   const end = isWhole || before !== "" ? "\n" : "";
   const target = first.line?.stderr === true ? context.stderr : context.stdout;
   const written = target.write(Buffer.concat([Buffer.from(before), data, Buffer.from(end)]));
   if (!written) await new Promise((resolve) => target.once("drain", resolve));
-}
-
-function timestamp(atUs: number): string {
-  const seconds = new Date(Math.floor(atUs / 1000)).toISOString().slice(0, 19);
-  return `${seconds}.${String(atUs % 1_000_000).padStart(6, "0")}000Z`;
 }

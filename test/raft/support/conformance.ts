@@ -23,7 +23,7 @@ export function conformanceFiles(
 /** Declares one test per file. Without the data: a skipped test, or a failing one where the folder was named. */
 export function testEachFile(
   folder: string,
-  run: (file: string) => void,
+  run: (file: string) => void | Promise<void>,
   options: { readonly ending?: string } = {},
 ): void {
   const found = conformanceFiles(folder, options);

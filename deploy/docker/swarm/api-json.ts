@@ -1,0 +1,130 @@
+// Services, tasks and nodes as the Engine API answers with them: what `inspect` prints, and the fields beside it that Docker's clients
+// expect. Pure.
+
+import type { IpamConfig, UpdateConfig } from "../../../proto/gen/specs.ts";
+import { DEFAULTS } from "../../../proto/model/defaults.ts";
+import { LOG_DRIVERS } from "../../../proto/model/log-driver.ts";
+import {
+  BRIDGE_DRIVER,
+  HOST_DRIVER,
+  MACVLAN_DRIVER,
+  NULL_DRIVER,
+  OVERLAY_DRIVER,
+} from "../../../proto/model/network-driver.ts";
+import type {
+  WholeNetwork,
+  WholeNode,
+  WholeService,
+  WholeServiceSpec,
+  WholeTask,
+  WholeTaskSpec,
+} from "../../../proto/model/objects.ts";
+import { isJob } from "../../../proto/model/service-mode.ts";
+import { VOLUME_DRIVER } from "../../../proto/model/volume.ts";
+import { metaFields, nodeJson, serviceJson, taskJson } from "../objects.ts";
+import { type Json, compact, serviceSpecJson } from "../spec.ts";
+
+type JsonObject = Readonly<Record<string, Json>>;
+
+const PLUGINS: Json = Object.entries({
+  Log: LOG_DRIVERS,
+  Network: [BRIDGE_DRIVER, HOST_DRIVER, MACVLAN_DRIVER, NULL_DRIVER, OVERLAY_DRIVER],
+  Volume: [VOLUME_DRIVER],
+}).flatMap(([Type, names]) => names.map((Name) => ({ Type, Name })));
+
+/** `json` with the fields of `more`, at any depth. */
+export function extended(json: Json | undefined, more: Json): Json {
+  if (!isObject(json) || !isObject(more)) return more;
+  return {
+    ...json,
+    ...Object.fromEntries(Object.entries(more).map(([key, value]) => [key, extended(json[key], value)])),
+  };
+}
+
+function isObject(json: Json | undefined): json is JsonObject {
+  return typeof json === "object" && json !== null && !Array.isArray(json);
+}
+
+export function apiServiceJson(service: WholeService, { withDefaults }: { readonly withDefaults: boolean }): Json {
+  const { previousSpec, spec } = service;
+  return extended(serviceJson(service), {
+    Spec: specFields(spec, withDefaults),
+    ...(previousSpec === undefined ? {} : { PreviousSpec: specFields(previousSpec, false) }),
+    // Go reads no empty time, which a scheduled job has before its first run.
+    ...(service.jobStatus?.startedAtMs === 0 ? { JobStatus: { LastExecution: "0001-01-01T00:00:00Z" } } : {}),
+  });
+}
+
+/** As a client gets it that is going to change it. */
+export function apiSpecJson(spec: WholeServiceSpec): Json {
+  return extended(serviceSpecJson(spec), specFields(spec, false));
+}
+
+function specFields(spec: WholeServiceSpec, withDefaults: boolean): Json {
+  // An order that nobody chose must not come back as chosen: a drain tells the two apart.
+  const order = (config: UpdateConfig): Json => (config.order === undefined && !withDefaults ? { Order: "" } : {});
+  return {
+    TaskTemplate: templateFields(spec.task),
+    ...(isJob(spec) ? {} : { UpdateConfig: order(spec.update), RollbackConfig: order(spec.rollback) }),
+  };
+}
+
+function templateFields({ container }: WholeTaskSpec): Json {
+  return {
+    ContainerSpec: {
+      Init: container.init,
+      StopGracePeriod: (container.stopGraceMs ?? DEFAULTS.stopGraceMs) * 1_000_000,
+      DNSConfig: {},
+      Isolation: "default",
+      Privileges: { CredentialSpec: null, SELinuxContext: null, NoNewPrivileges: container.noNewPrivileges },
+    },
+    Runtime: "container",
+  };
+}
+
+/** `networks`: by id. */
+export function apiTaskJson(task: WholeTask, networks: ReadonlyMap<string, WholeNetwork>): Json {
+  const attachments = task.networks.map(({ addresses, networkId }) => {
+    const network = networks.get(networkId);
+    return { Network: network === undefined ? { ID: networkId } : attachedJson(network), Addresses: addresses };
+  });
+  return extended(taskJson(task), {
+    Labels: {},
+    Spec: templateFields(task.spec),
+    Status: { Message: task.status.message, PortStatus: {} },
+    ...(attachments.length === 0 ? {} : { NetworksAttachments: attachments }),
+    Volumes: null,
+  });
+}
+
+function attachedJson({ id, ipam, meta, spec }: WholeNetwork): Json {
+  const driver = { Name: spec.driver, Options: spec.options };
+  return {
+    ID: id,
+    ...metaFields(meta),
+    Spec: extended(
+      {
+        Name: spec.name,
+        Labels: spec.labels,
+        DriverConfiguration: driver,
+        IPAMOptions: ipamJson(spec.ipam),
+        Scope: "swarm",
+      },
+      compact({ IPv6Enabled: spec.ipv6, Internal: spec.internal, Attachable: spec.attachable, Ingress: spec.ingress }),
+    ),
+    DriverState: driver,
+    IPAMOptions: ipamJson(ipam),
+  };
+}
+
+function ipamJson(ipam: readonly IpamConfig[]): Json {
+  const configs = ipam.map(({ gateway, ipRange, subnet }) =>
+    compact({ Subnet: subnet, Range: ipRange, Gateway: gateway }),
+  );
+  return compact({ Driver: { Name: "default" }, Configs: configs });
+}
+
+/** `tlsInfo`: the cluster's, as it has one root for life. */
+export function apiNodeJson(node: WholeNode, tlsInfo: Json): Json {
+  return extended(nodeJson(node), { Description: { Engine: { Plugins: PLUGINS }, TLSInfo: tlsInfo } });
+}

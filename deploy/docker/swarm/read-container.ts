@@ -1,0 +1,65 @@
+// The container of a service, from the TaskTemplate of Docker's JSON. Pure; the managers check what it says.
+
+import { ContainerSpec } from "../../../proto/gen/specs.ts";
+import { DEFAULTS } from "../../../proto/model/defaults.ts";
+import { imageDigestOf, imageTitle } from "../../../proto/model/service-image.ts";
+import { readMount } from "../container/read-mounts.ts";
+import { readHealthcheck } from "../container/read-process.ts";
+import type { Fields } from "../fields.ts";
+import { saidMs } from "./read-values.ts";
+
+export function readTaskContainer(task: Fields): ContainerSpec {
+  const container = task.object("ContainerSpec");
+  refuseUnsupported(container);
+  const dns = container.object("DNSConfig");
+  const log = task.object("LogDriver");
+  return ContainerSpec.create<Partial<ContainerSpec>>({
+    ...readImage(container.string("Image")),
+    labels: container.stringMap("Labels"),
+    command: container.strings("Command"),
+    args: container.strings("Args"),
+    hostname: container.string("Hostname"),
+    env: container.strings("Env"),
+    dir: container.string("Dir"),
+    user: container.string("User"),
+    groups: container.strings("Groups"),
+    tty: container.boolean("TTY"),
+    init: container.boolean("Init"),
+    oomScoreAdj: container.integer("OomScoreAdj", { min: -1_000, max: 1_000 }) || undefined,
+    readOnly: container.boolean("ReadOnly"),
+    mounts: container.objects("Mounts").map(readMount),
+    stopSignal: container.string("StopSignal"),
+    stopGraceMs: saidMs(container, "StopGracePeriod", DEFAULTS.stopGraceMs),
+    healthcheck: container.has("Healthcheck") ? readHealthcheck(container.object("Healthcheck")) : undefined,
+    hosts: container.strings("Hosts"),
+    dnsServers: dns.strings("Nameservers"),
+    dnsSearch: dns.strings("Search"),
+    dnsOptions: dns.strings("Options"),
+    capabilityAdd: container.strings("CapabilityAdd"),
+    capabilityDrop: container.strings("CapabilityDrop"),
+    ulimits: container
+      .objects("Ulimits")
+      .map((limit) => ({ name: limit.string("Name"), soft: limit.integer("Soft"), hard: limit.integer("Hard") })),
+    sysctls: container.stringMap("Sysctls"),
+    noNewPrivileges: container.object("Privileges").boolean("NoNewPrivileges"),
+    logDriver: log.string("Name"),
+    logOptions: log.stringMap("Options"),
+  });
+}
+
+/** Clients pin an image by writing its digest behind its tag; here the two are kept apart. */
+function readImage(image: string): Pick<ContainerSpec, "image" | "imageDigest"> {
+  const imageDigest = imageDigestOf({ image }) ?? "";
+  return { image: imageDigest === "" ? image : imageTitle({ image }), imageDigest };
+}
+
+/** Whoever asks for a confinement must not get another without a word. */
+function refuseUnsupported(container: Fields): void {
+  container.choice("Isolation", { "": true, default: true });
+  const privileges = container.object("Privileges");
+  if (privileges.has("CredentialSpec")) throw privileges.invalid("CredentialSpec", "credential specs are for Windows");
+  if (["User", "Role", "Type", "Level"].some((key) => privileges.object("SELinuxContext").string(key) !== ""))
+    throw privileges.invalid("SELinuxContext", "SELinux labels are not supported");
+  if (!["", "default"].includes(privileges.object("Seccomp").string("Mode")))
+    throw privileges.invalid("Seccomp", "tasks run with the default profile; leave it out");
+}

@@ -1,0 +1,109 @@
+// What a client of Docker's API means by the whole spec that it sends back. It has dropped the settings that it does not know, spelled out
+// defaults and sorted lists; so what it sends is compared with what it was shown, and only the differences are applied to the stored spec.
+
+import { isDeepStrictEqual } from "node:util";
+import { isSwarmError } from "../../../proto/base/errors.ts";
+import type { ContainerSpec, Placement } from "../../../proto/gen/specs.ts";
+import { fullReference, parseImageReference } from "../../../proto/model/image-reference.ts";
+import type { WholeServiceSpec, WholeTaskSpec } from "../../../proto/model/objects.ts";
+import { imageText } from "../../../proto/model/service-image.ts";
+import { withMemoryLimit } from "../../../proto/model/swap.ts";
+import { Fields } from "../../docker/fields.ts";
+import { apiSpecJson } from "../../docker/swarm/api-json.ts";
+import { readServiceSpec } from "../../docker/swarm/read-service.ts";
+
+interface Versions<T> {
+  readonly stored: T;
+  readonly shown: T;
+  readonly asked: T;
+}
+
+/** Lists whose order says nothing. */
+const SETS = new Set([
+  "mounts",
+  "ulimits",
+  "capabilityAdd",
+  "capabilityDrop",
+  "groups",
+  "secrets",
+  "configs",
+  "ports",
+  "constraints",
+]);
+
+/** `asked` names its networks by id. */
+export function changedSpec({ asked, stored }: Omit<Versions<WholeServiceSpec>, "shown">): WholeServiceSpec {
+  const shown = readServiceSpec(Fields.of(apiSpecJson(stored)));
+  const spec = merged({ stored, shown, asked }, "") as WholeServiceSpec;
+  const tasks = { stored: stored.task, shown: shown.task, asked: asked.task };
+  const isSameImage = fullImage(asked.task.container) === fullImage(stored.task.container);
+  const { image, imageDigest } = (isSameImage ? stored : asked).task.container;
+  const { container, limits, placement } = spec.task;
+  const task = {
+    ...spec.task,
+    container: { ...container, image, imageDigest },
+    limits: withMemoryLimit({ ...limits, memoryBytes: stored.task.limits.memoryBytes }, limits.memoryBytes),
+    placement: { ...placement, ...changedPlatforms(tasks, isSameImage) },
+    networks: changedNetworks(tasks),
+  };
+  return { ...spec, task };
+}
+
+function merged({ asked, shown, stored }: Versions<unknown>, name: string): unknown {
+  if (isDeepStrictEqual(comparable(asked, name), comparable(shown, name))) return stored;
+  if (!isObject(asked) || !isObject(shown) || !isObject(stored)) return asked;
+  const own = (object: object, key: string): unknown =>
+    Object.hasOwn(object, key) ? Reflect.get(object, key) : undefined;
+  const fields = Object.keys({ ...stored, ...asked }).map(
+    (key) => [key, merged({ asked: own(asked, key), shown: own(shown, key), stored: own(stored, key) }, key)] as const,
+  );
+  return Object.fromEntries(fields.filter(([key, value]) => value !== undefined || Object.hasOwn(asked, key)));
+}
+
+function comparable(value: unknown, name: string): unknown {
+  if (!Array.isArray(value)) return value;
+  // Of a variable that is there twice the last one counts.
+  if (name === "env") return new Map(value.map((line) => [String(line).split("=", 1)[0], line]));
+  return SETS.has(name) ? value.map((item) => JSON.stringify(item, withSortedKeys)).sort() : value;
+}
+
+function withSortedKeys(_key: string, value: unknown): unknown {
+  return isObject(value) ? Object.fromEntries(Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1))) : value;
+}
+
+function isObject(value: unknown): value is object {
+  return typeof value === "object" && value !== null && !Array.isArray(value);
+}
+
+/** Clients shorten docker.io/library/web to web:latest. */
+function fullImage(container: ContainerSpec): string {
+  try {
+    return fullReference(parseImageReference(imageText(container)));
+  } catch (error) {
+    if (!isSwarmError(error, "InvalidArgument")) throw error;
+    // An id, or something that the managers refuse.
+    return imageText(container);
+  }
+}
+
+/** Docker has one list for the platforms that people ask for and those that the image has. */
+function changedPlatforms({ asked, shown, stored }: Versions<WholeTaskSpec>, isSameImage: boolean): Partial<Placement> {
+  const listed = ({ placement }: WholeTaskSpec): Placement["platforms"] => [
+    ...placement.platforms,
+    ...placement.imagePlatforms,
+  ];
+  const { imagePlatforms, platforms } = stored.placement;
+  const isUntouched = listed(asked).length === 0 || isDeepStrictEqual(listed(asked), listed(shown));
+  if (!isUntouched) return {};
+  return { platforms, imagePlatforms: isSameImage ? imagePlatforms : asked.placement.imagePlatforms };
+}
+
+/** Those that stay keep their place and their fixed addresses. */
+function changedNetworks({ asked, shown, stored }: Versions<WholeTaskSpec>): WholeTaskSpec["networks"] {
+  const kept = stored.networks.flatMap((place, index) =>
+    asked.networks
+      .filter(({ target }) => target === place.target)
+      .map((again) => merged({ stored: place, shown: shown.networks[index], asked: again }, "") as typeof place),
+  );
+  return [...kept, ...asked.networks.filter(({ target }) => stored.networks.every((place) => place.target !== target))];
+}

@@ -1,0 +1,68 @@
+// The logs of a service or a task, from whichever nodes have them: one whole line a frame, as Docker's command expects them.
+
+import { SwarmError, errorText, isSwarmError } from "../../../proto/base/errors.ts";
+import { nanoTime } from "../../../proto/base/nano-time.ts";
+import { type LogsMessage, LogsRequest } from "../../../proto/gen/control.ts";
+import { wholeService, wholeTask } from "../../../proto/model/objects.ts";
+import { type JoinedLine, JoinedLines } from "../../docker/swarm/joined-lines.ts";
+import { type Output, outputStream } from "../http/answer.ts";
+import type { ApiRequest } from "../http/request.ts";
+import type { Routes } from "../route.ts";
+
+export const SWARM_LOG_ROUTES: Routes = {
+  "GET /services/{ref}/logs": async (request, { control }) => {
+    const { id, spec } = wholeService(await control.getService({ ref: request.ref }, request));
+    const messages = control.logs({ ...wantedLines(request), serviceRef: id }, request);
+    return outputStream(request, outputOf(messages, printer(id, request)), spec.task.container.tty);
+  },
+  "GET /tasks/{ref}/logs": async (request, { control }) => {
+    const { id, serviceId, spec } = wholeTask(await control.getTask({ ref: request.ref }, request));
+    const messages = control.logs({ ...wantedLines(request), taskRefs: [id] }, request);
+    return outputStream(request, outputOf(messages, printer(serviceId, request)), spec.container.tty);
+  },
+};
+
+type Printer = (line: JoinedLine) => Output;
+
+const WARNINGS_MAX = 10;
+
+function wantedLines({ query }: ApiRequest): LogsRequest {
+  const [stdout, stderr] = [query.boolean("stdout"), query.boolean("stderr")];
+  if (!stdout && !stderr)
+    throw new SwarmError("InvalidArgument", "Bad parameters: you must choose at least one stream");
+  const sinceMs = Math.max(0, Math.floor(query.timeMs("since")));
+  return LogsRequest.create({ stdout, stderr, sinceMs, follow: query.boolean("follow"), tail: query.tail() });
+}
+
+/** What is missing is said at the end: clients stop reading at the first failure. */
+async function* outputOf(messages: AsyncIterable<LogsMessage>, print: Printer): AsyncGenerator<Output> {
+  const joined = new JoinedLines();
+  const warnings = new Set<string>();
+  try {
+    for await (const { lines, warning } of messages) {
+      if (warning !== "" && warnings.size < WARNINGS_MAX) warnings.add(warning);
+      yield* lines.flatMap((part) => joined.take(part) ?? []).map(print);
+    }
+  } catch (error) {
+    if (!isSwarmError(error)) throw error;
+    warnings.add(errorText(error));
+  }
+  yield* joined.rest().map(print);
+  if (warnings.size > 0)
+    yield { stream: "failure", data: Buffer.from(`incomplete log stream: ${[...warnings].join("; ")}\n`) };
+}
+
+function printer(serviceId: string, { query }: ApiRequest): Printer {
+  const [withTime, withDetails] = [query.boolean("timestamps"), query.boolean("details")];
+  return ({ data, first: { line, nodeId, taskId }, isWhole }) => {
+    const time = withTime ? `${nanoTime(line?.atUs ?? 0)} ` : "";
+    const details = withDetails
+      ? `com.docker.swarm.node.id=${nodeId},com.docker.swarm.service.id=${serviceId},com.docker.swarm.task.id=${taskId} `
+      : "";
+    const end = isWhole || withTime || withDetails ? "\n" : "";
+    return {
+      stream: line?.stderr === true ? "stderr" : "stdout",
+      data: Buffer.concat([Buffer.from(time + details), data, Buffer.from(end)]),
+    };
+  };
+}

@@ -1,0 +1,110 @@
+// The routes for services.
+
+import { SwarmError } from "../../../proto/base/errors.ts";
+import { systemRandom } from "../../../proto/base/random.ts";
+import type { ServiceWithCounts } from "../../../proto/gen/control.ts";
+import { Service } from "../../../proto/gen/objects.ts";
+import { registryOfImage } from "../../../proto/model/image-reference.ts";
+import { type WholeServiceSpec, wholeService } from "../../../proto/model/objects.ts";
+import { randomName } from "../../../proto/model/random-name.ts";
+import type { Json } from "../../docker/spec.ts";
+import { apiServiceJson, extended } from "../../docker/swarm/api-json.ts";
+import { readServiceSpec, serviceWarnings } from "../../docker/swarm/read-service.ts";
+import { type Answer, empty, json } from "../http/answer.ts";
+import { jsonList } from "../http/json-list.ts";
+import type { ApiRequest } from "../http/request.ts";
+import { loginFor } from "../images/asked.ts";
+import type { Backend, Routes } from "../route.ts";
+import { changing, versionOf } from "./asked.ts";
+import { changedSpec } from "./changed-spec.ts";
+import { networksById } from "./networks-by-id.ts";
+
+export const SERVICE_ROUTES: Routes = {
+  "GET /services": (request, { control }) =>
+    jsonList(control.listServices({ filters: request.query.filters() }, request), ({ services }) =>
+      services.map((counted) => listedJson(counted, request)),
+    ),
+  "GET /services/{ref}": async (request, { control }) => {
+    const service = wholeService(await control.getService({ ref: request.ref }, request));
+    return json(apiServiceJson(service, { withDefaults: request.query.boolean("insertDefaults") }));
+  },
+  "POST /services/create": changing(create),
+  "POST /services/{ref}/update": changing((request, backend) =>
+    ["", "none"].includes(request.query.string("rollback")) ? update(request, backend) : rollBack(request, backend),
+  ),
+  "DELETE /services/{ref}": changing(async (request, { control }) => {
+    await control.removeService({ ref: request.ref }, request);
+    return empty(200);
+  }),
+};
+
+function listedJson(counted: ServiceWithCounts, { query }: ApiRequest): Json {
+  const { completedTasks, desiredTasks, runningTasks, service = Service.create() } = counted;
+  const ServiceStatus = { RunningTasks: runningTasks, DesiredTasks: desiredTasks, CompletedTasks: completedTasks };
+  return extended(
+    apiServiceJson(wholeService(service), { withDefaults: false }),
+    query.boolean("status") ? { ServiceStatus } : {},
+  );
+}
+
+async function create(request: ApiRequest, backend: Backend): Promise<Answer> {
+  const body = await request.json();
+  const asked = readServiceSpec(body);
+  const ignored = serviceWarnings(body);
+  await shareLogin(asked, request, backend);
+  const spec = { ...asked, name: asked.name || randomName(systemRandom) };
+  const { service, warnings } = await backend.control.createService({ spec }, request);
+  return json({ ID: service?.id, Warnings: orNull([...ignored, ...warnings]) }, 201);
+}
+
+async function update(request: ApiRequest, backend: Backend): Promise<Answer> {
+  const { control } = backend;
+  const version = versionOf(request);
+  const body = await request.json();
+  const ignored = serviceWarnings(body);
+  const asked = await withNetworkIds(readServiceSpec(body), request, backend);
+  const { id, spec: stored } = wholeService(await control.getService({ ref: request.ref }, request));
+  const spec = changedSpec({ stored, asked });
+  await shareLogin(spec, request, backend);
+  const { warnings } = await control.updateService(
+    { id, version, spec, imageResolved: true, knowsFiles: true },
+    request,
+  );
+  return json({ Warnings: orNull([...ignored, ...warnings]) });
+}
+
+async function rollBack(request: ApiRequest, { control }: Backend): Promise<Answer> {
+  if (request.query.string("rollback") !== "previous")
+    throw new SwarmError("InvalidArgument", "unrecognized rollback option: it is previous or none");
+  const { warnings } = await control.updateService(
+    { id: request.ref, version: versionOf(request), spec: undefined, rollbackTo: 0 },
+    request,
+  );
+  return json({ Warnings: orNull(warnings) });
+}
+
+/** Stacks call networks by name. One that is not there is the managers' to refuse. */
+async function withNetworkIds(
+  spec: WholeServiceSpec,
+  request: ApiRequest,
+  backend: Backend,
+): Promise<WholeServiceSpec> {
+  if (spec.task.networks.length === 0) return spec;
+  const known = await networksById(request, backend);
+  const ids = new Map(known.values().map((network) => [network.spec.name, network.id]));
+  const networks = spec.task.networks.map((place) =>
+    known.has(place.target) ? place : { ...place, target: ids.get(place.target) ?? place.target },
+  );
+  return { ...spec, task: { ...spec.task, networks } };
+}
+
+/** `--with-registry-auth`: the managers keep the login for the nodes. */
+async function shareLogin(spec: WholeServiceSpec, request: ApiRequest, { control }: Backend): Promise<void> {
+  const registry = registryOfImage(spec.task.container.image);
+  const login = registry === undefined ? undefined : loginFor(registry, request);
+  if (login !== undefined) await control.setRegistryLogin({ login }, request);
+}
+
+function orNull(warnings: readonly string[]): Json {
+  return warnings.length === 0 ? null : warnings;
+}
