@@ -19,7 +19,8 @@
 static int attach(int tree, int target, const char *path, struct error *err) {
     if (move_mount(tree, "", target, "", MOVE_MOUNT_F_EMPTY_PATH | MOVE_MOUNT_T_EMPTY_PATH) == 0)
         return 0;
-    if (errno == ENOTDIR)
+    struct stat from, to;
+    if (fstat(tree, &from) == 0 && fstat(target, &to) == 0 && S_ISDIR(from.st_mode) != S_ISDIR(to.st_mode))
         return error_make(err, 0, "mounting on %s: one of source and target is a directory and the other a file", path);
     return error_make(err, errno, "mounting on %s", path);
 }
