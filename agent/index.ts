@@ -7,6 +7,8 @@ export type { WorkerCounts } from "./worker.ts";
 export type { Controller, Executor } from "./exec/executor.ts";
 export { ContainerExecutor, type ContainerExecutorOptions } from "./task/executor.ts";
 export { CapsuleFolder } from "./task/capsules.ts";
+export { MASKED_PATHS, READ_ONLY_PATHS } from "./container/spec.ts";
+export { folderBytes } from "./volume/size.ts";
 export { createCompose, machineServers } from "./container/compose.ts";
 export { containerUsage } from "./container/disk-usage.ts";
 export { endStrays } from "./container/strays.ts";

@@ -10,6 +10,7 @@ import type { ImageHealthcheck } from "./health-config.ts";
 
 /** How an image wants to be run (OCI image-spec, "config"). Builders write null for what is absent. */
 export interface ImageConfig {
+  readonly ExposedPorts?: Readonly<Record<string, object>> | null;
   readonly Entrypoint?: readonly string[] | null | undefined;
   readonly Cmd?: readonly string[] | null | undefined;
   /** KEY=VALUE each. */

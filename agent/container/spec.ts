@@ -45,7 +45,7 @@ export const ETC_FILES: readonly (readonly [string, string])[] = [
 ];
 
 /** What shows the kernel or the machine rather than the container, or lets it be changed. */
-const MASKED_PATHS: readonly string[] = [
+export const MASKED_PATHS: readonly string[] = [
   "/proc/acpi",
   "/proc/asound",
   "/proc/interrupts",
@@ -59,7 +59,13 @@ const MASKED_PATHS: readonly string[] = [
   "/sys/devices/virtual/powercap",
   "/sys/firmware",
 ];
-const READ_ONLY_PATHS: readonly string[] = ["/proc/bus", "/proc/fs", "/proc/irq", "/proc/sys", "/proc/sysrq-trigger"];
+export const READ_ONLY_PATHS: readonly string[] = [
+  "/proc/bus",
+  "/proc/fs",
+  "/proc/irq",
+  "/proc/sys",
+  "/proc/sysrq-trigger",
+];
 
 /** The document. Throws InvalidArgument with a sentence for the user when it asks for what cannot be. */
 export function runtimeSpec(asked: RuntimeSpecRequest): RuntimeSpec {

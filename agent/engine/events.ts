@@ -30,6 +30,10 @@ export class EventBus {
     this.#clock = clock;
   }
 
+  get listeners(): number {
+    return this.#listeners.size;
+  }
+
   publish(event: Omit<EngineEvent, "atUs">): void {
     this.#lastUs = Math.max(this.#lastUs + 1, Math.floor(this.#clock.now() * 1_000));
     this.#ring[this.#count++ % EVENTS_KEPT] = { ...event, atUs: this.#lastUs };

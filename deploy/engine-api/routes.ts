@@ -10,10 +10,12 @@ import { TASK_ROUTES } from "./swarm/tasks.ts";
 import { SWARM_LOG_ROUTES } from "./swarm/logs.ts";
 import type { Routes } from "./route.ts";
 import { SECRET_ROUTES } from "./secrets.ts";
-import { PING_ROUTES } from "./system/ping.ts";
+import { CONTAINER_ROUTES } from "./containers/routes.ts";
+import { SYSTEM_ROUTES } from "./system/routes.ts";
 
 export const ROUTES: Routes = {
-  ...PING_ROUTES,
+  ...SYSTEM_ROUTES,
+  ...CONTAINER_ROUTES,
   ...IMAGE_ROUTES,
   ...REGISTRY_ROUTES,
   ...VOLUME_ROUTES,

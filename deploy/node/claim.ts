@@ -1,6 +1,6 @@
 // One daemon per state folder, and one per socket: a lock that dies with its holder, and a stale socket is replaced.
 
-import { existsSync, mkdirSync, rmSync } from "node:fs";
+import { mkdirSync, readdirSync, rmSync, statSync } from "node:fs";
 import { createConnection } from "node:net";
 import { dirname, join } from "node:path";
 import { SwarmError } from "../../proto/base/errors.ts";
@@ -21,16 +21,17 @@ export function claimStateDir(stateDir: string): FileLock {
 }
 
 /** Makes way for our socket. Throws FailedPrecondition when somebody answers at it. */
-export async function claimSocket(path: string): Promise<void> {
+export async function claimSocket(path: string, flag: "--socket" | "--docker-socket"): Promise<void> {
   mkdirSync(dirname(path), { recursive: true, mode: 0o711 });
-  if (!existsSync(path)) return;
+  const found = statSync(path, { throwIfNoEntry: false });
+  if (found === undefined) return;
+  // Binding a socket that is not there into a container leaves an empty folder in its place.
+  if (found.isDirectory() ? readdirSync(path).length > 0 : found.size > 0)
+    throw new SwarmError("FailedPrecondition", `${path} is not a socket; remove it, or choose another ${flag}`);
   if (await answers(path)) {
-    throw new SwarmError(
-      "FailedPrecondition",
-      `another daemon listens on ${path}; stop it, or choose another --socket`,
-    );
+    throw new SwarmError("FailedPrecondition", `another daemon listens on ${path}; stop it, or choose another ${flag}`);
   }
-  rmSync(path);
+  rmSync(path, { recursive: true });
 }
 
 function answers(path: string): Promise<boolean> {

@@ -1,8 +1,6 @@
 // The daemon `tsswarmd`: claims its folder and socket, opens the machine, serves the local socket, and ends in order on TERM.
 
-import { once } from "node:events";
 import { chmod } from "node:fs/promises";
-import { dirname, join } from "node:path";
 import { CommanderError } from "commander";
 import { forbidCoreFiles, sendNotice } from "../../native/index.ts";
 import { aborted } from "../../proto/base/abort.ts";
@@ -10,13 +8,11 @@ import { systemClock } from "../../proto/base/clock.ts";
 import { errorText, isSwarmError } from "../../proto/base/errors.ts";
 import { createLogger } from "../../proto/base/log.ts";
 import { systemRandom } from "../../proto/base/random.ts";
-import { linkSockets } from "../../proto/base/socket-links.ts";
 import { ControlService } from "../../proto/gen/control.ts";
 import { LocalService } from "../../proto/gen/local.ts";
 import { RpcServer, localCaller } from "../../proto/rpc/serve.ts";
-import { createApiServer } from "../engine-api/http/server.ts";
-import { ROUTES } from "../engine-api/routes.ts";
 import { VERSION } from "../version.ts";
+import { openEngineApi } from "./api/api.ts";
 import { claimSocket, claimStateDir } from "./claim.ts";
 import { controlDoor, localAccess, localDoor } from "./door.ts";
 import { answersAt } from "./health.ts";
@@ -43,10 +39,11 @@ async function serve(options: DaemonOptions): Promise<void> {
   process.on("SIGINT", stop);
   const lock = claimStateDir(options.stateDir);
   await claimStateLevel(options.stateDir);
-  await claimSocket(options.socket);
+  await claimSocket(options.socket, "--socket");
   const supervisor = takeSupervisor(process.env, process.pid);
   const surroundings = { options, clock: systemClock, random: systemRandom, logger };
   logger.info("starting", { version: VERSION, pid: process.pid, state: options.stateDir });
+  const api = await openEngineApi(surroundings);
   const machine = await openMachine(surroundings, stopping.signal);
   const node = new SwarmNode({
     ...surroundings,
@@ -64,12 +61,7 @@ async function serve(options: DaemonOptions): Promise<void> {
   await node.start(stopping.signal);
   const local = localDoor(node);
   const control = controlDoor(node);
-  const api = join(dirname(options.socket), "docker.sock");
-  await claimSocket(api);
-  const backend = { ...surroundings, local, control, machine, role: () => node.role() };
-  await once(createApiServer(ROUTES, backend).listen(api), "listening");
-  await chmod(api, 0o600);
-  linkSockets({ rpc: options.socket, api });
+  const serving = api.run({ local, control, machine, role: () => node.role() }, stopping.signal);
   const server = new RpcServer({ logger: logger.child("rpc"), callerOf: localCaller });
   server.add(LocalService, local, localAccess(LocalService));
   server.add(ControlService, control, localAccess(ControlService));
@@ -84,6 +76,7 @@ async function serve(options: DaemonOptions): Promise<void> {
   if (supervisor === undefined) await aborted(stopping.signal);
   else await reportTo(supervisor, { ...surroundings, send: sendNotice, health }, stopping.signal);
   logger.info("stopping; containers run on");
+  await serving;
   await server.close(CLOSE_GRACE_MS);
   await node.close();
   await tending;

@@ -10,12 +10,14 @@ import { DEFAULTS } from "../../proto/model/defaults.ts";
 import { parseNodeResources } from "../../proto/model/generic-resource.ts";
 import { checkUlimit, parseUlimit } from "../../proto/model/ulimit.ts";
 import { versionLine } from "../version.ts";
+import { type ApiOptions, addApiFlags, apiOptionsOf } from "./api/options.ts";
 
 export interface DaemonOptions {
   readonly stateDir: string;
   readonly runDir: string;
   /** Path of the local socket. */
   readonly socket: string;
+  readonly api: ApiOptions;
   /** ADDRESS[:PORT] others reach this node at; empty: to be chosen. */
   readonly advertiseAddr: string;
   readonly listenAddr: string;
@@ -93,8 +95,8 @@ export function parseDaemonOptions(argv: readonly string[]): DaemonOptions {
     .addOption(
       new Option("--log-level <level>", "What is logged").choices(["debug", "info", "warn", "error"]).default("info"),
     )
-    .exitOverride()
-    .parse(argv, { from: "user" });
+    .exitOverride();
+  addApiFlags(command).parse(argv, { from: "user" });
   const given = command.opts<{
     stateDir: string;
     runDir: string;
@@ -132,7 +134,16 @@ export function parseDaemonOptions(argv: readonly string[]): DaemonOptions {
     imageCleaning: cleaningOf(given.imageGcHighThreshold, given.imageGcLowThreshold),
   };
   const containers = { cgroupParent, labels, genericResources, defaultUlimits };
-  return { stateDir, runDir, socket, ...addresses, ...containers, ...registries, logLevel };
+  return {
+    stateDir,
+    runDir,
+    socket,
+    api: apiOptionsOf(command, socket),
+    ...addresses,
+    ...containers,
+    ...registries,
+    logLevel,
+  };
 }
 
 function parsePort(text: string): number {

@@ -30,7 +30,9 @@ export class Listener {
   }
 
   /** Settles with the port; 0 for a unix socket. Rejects with the system's error. */
-  async listen(at: { readonly path: string } | { readonly host: string; readonly port: number }): Promise<number> {
+  async listen(
+    at: { readonly path: string } | { readonly fd: number } | { readonly host: string; readonly port: number },
+  ): Promise<number> {
     await new Promise<void>((resolve, reject) => {
       this.#server.once("error", reject);
       this.#server.listen(at, () => {
@@ -40,6 +42,12 @@ export class Listener {
     });
     const address = this.#server.address();
     return typeof address === "object" && address !== null ? address.port : 0;
+  }
+
+  /** The address that it listens on; empty for a unix socket. */
+  get host(): string {
+    const address = this.#server.address();
+    return typeof address === "object" && address !== null ? address.address : "";
   }
 
   /** A node has proved who it is on the connection from "address:port". */

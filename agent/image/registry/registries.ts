@@ -42,7 +42,7 @@ export interface RegistryClientOptions {
 const WARNINGS_MAX = 1_000;
 
 export class RegistryClient implements Registries {
-  readonly #options: RegistryClientOptions;
+  readonly options: RegistryClientOptions;
   readonly #certificates: Certificates;
   readonly #endpoints: Endpoints;
   readonly #transport: Transport;
@@ -54,7 +54,7 @@ export class RegistryClient implements Registries {
 
   constructor(options: RegistryClientOptions) {
     const { certificatesDir = "/etc/docker/certs.d", hub = "https://registry-1.docker.io/" } = options;
-    this.#options = options;
+    this.options = options;
     this.#certificates = new Certificates(certificatesDir);
     this.#endpoints = new Endpoints({ ...options, certificates: this.#certificates, hub });
     this.#transport = new Transport(options);
@@ -97,7 +97,7 @@ export class RegistryClient implements Registries {
     const { domain, path, tag } = reference;
     return told(attemptOf("push", reference, login), async () => {
       const line = this.#line(await abortable(this.#endpoints.registry(domain), signal), login);
-      return new Push({ line, domain, path, tag, trying: this.#options, onProgress }).run(image, signal);
+      return new Push({ line, domain, path, tag, trying: this.options, onProgress }).run(image, signal);
     });
   }
 
@@ -131,7 +131,7 @@ export class RegistryClient implements Registries {
   ): Promise<readonly FoundRepository[]> {
     const [, host, rest = search.term] = /^([^/]*[.:][^/]*|localhost)\/(.*)$/.exec(search.term) ?? [];
     const domain = host === undefined || host === "index.docker.io" ? HUB : host;
-    const { hubIndex = "https://index.docker.io/", clock } = this.#options;
+    const { hubIndex = "https://index.docker.io/", clock } = this.options;
     try {
       if (domain === HUB) {
         const tls = await this.#certificates.verified();
@@ -158,7 +158,7 @@ export class RegistryClient implements Registries {
     };
     return new Repository({
       path,
-      sources: new Sources({ lines, trying: this.#options, troubles: this.#troubles }),
+      sources: new Sources({ lines, trying: this.options, troubles: this.#troubles }),
       transport: this.#transport,
       publicTls: () => this.#certificates.verified(),
     });
@@ -169,7 +169,7 @@ export class RegistryClient implements Registries {
     if (login !== undefined && login.registry !== endpoint.name) {
       throw new SwarmError("InvalidArgument", `the login is for ${login.registry}, and not for ${endpoint.name}`);
     }
-    const { clock } = this.#options;
+    const { clock } = this.options;
     const onWarning = (text: string): void => this.#warn(text);
     return new Line(endpoint, login, {
       transport: this.#transport,
@@ -183,7 +183,7 @@ export class RegistryClient implements Registries {
   #warn(text: string): void {
     if (this.#warnings.has(text) || this.#warnings.size >= WARNINGS_MAX) return;
     this.#warnings.add(text);
-    this.#options.logger.warn(text);
+    this.options.logger.warn(text);
   }
 }
 

@@ -8,8 +8,15 @@ import type { ApiRequest } from "./request.ts";
 export type Headers = Readonly<Record<string, string>>;
 export type Pieces = AsyncIterable<Uint8Array | string>;
 
+export interface WholeAnswer {
+  readonly kind: "whole";
+  readonly status: number;
+  readonly headers: Headers;
+  readonly body: string;
+}
+
 export type Answer =
-  | { readonly kind: "whole"; readonly status: number; readonly headers: Headers; readonly body: string }
+  | WholeAnswer
   /** The header goes out at once. A failure after it breaks the connection, so that nobody takes a part for the whole. */
   | { readonly kind: "stream"; readonly headers: Headers; readonly body: Pieces }
   /** The connection carries bytes both ways. `input` ends when the client has no more to say, which does not mean that it has gone. */
@@ -18,7 +25,7 @@ export type Answer =
 /** Clients compare it as it is: no charset. */
 export const JSON_TYPE: Headers = { "Content-Type": "application/json" };
 
-export function json(value: unknown, status = 200): Answer {
+export function json(value: unknown, status = 200): WholeAnswer {
   return { kind: "whole", status, headers: JSON_TYPE, body: `${JSON.stringify(value)}\n` };
 }
 

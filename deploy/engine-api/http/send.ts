@@ -1,10 +1,10 @@
 // Writes an answer, no faster than the client reads.
 
 import { once } from "node:events";
-import type { ServerResponse } from "node:http";
+import { STATUS_CODES, type ServerResponse } from "node:http";
 import type { Writable } from "node:stream";
 import { VERSION } from "../../version.ts";
-import type { Answer, Headers, Pieces } from "./answer.ts";
+import type { Answer, Headers, Pieces, WholeAnswer } from "./answer.ts";
 import { API_VERSIONS } from "./router.ts";
 
 const COMMON: Headers = {
@@ -25,10 +25,37 @@ export async function send(answer: Answer, response: ServerResponse, signal: Abo
   await pour(answer.kind === "stream" ? answer.body : answer.talk(response.req), response, signal);
 }
 
+/** On a connection that Node's server no longer speaks on. The answer ends by closing it. */
+export async function sendRaw(
+  answer: Answer,
+  to: { readonly socket: Writable; readonly input: AsyncIterable<Uint8Array>; readonly isUpgrade: boolean },
+  signal: AbortSignal,
+): Promise<void> {
+  const { socket, input, isUpgrade } = to;
+  if (answer.kind === "whole") {
+    socket.end(wholeText(answer));
+    return;
+  }
+  const connection = isUpgrade ? { Connection: "Upgrade", Upgrade: "tcp" } : { Connection: "close" };
+  socket.write(headText(isUpgrade ? "101 UPGRADED" : "200 OK", { ...answer.headers, ...connection }));
+  await pour(answer.kind === "stream" ? answer.body : answer.talk(input), socket, signal);
+}
+
+export function wholeText({ status, headers, body }: WholeAnswer): string {
+  const last = { "Content-Length": String(Buffer.byteLength(body)), Connection: "close" };
+  return headText(`${status} ${STATUS_CODES[status] ?? ""}`, { ...headers, ...last }) + body;
+}
+
+function headText(status: string, headers: Headers): string {
+  const lines = Object.entries({ ...headers, ...COMMON }).map(([name, value]) => `${name}: ${value}\r\n`);
+  return `HTTP/1.1 ${status}\r\n${lines.join("")}\r\n`;
+}
+
 async function pour(pieces: Pieces, to: Writable, signal: AbortSignal): Promise<void> {
   for await (const piece of pieces) {
     signal.throwIfAborted();
     if (!to.write(piece)) await once(to, "drain", { signal });
   }
-  to.end();
+  // A slow reader's connection is not idle before it has the last piece.
+  await once(to.end(), "finish", { signal });
 }

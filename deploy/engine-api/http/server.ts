@@ -1,37 +1,138 @@
-// The HTTP server of Docker's Engine API: from a request to its route and back. It listens nowhere by itself.
+// The HTTP server of Docker's Engine API: from a request to its route and back. It is handed connections, and listens nowhere by itself.
 
 import { type IncomingMessage, type Server, type ServerResponse, createServer } from "node:http";
+import type { Socket } from "node:net";
+import { abortable, withDeadline } from "../../../proto/base/abort.ts";
 import { AssertionError } from "../../../proto/base/assert.ts";
-import { errorText } from "../../../proto/base/errors.ts";
+import { errorText, isSwarmError } from "../../../proto/base/errors.ts";
 import type { Backend, Routes } from "../route.ts";
-import { json } from "./answer.ts";
+import { type Answer, json } from "./answer.ts";
 import { readFields } from "./body.ts";
-import { statusOf } from "./errors.ts";
-import { createRouter } from "./router.ts";
-import { send } from "./send.ts";
+import { Connections } from "./connections.ts";
+import { HttpError, statusOf } from "./errors.ts";
+import type { ApiRequest } from "./request.ts";
+import { type Router, createRouter } from "./router.ts";
+import { send, sendRaw, wholeText } from "./send.ts";
+import { ApiMessage, RawInput, tend } from "./taken-over.ts";
 
-export function createApiServer(routes: Routes, backend: Backend): Server {
-  const router = createRouter(routes);
-  async function serve(message: IncomingMessage, response: ServerResponse): Promise<void> {
-    const ended = new AbortController();
-    const { signal } = ended;
-    response.once("close", () => ended.abort());
-    try {
-      const { route, ...target } = router(message);
-      const body = message.iterator({ destroyOnReturn: false }) as AsyncIterable<Uint8Array>;
-      const header = (name: string): string => String(message.headers[name.toLowerCase()] ?? "");
-      const caller = { kind: "local" } as const;
-      const request = { ...target, signal, caller, body, header, json: () => readFields(body) };
-      await send(await route(request, backend), response, signal);
-    } catch (error) {
-      if (error instanceof AssertionError) throw error;
-      if (response.headersSent) response.destroy();
-      else await send(json({ message: errorText(error) }, statusOf(error)), response, signal);
-    }
-    message.resume();
+/** Some clients repeat the whole body in the query. */
+const HEADER_BYTES_MAX = 1024 * 1024;
+export const BODY_MS = 60_000;
+
+export interface ApiServerOptions extends Pick<Backend, "clock" | "logger"> {
+  readonly routes: Routes;
+  /** Requests wait for it. */
+  readonly backend: Promise<Backend>;
+}
+
+interface Exchange {
+  readonly message: IncomingMessage;
+  readonly body: AsyncIterable<Uint8Array>;
+  readonly send: (answer: Answer, signal: AbortSignal) => Promise<void>;
+}
+
+export class ApiServer {
+  readonly #options: ApiServerOptions;
+  readonly #router: Router;
+  readonly #connections: Connections;
+  readonly #http: Server;
+  readonly #takenOver = new WeakSet<Socket>();
+
+  constructor(options: ApiServerOptions) {
+    this.#options = options;
+    this.#router = createRouter(options.routes);
+    this.#connections = new Connections(options.clock);
+    const http = createServer({
+      IncomingMessage: ApiMessage,
+      maxHeaderSize: HEADER_BYTES_MAX,
+      keepAliveTimeout: 0,
+      requireHostHeader: false,
+    });
+    // Who closes its half after the request, as netcat does, still gets an answer that is short.
+    this.#http = Object.assign(http, { httpAllowHalfOpen: true });
+    http.on("request", (message, response) => void this.#plain(message, response));
+    http.on("upgrade", (message, _socket, head) => void this.#takeOver(message, head));
+    http.on("clientError", (error, socket) => this.#refuse(socket as Socket, error));
   }
-  return createServer(
-    { maxHeaderSize: 1024 * 1024, requestTimeout: 0 },
-    (message, response) => void serve(message, response),
-  );
+
+  accept(socket: Socket): void {
+    this.#connections.add(socket);
+    socket.once("end", () => {
+      if (!this.#takenOver.has(socket)) this.#connections.abandon(socket);
+    });
+    this.#http.emit("connection", socket);
+  }
+
+  async #plain(message: IncomingMessage, response: ServerResponse): Promise<void> {
+    const body = message.iterator({ destroyOnReturn: false }) as AsyncIterable<Uint8Array>;
+    await this.#serve({ message, body, send: (answer, signal) => send(answer, response, signal) });
+    // Many clients read the answer only when they have sent all.
+    message.removeAllListeners("readable").resume();
+  }
+
+  #takeOver(message: IncomingMessage, head: Buffer): Promise<void> {
+    const { socket, headers } = message;
+    this.#takenOver.add(socket);
+    tend(socket, this.#options.clock);
+    const raw = new RawInput(message, head);
+    const to = { socket, input: raw.input(), isUpgrade: headers.upgrade !== undefined };
+    return this.#serve({ message, body: raw.body(), send: (answer, signal) => sendRaw(answer, to, signal) });
+  }
+
+  /** Rejects only for a failed assertion, which ends the daemon. */
+  #serve(exchange: Exchange): Promise<void> {
+    const { message } = exchange;
+    const { socket } = message;
+    return this.#connections.during(socket, async (signal) => {
+      const answer = await this.#answer(exchange, signal).catch((error: unknown) => {
+        this.#note(error, message, signal);
+        return json({ message: errorText(error) }, statusOf(error));
+      });
+      await exchange.send(answer, signal).catch((error: unknown) => {
+        this.#note(error, message, signal);
+        socket.destroy();
+      });
+    });
+  }
+
+  async #answer({ message, body }: Exchange, signal: AbortSignal): Promise<Answer> {
+    if (this.#connections.isOverloaded) throw new HttpError(503, "too many requests are under way; try again later");
+    if (isFromWebPage(message)) throw new HttpError(403, "web pages may not call this API without TLS");
+    const { route, ...target } = this.#router(message);
+    const deadline = { clock: this.#options.clock, ms: BODY_MS, what: "sending the request's body" };
+    const request: ApiRequest = {
+      ...target,
+      signal,
+      body,
+      caller: { kind: "local" },
+      header: (name) => String(message.headers[name.toLowerCase()] ?? ""),
+      json: () => withDeadline(deadline, (until) => abortable(readFields(body), until)),
+    };
+    return route(request, await this.#options.backend);
+  }
+
+  /** The query is not logged: it may hold the body, and with it secrets. */
+  #note(error: unknown, { method = "", url = "" }: IncomingMessage, signal: AbortSignal): void {
+    if (error instanceof AssertionError) throw error;
+    const isExpected = signal.aborted || isSwarmError(error) || error instanceof HttpError;
+    this.#options.logger[isExpected ? "debug" : "warn"]("a request failed", {
+      request: `${method} ${url.slice(0, 200).replace(/\?.*/s, "")}`,
+      error: !isExpected && error instanceof Error ? (error.stack ?? "") : errorText(error),
+    });
+  }
+
+  #refuse(socket: Socket, { code }: NodeJS.ErrnoException): void {
+    if (socket.writableEnded) return;
+    if (!socket.writable || !this.#connections.isIdle(socket)) socket.destroy();
+    else if (code === "HPE_HEADER_OVERFLOW")
+      socket.end(wholeText(json({ message: "the request's URL and header are larger than 1 MiB" }, 431)));
+    else socket.end(wholeText(json({ message: "this socket speaks Docker's Engine API over HTTP/1.1" }, 400)));
+  }
+}
+
+/** Any page that a browser on this machine shows can send requests to a plain port on loopback. */
+function isFromWebPage({ socket, headers }: IncomingMessage): boolean {
+  const isBrowser =
+    "origin" in headers || "sec-fetch-site" in headers || /^Mozilla\//.test(headers["user-agent"] ?? "");
+  return isBrowser && socket.remoteAddress !== undefined && !("encrypted" in socket);
 }

@@ -1,0 +1,71 @@
+// Joins a client's connection to the streams of a container or an exec. Each side is read as fast as the other takes it.
+
+import type { Attachment } from "../../../agent/index.ts";
+import { aborted } from "../../../proto/base/abort.ts";
+import { Slots } from "../../../proto/base/slots.ts";
+import { Queue } from "../../../proto/base/queue.ts";
+import type { DetachKeys } from "../../docker/detach-keys.ts";
+import type { Output } from "../http/answer.ts";
+
+export interface Wanted {
+  readonly stdin: boolean;
+  readonly stdout: boolean;
+  readonly stderr: boolean;
+  /** Only a terminal has them. */
+  readonly keys: DetachKeys | undefined;
+  /** The end of the client's input is the end of all: the program's own input stays open, so it would never answer it. */
+  readonly endsWithInput: boolean;
+  readonly onDetach: () => void;
+}
+
+export class Conversation {
+  readonly #attachment: Attachment;
+  readonly #wanted: Wanted;
+  readonly #signal: AbortSignal;
+  readonly #output = new Queue<Output>(1);
+  /** The queue takes one producer at a time. */
+  readonly #turn = new Slots(1);
+
+  /** The attachment is closed when the signal aborts. */
+  constructor(attachment: Attachment, wanted: Wanted, signal: AbortSignal) {
+    this.#attachment = attachment;
+    this.#wanted = wanted;
+    this.#signal = signal;
+    void aborted(signal).then(() => {
+      this.#output.end();
+      attachment.close();
+    });
+  }
+
+  /** Ends with the program's output, or when the client detaches. */
+  talk(input: AsyncIterable<Uint8Array>): AsyncIterable<Output> {
+    const fail = (error: unknown): void => this.#output.end({ error });
+    Promise.all([this.#pass("stdout"), this.#pass("stderr")]).then(() => this.#output.end(), fail);
+    this.#listen(input).catch(fail);
+    return this.#output;
+  }
+
+  async #pass(stream: "stdout" | "stderr"): Promise<void> {
+    for await (const data of this.#attachment[stream] as AsyncIterable<Buffer>)
+      if (this.#wanted[stream])
+        await this.#turn.run(() => this.#output.put({ stream, data }, this.#signal), this.#signal);
+  }
+
+  async #listen(input: AsyncIterable<Uint8Array>): Promise<void> {
+    const { stdin, keys, endsWithInput, onDetach } = this.#wanted;
+    for await (const typed of input) {
+      if (!stdin) continue;
+      const { passed, isDetached } = keys?.take(typed) ?? { passed: typed, isDetached: false };
+      // A program that reads no more may still have something to say.
+      if (passed.length > 0) await this.#attachment.write(passed).catch(() => undefined);
+      if (isDetached) {
+        onDetach();
+        this.#output.end();
+        return;
+      }
+    }
+    if (!stdin) return;
+    this.#attachment.endInput();
+    if (endsWithInput) this.#output.end();
+  }
+}

@@ -1,0 +1,132 @@
+// GET /containers/{ref}/json: all that is known of a container, in Docker's JSON.
+
+import { join } from "node:path";
+import { type ContainerView, MASKED_PATHS, READ_ONLY_PATHS, folderBytes } from "../../../agent/index.ts";
+import { isSwarmError } from "../../../proto/base/errors.ts";
+import { Mount_Type } from "../../../proto/gen/specs.ts";
+import { type Asked, askedOf } from "../../docker/container/asked.ts";
+import { type JsonObject, hostConfigJson, listOrNull } from "../../docker/container/host-config.ts";
+import { cleanTarget } from "../../docker/container/read-mounts.ts";
+import { healthcheckJson } from "../../docker/health.ts";
+import { type Json, compact, isoTime } from "../../docker/spec.ts";
+import type { Machine } from "../../node/machine.ts";
+import { json } from "../http/answer.ts";
+import type { Route } from "../route.ts";
+import { exposedOf, networkModeOf, networkSettingsJson } from "./network-json.ts";
+import { stateJson } from "./state-json.ts";
+
+export const STORAGE_DRIVER = "overlay2";
+
+export const inspect: Route = async ({ query, ref, signal }, { machine }) => {
+  const view = machine.engine.find(ref).view();
+  const { container, options } = view.config;
+  const asked = askedOf(view.config);
+  const [path = "", ...args] = [...container.command, ...container.args];
+  const paths = (usual: readonly string[]): Json => (options.privileged ? null : options.unmasked ? [] : usual);
+  return json({
+    Id: view.id,
+    Created: isoTime(view.createdAtMs),
+    Path: path,
+    Args: args,
+    State: stateJson(view.state),
+    Image: view.imageId,
+    Name: `/${view.name}`,
+    RestartCount: view.state.restarts,
+    Platform: "linux",
+    MountLabel: "",
+    ProcessLabel: "",
+    AppArmorProfile: "",
+    ExecIDs: listOrNull(view.execIds),
+    HostConfig: {
+      NetworkMode: networkModeOf(view, asked),
+      ...hostConfigJson(view.config, asked),
+      MaskedPaths: paths(MASKED_PATHS),
+      ReadonlyPaths: paths(READ_ONLY_PATHS),
+    },
+    ...filesJson(view),
+    Mounts: mountsJson(view, asked),
+    Config: configJson(view, asked),
+    NetworkSettings: networkSettingsJson(view, asked),
+    ...(query.boolean("size") ? await sizesOf(view, machine, signal) : {}),
+  });
+};
+
+function filesJson({ dir, id, logPath, state }: ContainerView): JsonObject {
+  const written = (name: string): string => (state.startedAtMs === 0 ? "" : join(dir, name));
+  return {
+    ResolvConfPath: written("resolv.conf"),
+    HostnamePath: written("hostname"),
+    HostsPath: written("hosts"),
+    LogPath: logPath,
+    Driver: STORAGE_DRIVER,
+    GraphDriver: { Name: STORAGE_DRIVER, Data: { ID: id, UpperDir: join(dir, "upper"), WorkDir: join(dir, "work") } },
+  };
+}
+
+function configJson(view: ContainerView, asked: Asked): Json {
+  const { container, options } = view.config;
+  const setOf = (keys: readonly string[]): Json => Object.fromEntries(keys.map((key) => [key, {}]));
+  const volumes = [...Object.keys(view.imageConfig.Volumes ?? {}), ...asked.volumes];
+  const check = {
+    ...view.imageConfig.Healthcheck,
+    ...(healthcheckJson(container.healthcheck) as JsonObject | undefined),
+  };
+  const optional = {
+    ExposedPorts: setOf(exposedOf(view, asked)),
+    Healthcheck: check as Json,
+    StopSignal: container.stopSignal,
+  };
+  return {
+    Hostname: container.hostname,
+    Domainname: options.domainName,
+    User: container.user,
+    ...asked.attach,
+    Tty: container.tty,
+    OpenStdin: options.openStdin,
+    StdinOnce: options.stdinOnce,
+    Env: listOrNull(container.env),
+    Cmd: listOrNull(container.args),
+    Image: container.image,
+    Volumes: volumes.length === 0 ? null : setOf(volumes),
+    WorkingDir: container.dir,
+    Entrypoint: listOrNull(container.command),
+    OnBuild: null,
+    Labels: container.labels,
+    ...(compact(optional) as JsonObject),
+    ...(container.stopGraceMs === undefined ? {} : { StopTimeout: Math.ceil(container.stopGraceMs / 1_000) }),
+  };
+}
+
+/** Those of HostConfig.Tmpfs are not among them. */
+export function mountsJson({ mounts }: ContainerView, asked: Asked): Json {
+  const binds = asked.binds.map((text) => text.split(":"));
+  const modes = new Map(binds.map(([source = "", target = source, mode = ""]) => [cleanTarget(target), mode]));
+  const hidden = new Set(Object.keys(asked.tmpfs).map(cleanTarget));
+  return mounts
+    .filter(({ mount }) => !hidden.has(mount.target))
+    .map(({ mount, path }) => ({
+      ...(mount.type === Mount_Type.VOLUME
+        ? { Type: "volume", Name: mount.source, Driver: "local" }
+        : { Type: mount.type === Mount_Type.BIND ? "bind" : "tmpfs" }),
+      Source: path,
+      Destination: mount.target,
+      Mode: modes.get(mount.target) ?? "",
+      RW: !mount.readOnly,
+      Propagation: mount.type === Mount_Type.BIND ? mount.bindPropagation || "rprivate" : "",
+    }));
+}
+
+/** What it has written, and that with its image. */
+export async function sizesOf(
+  { dir, imageId }: ContainerView,
+  { images }: Machine,
+  signal: AbortSignal,
+): Promise<{ readonly SizeRw: number; readonly SizeRootFs: number }> {
+  const written = await folderBytes(join(dir, "upper"), signal);
+  try {
+    return { SizeRw: written, SizeRootFs: written + (await images.inspect(imageId)).sizeBytes };
+  } catch (error) {
+    if (!isSwarmError(error, "NotFound")) throw error;
+    return { SizeRw: written, SizeRootFs: written };
+  }
+}

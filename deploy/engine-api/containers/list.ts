@@ -1,0 +1,105 @@
+// GET /containers/json and POST /containers/prune.
+
+import type { ContainerView } from "../../../agent/index.ts";
+import { isSwarmError } from "../../../proto/base/errors.ts";
+import { parseMoment } from "../../../proto/base/moment.ts";
+import { compileFilters, hasLabel } from "../../../proto/model/filters.ts";
+import { askedOf } from "../../docker/container/asked.ts";
+import { type JsonObject, listOrNull } from "../../docker/container/host-config.ts";
+import { JSON_TYPE, json } from "../http/answer.ts";
+import type { Backend, Route } from "../route.ts";
+import { filtered } from "./filters.ts";
+import { mountsJson, sizesOf } from "./inspect.ts";
+import { networkModeOf, networksJson, portsJson } from "./network-json.ts";
+import { isRunning, statusText } from "./state-json.ts";
+
+/** The JSON of a summary without its closing brace. The view of a stopped container stays the same object until it changes. */
+const written = new WeakMap<ContainerView, string>();
+
+export const list: Route = async ({ query, signal }, backend) => {
+  const filters = query.filters();
+  for (const key of ["since", "before"])
+    if (query.string(key) !== "") filters.push({ key, values: [query.string(key)] });
+  const limit = query.integer("limit") ?? 0;
+  const wantsAll = query.boolean("all") || limit > 0 || filters.some(({ key }) => key === "status");
+  const views = (await filtered(filters, backend.machine))
+    .filter(({ state }) => wantsAll || isRunning(state))
+    .slice(0, limit > 0 ? limit : undefined);
+  if (query.boolean("size")) return json(await sizedSummaries(views, backend, signal));
+  const nowMs = backend.clock.now();
+  const texts = views.map((view) => {
+    const text = written.get(view) ?? JSON.stringify(summaryJson(view)).slice(0, -1);
+    if (!isRunning(view.state)) written.set(view, text);
+    return `${text},"Status":"${statusText(view.state, nowMs)}"}`;
+  });
+  return { kind: "whole", status: 200, headers: JSON_TYPE, body: `[${texts.join(",")}]\n` };
+};
+
+export async function sizedSummaries(
+  views: readonly ContainerView[],
+  backend: Backend,
+  signal: AbortSignal,
+): Promise<JsonObject[]> {
+  const summaries: JsonObject[] = [];
+  for (const view of views) {
+    const sizes = await sizesOf(view, backend.machine, signal);
+    summaries.push({ ...summaryJson(view), ...sizes, Status: statusText(view.state, backend.clock.now()) });
+  }
+  return summaries;
+}
+
+/** Without Status, which changes with the time. */
+function summaryJson(view: ContainerView): JsonObject {
+  const { args, command, image, labels } = view.config.container;
+  const asked = askedOf(view.config);
+  return {
+    Id: view.id,
+    Names: [`/${view.name}`],
+    Image: image,
+    ImageID: view.imageId,
+    Command: [...command, ...args].map((word, at) => (at > 0 && word.includes(" ") ? `'${word}'` : word)).join(" "),
+    Created: Math.floor(view.createdAtMs / 1_000),
+    Ports: portsJson(view, asked),
+    Labels: labels,
+    State: view.state.status,
+    HostConfig: { NetworkMode: networkModeOf(view, asked) },
+    NetworkSettings: { Networks: networksJson(view) },
+    Mounts: mountsJson(view, asked),
+  };
+}
+
+/** Containers of tasks are the cluster's to remove. */
+export const prune: Route = async ({ query, signal }, { clock, machine }) => {
+  // Each value is a filter of its own: whatever one of them spares is spared.
+  const filters = query.filters().flatMap(({ key, values }) => values.map((value) => ({ key, values: [value] })));
+  const holds = compileFilters<ContainerView>(filters, {
+    label: (value) => (view) => hasLabel(view.config.container.labels, value),
+    "label!": (value) => (view) => !hasLabel(view.config.container.labels, value),
+    until: (value) => {
+      const untilMs = parseMoment(value, { name: "until", nowMs: clock.now() });
+      return (view) => view.createdAtMs <= untilMs;
+    },
+  });
+  const deleted: string[] = [];
+  let reclaimed = 0;
+  for (const container of machine.engine.list()) {
+    const view = container.view();
+    if (view.owner !== "person" || isRunning(view.state) || !holds(view)) continue;
+    const { SizeRw } = await sizesOf(view, machine, signal);
+    try {
+      await container.remove({ force: false, volumes: false });
+      deleted.push(view.id);
+      reclaimed += SizeRw;
+    } catch (error) {
+      // It was started or removed meanwhile.
+      if (!isSwarmError(error, "NotFound", "FailedPrecondition")) throw error;
+    }
+  }
+  machine.engine.events.publish({
+    type: "container",
+    action: "prune",
+    id: "",
+    attributes: { reclaimed: `${reclaimed}` },
+  });
+  return json({ ContainersDeleted: listOrNull(deleted), SpaceReclaimed: reclaimed });
+};

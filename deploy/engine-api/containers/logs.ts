@@ -1,0 +1,62 @@
+// GET /containers/{ref}/logs: a frame for each line, as Docker sends them.
+
+import type { ContainerView } from "../../../agent/index.ts";
+import type { LogLineRecord } from "../../../native/index.ts";
+import { SwarmError } from "../../../proto/base/errors.ts";
+import { askedOf } from "../../docker/container/asked.ts";
+import { type Output, outputStream } from "../http/answer.ts";
+import { HttpError } from "../http/errors.ts";
+import type { Route } from "../route.ts";
+
+const NEWLINE = Buffer.from("\n");
+
+export const logs: Route = (request, { machine }) => {
+  const { query, ref, signal } = request;
+  const streams = { stdout: query.boolean("stdout"), stderr: query.boolean("stderr") };
+  if (!streams.stdout && !streams.stderr)
+    throw new SwarmError("InvalidArgument", "Bad parameters: you must choose at least one stream");
+  const container = machine.engine.find(ref);
+  const view = container.view();
+  // Compose goes on without this container's log where the status is 501.
+  if (view.config.container.logDriver === "none")
+    throw new HttpError(501, "configured logging driver does not support reading");
+  const range = { tail: query.tail(), sinceMs: query.timeMs("since"), untilMs: query.timeMs("until") };
+  const records = container.logs({ ...streams, ...range, follow: query.boolean("follow") }, signal);
+  const details = query.boolean("details") ? `${detailsOf(view)} ` : "";
+  const prefix = query.boolean("timestamps") ? (atUs: number) => `${timestamp(atUs)} ${details}` : () => details;
+  return outputStream(request, logOutput(records, prefix), view.config.container.tty);
+};
+
+export async function* logOutput(
+  records: AsyncIterable<LogLineRecord>,
+  prefix: (atUs: number) => string,
+): AsyncGenerator<Output> {
+  const isInLine = { stdout: false, stderr: false };
+  for await (const record of records) {
+    if (record.kind === "lost") {
+      yield { stream: "stderr", data: Buffer.from(`tsswarm: ${record.lines} lines of the log are missing here\n`) };
+      continue;
+    }
+    const stream = record.stderr ? "stderr" : "stdout";
+    const before = Buffer.from(isInLine[stream] ? "" : prefix(record.atUs));
+    isInLine[stream] = record.partial;
+    yield { stream, data: Buffer.concat(record.partial ? [before, record.data] : [before, record.data, NEWLINE]) };
+  }
+}
+
+/** With nine digits after the point. */
+function timestamp(atUs: number): string {
+  return `${new Date(Math.floor(atUs / 1_000)).toISOString().slice(0, -1)}${String(atUs % 1_000).padStart(3, "0")}000Z`;
+}
+
+/** The labels and variables that the log options name. */
+function detailsOf({ config }: ContainerView): string {
+  const { labels = "", env = "" } = askedOf(config).logOptions;
+  const variables = config.container.env.map((entry) => entry.split(/=(.*)/s, 2) as [string, string]);
+  const details = new URLSearchParams([
+    ...Object.entries(config.container.labels).filter(([key]) => labels.split(",").includes(key)),
+    ...variables.filter(([key]) => env.split(",").includes(key)),
+  ]);
+  details.sort();
+  return details.toString().replaceAll("&", ",");
+}

@@ -1,0 +1,92 @@
+// The routes of a container's life, from create to remove.
+
+import type { EngineContainer, StopOptions, WaitCondition } from "../../../agent/index.ts";
+import { SwarmError } from "../../../proto/base/errors.ts";
+import { parseSignal } from "../../../proto/base/signals.ts";
+import { askedOf } from "../../docker/container/asked.ts";
+import { listOrNull } from "../../docker/container/host-config.ts";
+import { withLimits } from "../../docker/container/read-limits.ts";
+import { graceMsOf } from "../../docker/container/read-process.ts";
+import { checkUnsupported, discarded } from "../../docker/container/unsupported.ts";
+import { Fields } from "../../docker/fields.ts";
+import { empty, json, jsonStream } from "../http/answer.ts";
+import type { Query } from "../http/query.ts";
+import type { Route, Routes } from "../route.ts";
+import { attach, terminalSize } from "./attach.ts";
+import { create } from "./create.ts";
+import { EXEC_ROUTES } from "./exec.ts";
+import { inspect } from "./inspect.ts";
+import { list, prune } from "./list.ts";
+import { logs } from "./logs.ts";
+
+const CONDITIONS: Readonly<Record<string, WaitCondition>> = {
+  "": "not-running",
+  "not-running": "not-running",
+  "next-exit": "next-exit",
+  removed: "removed",
+};
+
+/** `act` answers false where there was nothing to do. */
+function verb(act: (container: EngineContainer, query: Query) => Promise<unknown>, status = 204): Route {
+  return async ({ query, ref }, { machine }) =>
+    empty((await act(machine.engine.find(ref), query)) === false ? 304 : status);
+}
+
+function stopOptions(query: Query): StopOptions {
+  const [signal, seconds] = [query.string("signal"), query.integer("t")];
+  return {
+    signalNumber: signal === "" ? undefined : parseSignal(signal),
+    graceMs: seconds === undefined ? undefined : graceMsOf(seconds),
+  };
+}
+
+function remove(container: EngineContainer, query: Query): Promise<void> {
+  if (query.boolean("link"))
+    throw new SwarmError("InvalidArgument", "a link cannot be removed by itself: make the container again without it");
+  return container.remove({ force: query.boolean("force"), volumes: query.boolean("v") });
+}
+
+/** Clients start the container only when they have this answer's header. */
+const wait: Route = ({ query, ref, signal }, { machine }) => {
+  const condition = Fields.of({ condition: query.string("condition") }).choice("condition", CONDITIONS);
+  const container = machine.engine.find(ref);
+  // The body begins in the turn in which the header is written, so no end is missed.
+  async function* result(): AsyncGenerator {
+    const { exitCode, error } = await container.wait(condition, signal);
+    // Why it could not be started is the answer to the start: the docker command would print it twice.
+    const isTold = container.view().state.startedAtMs === 0 && error === container.view().state.error;
+    yield { StatusCode: exitCode, ...(error === "" || isTold ? {} : { Error: { Message: error } }) };
+  }
+  return jsonStream(result());
+};
+
+const update: Route = async (request, { machine }) => {
+  const body = await request.json();
+  const fixed = ["Devices", "Ulimits"].filter((key) => body.objects(key).length > 0);
+  const warnings = [...checkUnsupported(body), ...fixed.map((key) => discarded(`an update of ${key}`))];
+  await machine.engine.find(request.ref).update((config) => withLimits(config, body));
+  return json({ Warnings: listOrNull(warnings) });
+};
+
+export const CONTAINER_ROUTES: Routes = {
+  "GET /containers/json": list,
+  "POST /containers/create": create,
+  "POST /containers/prune": prune,
+  "GET /containers/{ref}/json": inspect,
+  "GET /containers/{ref}/logs": logs,
+  "POST /containers/{ref}/attach": attach,
+  "POST /containers/{ref}/wait": wait,
+  "POST /containers/{ref}/update": update,
+  "POST /containers/{ref}/start": verb((container) => container.start({ size: askedOf(container.view().config).size })),
+  "POST /containers/{ref}/stop": verb((container, query) => container.stop(stopOptions(query))),
+  "POST /containers/{ref}/restart": verb((container, query) => container.restart(stopOptions(query))),
+  "POST /containers/{ref}/kill": verb((container, query) =>
+    container.kill(parseSignal(query.string("signal") || "KILL")),
+  ),
+  "POST /containers/{ref}/pause": verb((container) => container.pause()),
+  "POST /containers/{ref}/unpause": verb((container) => container.unpause()),
+  "POST /containers/{ref}/rename": verb((container, query) => container.rename(query.string("name"))),
+  "POST /containers/{ref}/resize": verb((container, query) => container.resize(terminalSize(query)), 200),
+  "DELETE /containers/{ref}": verb(remove),
+  ...EXEC_ROUTES,
+};

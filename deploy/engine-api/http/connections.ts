@@ -1,0 +1,80 @@
+// Bounds on connections. One on which no request is under way is idle, however much of a header it has sent: it is closed after a while, or
+// when there are too many, oldest first. So a new client always gets in, and a quiet stream is never cut.
+
+import type { Socket } from "node:net";
+import type { Clock } from "../../../proto/base/clock.ts";
+import { SwarmError } from "../../../proto/base/errors.ts";
+
+export const IDLE_MAX = 2_048;
+export const IDLE_MS = 300_000;
+const REQUESTS_MAX = 8_192;
+const OVER = new SwarmError("Cancelled", "the client has closed its connection");
+
+export class Connections {
+  readonly #clock: Clock;
+  /** Each with its requests under way. */
+  readonly #open = new Map<Socket, Set<AbortController>>();
+  /** Oldest first, each with what cancels its timer. */
+  readonly #idle = new Map<Socket, () => void>();
+  #requests = 0;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  get isOverloaded(): boolean {
+    return this.#requests > REQUESTS_MAX;
+  }
+
+  add(socket: Socket): void {
+    this.#open.set(socket, new Set());
+    // A broken connection closes, which is all that matters.
+    socket.on("error", () => undefined);
+    socket.once("close", () => {
+      this.abandon(socket);
+      this.#wake(socket);
+      this.#open.delete(socket);
+    });
+    this.#rest(socket);
+  }
+
+  isIdle(socket: Socket): boolean {
+    return this.#idle.has(socket);
+  }
+
+  /** Nobody waits for its requests any more. */
+  abandon(socket: Socket): void {
+    for (const request of this.#open.get(socket) ?? []) request.abort(OVER);
+  }
+
+  /** The signal aborts when the connection is abandoned or `serve` has settled. */
+  async during(socket: Socket, serve: (signal: AbortSignal) => Promise<void>): Promise<void> {
+    const requests = this.#open.get(socket);
+    if (requests === undefined) return;
+    const request = new AbortController();
+    requests.add(request);
+    this.#requests++;
+    this.#wake(socket);
+    await serve(request.signal);
+    request.abort(OVER);
+    requests.delete(request);
+    this.#requests--;
+    if (requests.size === 0 && !socket.destroyed) this.#rest(socket);
+  }
+
+  #rest(socket: Socket): void {
+    this.#idle.set(
+      socket,
+      this.#clock.after(IDLE_MS, () => socket.destroy()),
+    );
+    const [oldest] = this.#idle.keys();
+    if (oldest === undefined || this.#idle.size <= IDLE_MAX) return;
+    this.#wake(oldest);
+    oldest.destroy();
+  }
+
+  #wake(socket: Socket): void {
+    this.#idle.get(socket)?.();
+    this.#idle.delete(socket);
+  }
+}

@@ -1,0 +1,18 @@
+// The routes about the daemon as a whole.
+
+import type { Routes } from "../route.ts";
+import { ABSENT_ROUTES } from "./absent.ts";
+import { diskUsage } from "./disk-usage.ts";
+import { events } from "./events.ts";
+import { info } from "./info.ts";
+import { PING_ROUTES } from "./ping.ts";
+import { version } from "./version.ts";
+
+export const SYSTEM_ROUTES: Routes = {
+  ...PING_ROUTES,
+  ...ABSENT_ROUTES,
+  "GET /version": version,
+  "GET /info": info,
+  "GET /events": events,
+  "GET /system/df": diskUsage,
+};

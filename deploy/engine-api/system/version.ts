@@ -1,0 +1,32 @@
+// GET /version.
+
+import { VERSION } from "../../version.ts";
+import { json } from "../http/answer.ts";
+import { API_VERSIONS } from "../http/router.ts";
+import type { Route } from "../route.ts";
+
+/** Tools refuse an engine whose version is low, so this begins with that of the first Docker that had our API. */
+export const ENGINE_VERSION: string = `28.3.0+tsswarm.${VERSION}`;
+
+export const version: Route = async (request, { local }) => {
+  const { gitCommit, kernelVersion, nodeVersion, platform } = await local.version({}, request);
+  const details = {
+    ApiVersion: API_VERSIONS.newest,
+    MinAPIVersion: API_VERSIONS.oldest,
+    GitCommit: gitCommit,
+    GoVersion: "",
+    Os: "linux",
+    Arch: platform?.architecture,
+    KernelVersion: kernelVersion,
+    BuildTime: "",
+  };
+  return json({
+    Platform: { Name: "tsswarm" },
+    Components: [
+      { Name: "Engine", Version: ENGINE_VERSION, Details: { ...details, Experimental: "false" } },
+      { Name: "tsswarm", Version: VERSION, Details: { GitCommit: gitCommit, NodeVersion: nodeVersion } },
+    ],
+    Version: ENGINE_VERSION,
+    ...details,
+  });
+};

@@ -1,0 +1,38 @@
+// Docker's Engine API as a part of the daemon. It listens before the machine is opened, because containers that are started again then may
+// bind its socket; requests wait until the daemon is ready.
+
+import { linkSockets } from "../../../proto/base/socket-links.ts";
+import { ApiServer } from "../../engine-api/http/server.ts";
+import type { Backend } from "../../engine-api/route.ts";
+import { ROUTES } from "../../engine-api/routes.ts";
+import { SwarmEvents } from "../../engine-api/system/swarm-events.ts";
+import type { Surroundings } from "../machine.ts";
+import { takeHanded } from "./handed.ts";
+import { ApiListeners } from "./listeners.ts";
+
+export interface EngineApi {
+  /** Answers until the signal aborts. */
+  run(parts: Pick<Backend, "control" | "local" | "machine" | "role">, signal: AbortSignal): Promise<void>;
+}
+
+export async function openEngineApi({ options, clock, logger: parent }: Surroundings): Promise<EngineApi> {
+  const logger = parent.child("api");
+  const ready = Promise.withResolvers<Backend>();
+  const server = new ApiServer({ routes: ROUTES, backend: ready.promise, clock, logger });
+  const handed = takeHanded(process.env, process.pid);
+  const listeners = await ApiListeners.open({
+    ...options.api,
+    handed,
+    logger,
+    accept: (socket) => server.accept(socket),
+  });
+  linkSockets({ rpc: options.socket, api: options.api.sockets[0] });
+  return {
+    async run(parts, signal) {
+      const backend = { ...parts, options, clock, logger };
+      ready.resolve(backend);
+      await new SwarmEvents(backend).run(signal);
+      listeners.close();
+    },
+  };
+}

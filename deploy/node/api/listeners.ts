@@ -1,0 +1,134 @@
+// Where Docker's Engine API listens: unix sockets, TCP ports, and what systemd hands over.
+
+import { execFile } from "node:child_process";
+import { statSync } from "node:fs";
+import { chmod, chown } from "node:fs/promises";
+import type { Socket } from "node:net";
+import { promisify } from "node:util";
+import { SwarmError, errorText } from "../../../proto/base/errors.ts";
+import type { Logger } from "../../../proto/base/log.ts";
+import { Listener } from "../../../proto/rpc/listener.ts";
+import { claimSocket } from "../claim.ts";
+import type { Handed } from "./handed.ts";
+import { type ApiOptions, checkLoopback } from "./options.ts";
+import { openTls } from "./tls.ts";
+
+const KEEP_ALIVE_MS = 60_000;
+const GROUP_MS = 30_000;
+
+export interface ApiListenersOptions extends ApiOptions {
+  readonly handed: readonly Handed[];
+  readonly logger: Logger;
+  readonly accept: (socket: Socket) => void;
+}
+
+export class ApiListeners {
+  readonly #options: ApiListenersOptions;
+  readonly #listeners: Listener[] = [];
+
+  static async open(options: ApiListenersOptions): Promise<ApiListeners> {
+    if (options.needsHanded && options.handed.length === 0)
+      throw new SwarmError(
+        "FailedPrecondition",
+        "-H fd:// needs a socket from systemd, and got none: start tsswarmd.socket first",
+      );
+    const listeners = new ApiListeners(options);
+    try {
+      await listeners.#openPorts();
+      await listeners.#openSockets();
+      return listeners;
+    } catch (error) {
+      listeners.close();
+      throw error;
+    }
+  }
+
+  private constructor(options: ApiListenersOptions) {
+    this.#options = options;
+  }
+
+  /** Ends every connection too. */
+  close(): void {
+    for (const listener of this.#listeners) {
+      listener.stop();
+      listener.cut();
+    }
+  }
+
+  async #openSockets(): Promise<void> {
+    const { accept, group, handed, sockets } = this.#options;
+    const gid = group === "" ? undefined : await groupId(group);
+    const served: string[] = [];
+    for (const { fd, path } of handed) {
+      if (path === undefined) continue;
+      if (!path.startsWith("/"))
+        throw new SwarmError("InvalidArgument", `any user could call the socket ${path} from systemd: give it a path`);
+      await this.#listen({ fd }, accept);
+      served.push(path);
+    }
+    for (const path of sockets) {
+      if (served.some((other) => fileId(other) !== undefined && fileId(other) === fileId(path))) continue;
+      await claimSocket(path, "--docker-socket");
+      await this.#listen({ path }, accept);
+      await chmod(path, 0o600);
+      served.push(path);
+    }
+    if (gid === undefined) return;
+    for (const path of served) {
+      await chown(path, -1, gid);
+      await chmod(path, 0o660);
+    }
+  }
+
+  async #openPorts(): Promise<void> {
+    const { accept, handed, logger, ports, tls: files } = this.#options;
+    const admit = (socket: Socket): void => {
+      for (const listener of this.#listeners)
+        listener.proven(`${socket.remoteAddress ?? ""}:${socket.remotePort ?? 0}`);
+      accept(socket);
+    };
+    const tls = files === undefined ? undefined : await openTls(files);
+    tls?.on("secureConnection", admit).on("tlsClientError", (error, socket) => {
+      logger.debug("a client of Docker's API was turned away", { error: errorText(error) });
+      socket.destroy();
+    });
+    for (const at of [...ports, ...handed.filter(({ path }) => path === undefined).map(({ fd }) => ({ fd }))]) {
+      const { host } = await this.#listen(at, (socket) => {
+        socket.setKeepAlive(true, KEEP_ALIVE_MS);
+        if (tls === undefined) admit(socket);
+        else tls.emit("connection", socket);
+      });
+      if (tls !== undefined) continue;
+      checkLoopback(host);
+      logger.warn("Docker's API is on a port without TLS: every user of this machine can do all that root can", at);
+    }
+  }
+
+  async #listen(at: Parameters<Listener["listen"]>[0], onConnection: (socket: Socket) => void): Promise<Listener> {
+    const listener = new Listener(onConnection);
+    await listener.listen(at).catch((error: unknown) => {
+      throw new SwarmError("FailedPrecondition", `Docker's API cannot be served: ${errorText(error)}`, {
+        cause: error,
+      });
+    });
+    this.#listeners.push(listener);
+    return listener;
+  }
+}
+
+/** The same for two paths of one file. */
+function fileId(path: string): string | undefined {
+  const found = statSync(path, { throwIfNoEntry: false });
+  return found && `${found.dev}:${found.ino}`;
+}
+
+async function groupId(group: string): Promise<number> {
+  if (/^\d{1,9}$/.test(group)) return Number(group);
+  try {
+    const { stdout } = await promisify(execFile)("getent", ["group", "--", group], { timeout: GROUP_MS });
+    return Number(stdout.split(":")[2]);
+  } catch (error) {
+    const message = `--docker-group ${group}: there is no such group; make it with groupadd, or give its number`;
+    throw new SwarmError("InvalidArgument", message, { cause: error });
+  }
+}
