@@ -1,0 +1,37 @@
+// The API's server and listeners around routes of a test, with a clock that the test moves.
+
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import type { TestContext } from "node:test";
+import { ApiServer } from "../../../deploy/engine-api/http/server.ts";
+import type { Backend, Routes } from "../../../deploy/engine-api/route.ts";
+import { ApiListeners } from "../../../deploy/node/api/listeners.ts";
+import { parseDaemonOptions } from "../../../deploy/node/options.ts";
+import { silentLogger as logger } from "../../../proto/base/log.ts";
+import { ApiClient } from "../../support/api-client.ts";
+import { ManualClock } from "../../support/manual-clock.ts";
+
+export function folderOf(t: TestContext): string {
+  const dir = mkdtempSync(join(tmpdir(), "tsswarm-api-"));
+  t.after(() => rmSync(dir, { recursive: true }));
+  return dir;
+}
+
+export async function served(
+  t: TestContext,
+  routes: Routes,
+  flags: readonly string[] = [],
+): Promise<{ readonly api: ApiClient; readonly clock: ManualClock }> {
+  const options = parseDaemonOptions(["--run-dir", folderOf(t), ...flags]).api;
+  const clock = new ManualClock();
+  const server = new ApiServer({ routes, clock, logger, backend: Promise.resolve({} as Backend) });
+  const listeners = await ApiListeners.open({
+    ...options,
+    handed: [],
+    logger,
+    accept: (socket) => server.accept(socket),
+  });
+  t.after(() => listeners.close());
+  return { api: new ApiClient(options.sockets[0]), clock };
+}
