@@ -10,12 +10,10 @@ import { TASK_ROUTES } from "./swarm/tasks.ts";
 import { SWARM_LOG_ROUTES } from "./swarm/logs.ts";
 import type { Routes } from "./route.ts";
 import { SECRET_ROUTES } from "./secrets.ts";
-import { CONTAINER_ROUTES } from "./containers/routes.ts";
-import { SYSTEM_ROUTES } from "./system/routes.ts";
+import { PING_ROUTES } from "./system/ping.ts";
 
 export const ROUTES: Routes = {
-  ...SYSTEM_ROUTES,
-  ...CONTAINER_ROUTES,
+  ...PING_ROUTES,
   ...IMAGE_ROUTES,
   ...REGISTRY_ROUTES,
   ...VOLUME_ROUTES,
