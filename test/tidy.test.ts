@@ -169,6 +169,13 @@ const LAYERS: readonly Layer[] = [
     forbidden: PURE,
   },
   {
+    name: "deploy/compose",
+    files: /^deploy\/compose\//,
+    may: /^proto\/(gen|model|base)\//,
+    packages: /^(yaml|node:path|node:net)$/,
+    forbidden: PURE,
+  },
+  {
     name: "deploy/credentials",
     files: /^deploy\/credentials\//,
     may: /^proto\/(base|gen)\//,
@@ -183,7 +190,7 @@ const LAYERS: readonly Layer[] = [
   {
     name: "deploy/cli",
     files: /^deploy\/cli\//,
-    may: /^(proto\/|deploy\/(cli|lab|doctor|demo-image|version|docker|credentials)\b)/,
+    may: /^(proto\/|deploy\/(cli|lab|doctor|demo-image|version|docker|credentials|compose)\b)/,
     packages: /^(commander|node:)/,
   },
   {

@@ -11,6 +11,7 @@ import { etcFiles, isReachable, parseResolvConf } from "./etc-files.ts";
 import { groupIds } from "./image-groups.ts";
 import { machineDevices } from "./machine-devices.ts";
 import { machineMasks } from "./masked-paths.ts";
+import { type NodeNames, withNodeNames } from "./node-names.ts";
 import type { ComposeRequest } from "./parts.ts";
 import type { ContainerRequest } from "./request.ts";
 import { ETC_FILES, runtimeSpec } from "./spec.ts";
@@ -24,6 +25,8 @@ export interface ComposeOptions {
   readonly defaultUlimits?: readonly Ulimit[];
   /** The init of containers that ask for one; beside the shim when absent. */
   readonly initPath?: string;
+  /** Absent: such names stay as they are. */
+  readonly names?: NodeNames;
 }
 
 /** The DNS server of containers on networks of the cluster, as with Docker. */
@@ -34,7 +37,10 @@ const FILE_BYTES_MAX = 65_536;
 
 /** The function that readies containers; it throws InvalidArgument for what the user must mend. */
 export function createCompose(options: ComposeOptions): (request: ComposeRequest) => Promise<RuntimeSpec> {
-  return async (asked) => {
+  return async (written) => {
+    const named =
+      options.names === undefined ? written.request.spec : await withNodeNames(written.request, options.names);
+    const asked = { ...written, request: { ...written.request, spec: named } };
     const { image, cgroupParent, dir, onHostNetwork } = asked;
     // In the network of another container it has that one's name and files.
     const neighbour = asked.request.joins?.network;

@@ -4,6 +4,7 @@
 import { MachineOptions } from "../../proto/gen/containers.ts";
 import { resourceVariables } from "../../proto/model/generic-resource.ts";
 import type { WholeTask } from "../../proto/model/objects.ts";
+import { STACK_LABEL } from "../../proto/model/stack.ts";
 import { taskName } from "../../proto/model/task-name.ts";
 import type { ContainerRequest } from "../container/request.ts";
 import { type NodeFacts, filledIn } from "./fill-in.ts";
@@ -29,6 +30,8 @@ export function requestOf(asked: WholeTask, node: NodeFacts): ContainerRequest {
     },
     annotations: { "tsswarm.task": task.id, "tsswarm.service": task.serviceName },
     network: networkRequestOf(task),
+    // Single services could bind a real Docker's socket before this daemon had one; stacks are as new as that.
+    prefersMachineDocker: container.labels[STACK_LABEL] === undefined,
   };
 }
 

@@ -159,7 +159,10 @@ export async function openMachine(surroundings: Surroundings, signal: AbortSigna
     volumes,
     runDir: join(runDir, "s"),
     cgroupParent,
-    compose: createCompose({ defaultUlimits: options.defaultUlimits }),
+    compose: createCompose({
+      defaultUlimits: options.defaultUlimits,
+      names: { dockerSocket: join(options.socket, "../docker.sock"), hostGateway: () => networks.hostGateway() },
+    }),
     hostname: nodeHostname,
     clock,
     logger: logger.child("container"),

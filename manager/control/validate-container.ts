@@ -2,7 +2,7 @@
 
 import { isIP } from "node:net";
 import { capabilityName } from "../../proto/base/capabilities.ts";
-import { isHostName } from "../../proto/model/host-name.ts";
+import { HOST_GATEWAY, isHostName } from "../../proto/model/host-name.ts";
 import { parseImageReference } from "../../proto/model/image-reference.ts";
 import { errorText } from "../../proto/base/errors.ts";
 import { logBounds } from "../../proto/model/log-driver.ts";
@@ -129,7 +129,7 @@ function checkHostsLine(field: Field<string>): void {
   const [address = "", ...names] = field.value.split(/[ \t]+/);
   if (
     field.value.length > 1_024 ||
-    isIP(address) === 0 ||
+    (isIP(address) === 0 && !HOST_GATEWAY.test(field.value)) ||
     names.length === 0 ||
     !names.every((n) => HOSTS_NAME.test(n))
   )

@@ -1,6 +1,7 @@
 // What is new in the stored objects since the first release, feature by feature, and how it is found in an object. The store asks at every
 // write (manager/store/transaction.ts); a test holds this list against the .proto files, so that no new field is forgotten.
 
+import { HOST_GATEWAY } from "./host-name.ts";
 import { LEVEL } from "./levels.ts";
 
 export interface Feature {
@@ -14,6 +15,8 @@ export interface Feature {
    * messages too. A new kind of object is its name alone: "Secret". Empty: no field is new, but what one may say; its writer calls `tx.require`.
    */
   readonly fields: readonly string[];
+  /** In place of fields: a new word in an old list of texts. Only for what is refused. */
+  readonly word?: { readonly list: string; readonly pattern: RegExp };
   /**
    * While it may not be stored: the write is refused with a sentence, or the fields are left out of it. What is "leave out" never closes
    * the way back to an older program: it is stored once something else needs its level. What is "leave out at first" is stored, and closes
@@ -62,8 +65,17 @@ const FILES: Feature = {
   onNodes: true,
 };
 
+const GATEWAY_HOSTS: Feature = {
+  level: 2,
+  what: "host-gateway as the address of a host",
+  fields: [],
+  word: { list: "TaskSpec.container.hosts", pattern: HOST_GATEWAY },
+  otherwise: "refuse",
+  onNodes: true,
+};
+
 /** One that is asked for by name (`tx.allows`, `tx.require`) is a constant of its own, and stands here too. */
-export const FEATURES: readonly Feature[] = [IMAGE_DIGEST, REGISTRY_LOGINS, FILES, STACKS, NEARLY_FULL];
+export const FEATURES: readonly Feature[] = [IMAGE_DIGEST, REGISTRY_LOGINS, FILES, GATEWAY_HOSTS, STACKS, NEARLY_FULL];
 
 /** Where specs are in the stored objects, by kind. */
 const PLACES: Readonly<Record<string, readonly (readonly string[])[]>> = {
@@ -91,14 +103,17 @@ export class FeatureFinder {
 
   constructor(features: readonly Feature[]) {
     const places = features.flatMap((feature) =>
-      feature.fields.flatMap(placesOf).map(([kind = "", ...steps]) => ({ kind, feature, steps })),
+      (feature.word === undefined ? feature.fields : [feature.word.list])
+        .flatMap(placesOf)
+        .map(([kind = "", ...steps]) => ({ kind, feature, steps })),
     );
     this.#places = Map.groupBy(places, ({ kind }) => kind);
   }
 
   /** Those that the object has, each once. Costs nothing for kinds in which nothing is new. */
   in(kind: string, object: object): readonly Feature[] {
-    const found = this.#places.get(kind)?.filter(({ steps }) => isSaid(object, steps)) ?? [];
+    const found =
+      this.#places.get(kind)?.filter(({ feature, steps }) => isSaid(object, steps, feature.word?.pattern)) ?? [];
     return found.length === 0 ? [] : [...new Set(found.map(({ feature }) => feature))];
   }
 
@@ -125,16 +140,19 @@ export function levelForTask(spec: object, finder: FeatureFinder = features): nu
 }
 
 /** Whether something is said there. A way through a list leads to each of its items, one through a oneof to its case. */
-function isSaid(value: unknown, steps: readonly string[]): boolean {
+function isSaid(value: unknown, steps: readonly string[], word?: RegExp): boolean {
   const [step, ...rest] = steps;
   if (step === undefined) return true;
-  if (Array.isArray(value)) return value.some((item) => isSaid(item, steps));
+  if (Array.isArray(value)) return value.some((item) => isSaid(item, steps, word));
   if (typeof value !== "object" || value === null) return false;
-  if ("$case" in value) return value.$case === step && isSaid((value as { readonly value?: unknown }).value, rest);
+  if ("$case" in value)
+    return value.$case === step && isSaid((value as { readonly value?: unknown }).value, rest, word);
   const { form, name } = stepOf(step);
   const part = (value as Readonly<Record<string, unknown>>)[name];
   if (part === undefined) return false;
-  return rest.length === 0 ? form === "optional" || !isDefault(part) : isSaid(part, rest);
+  if (rest.length > 0) return isSaid(part, rest, word);
+  if (word !== undefined) return (part as readonly string[]).some((text) => word.test(text));
+  return form === "optional" || !isDefault(part);
 }
 
 function isDefault(part: unknown): boolean {

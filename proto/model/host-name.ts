@@ -4,3 +4,6 @@
 export function isHostName(text: string): boolean {
   return /^[a-zA-Z0-9_][a-zA-Z0-9_.-]{0,62}$/.test(text);
 }
+
+/** Of a line for /etc/hosts: the word that stands for the address at which a container reaches its node. */
+export const HOST_GATEWAY: RegExp = /^host-gateway(?=\s)/;

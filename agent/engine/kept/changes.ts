@@ -89,7 +89,7 @@ async function rewire(kept: Kept, after: Stored): Promise<Reservation | undefine
 /** Its hosts and resolv.conf follow its networks. */
 async function rewriteFiles({ dir, parts, stored }: Kept, reservation: Reservation | undefined): Promise<void> {
   if (reservation === undefined) return;
-  const whole = await requestOf(parts, stored);
+  const whole = requestOf(parts, stored);
   const request = { ...whole, spec: { ...whole.spec, mounts: [] } };
   await composeContainer({ parts, request, dir, image: await parts.image(stored.imageId) }, reservation);
 }

@@ -8,6 +8,7 @@ import { syncFolder } from "../../../proto/base/durable.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { StoredState } from "../../../proto/gen/containers.ts";
 import { checkSource } from "../../container/compose.ts";
+import { bindsDockerSocket } from "../../container/node-names.ts";
 import type { ContainerImage } from "../../container/parts.ts";
 import { specMounts } from "../../container/spec-mounts.ts";
 import { namedMounts, withVolumes } from "../../container/volumes.ts";
@@ -108,7 +109,7 @@ async function readyMounts(
   await volumes.release(id, signal);
   // For what it refuses.
   specMounts({ spec, options: config.options }, []);
-  for (const mount of spec.mounts) if (!mount.bindCreateSrc) await checkSource(mount);
+  for (const mount of spec.mounts) if (!mount.bindCreateSrc && !bindsDockerSocket(mount)) await checkSource(mount);
 }
 
 async function makeFolder(parts: EngineParts, stored: Stored): Promise<void> {

@@ -1,4 +1,4 @@
-// A kept container as a unit is asked to make it, with what is known only at its start: other containers' processes, the gateway.
+// A kept container as a unit is asked to make it, with what is known only at its start: other containers' processes.
 
 import type { ContainerRequest, Neighbour } from "../../container/request.ts";
 import type { NetworkRequest } from "../../network/request.ts";
@@ -7,20 +7,15 @@ import { conflict } from "../errors.ts";
 import type { EngineParts } from "../parts.ts";
 import { type Stored, isLasting } from "./records.ts";
 
-const HOST_GATEWAY = /^host-gateway(?=\s)/;
-
-export async function requestOf(parts: EngineParts, stored: Stored): Promise<ContainerRequest> {
+export function requestOf(parts: EngineParts, stored: Stored): ContainerRequest {
   const { id } = stored;
   const { container, limits, networkMode, options } = stored.config;
-  const needsGateway = container.hosts.some((line) => HOST_GATEWAY.test(line));
-  const gateway = needsGateway ? await parts.network.hostGateway(parts.signal) : "";
-  const hosts = container.hosts.map((line) => line.replace(HOST_GATEWAY, gateway));
   // It is merged already: no entrypoint means none, not the image's.
   const command = container.command.length === 0 ? [""] : container.command;
   return {
     id,
     title: id,
-    spec: { ...container, command, hosts },
+    spec: { ...container, command },
     limits,
     options,
     variables: {},

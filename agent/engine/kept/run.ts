@@ -46,7 +46,7 @@ async function launch(kept: Kept, unit: ContainerUnit, size: TerminalSize | unde
   if (places.some((place) => network.nameOf(place.network) === undefined))
     await kept.store(await withPlaces(parts, kept.stored, places));
   const image = await parts.image(kept.stored.imageId);
-  const check = await unit.make({ ...(await requestOf(parts, kept.stored)), size }, image, signal);
+  const check = await unit.make({ ...requestOf(parts, kept.stored), size }, image, signal);
   assert(unit.existing.kind === "created", "what was made waits at the barrier");
   const { container } = unit.existing;
   const health = check === undefined ? Health.NONE : Health.STARTING;

@@ -147,6 +147,7 @@ export class MachineNetworks implements EngineNetworks {
     return task === undefined ? UNCONNECTED : taskConnections(containerId, task);
   }
 
+  /** The address that "host-gateway" stands for. */
   async hostGateway(): Promise<string> {
     return (await this.catalog()).get(BRIDGE.id)?.ipam[0]?.gateway ?? "";
   }

@@ -57,6 +57,4 @@ export interface EngineNetworks {
   reconcile(containerIds: ReadonlySet<string>, signal: AbortSignal): Promise<void>;
   /** Of a task's container too. Empty for one that does not run. */
   connectionsOf(containerId: string): Connections;
-  /** The address that "host-gateway" stands for. */
-  hostGateway(signal: AbortSignal): Promise<string>;
 }

@@ -4,6 +4,7 @@
 import { NetworkAttachmentConfig, NetworkSpec } from "../../../proto/gen/specs.ts";
 import {
   DATAPATH_OPTION,
+  MTU_OPTION,
   OVERLAY_DRIVER,
   PARENT_OPTION,
   PREDEFINED_NETWORKS,
@@ -13,7 +14,7 @@ import { networksOf } from "../schema/model.ts";
 import type { Attachment, Network, Service } from "../types.ts";
 import { type Scope, fullName, ignore, isSaid, make, stackLabels } from "./scope.ts";
 
-const OPTIONS: readonly string[] = ["com.docker.network.driver.mtu", DATAPATH_OPTION, PARENT_OPTION];
+const OPTIONS: readonly string[] = [MTU_OPTION, DATAPATH_OPTION, PARENT_OPTION];
 const PROTECTING = /^(encrypted|secure)=|\.enable_icc=(false|0)$|\.host_binding_ipv4=(?!0\.0\.0\.0$)/;
 const NO_SETTING = "a service's place on a network does not have this setting";
 

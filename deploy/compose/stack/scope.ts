@@ -1,6 +1,7 @@
 // What every part of the making of a stack is given, and Docker's rules for what a stack's things are called.
 // It knows no single kind of object.
 
+import { STACK_LABEL } from "../../../proto/model/stack.ts";
 import type { Project } from "../load.ts";
 import type { Notes } from "../notes.ts";
 import { type Named, type Placed, own, placeOf, refusal } from "../place.ts";
@@ -11,8 +12,6 @@ export interface Scope extends Project {
   /** What cannot be honoured. */
   readonly notes: Notes;
 }
-
-const STACK_LABEL = "com.docker.stack.namespace";
 
 type Labels = Readonly<Record<string, string>>;
 

@@ -28,7 +28,6 @@ const network: EngineOptions["network"] = {
   nameOf: (id) => id,
   change: (wires, signal) => noNetwork.reserve(wires, signal),
   connectionsOf: () => ({ endpoints: [], ports: [] }),
-  hostGateway: () => Promise.resolve("192.0.2.1"),
 };
 
 type Asked = Partial<Omit<ContainerConfig, "container" | "options">> & {

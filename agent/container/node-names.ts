@@ -1,0 +1,41 @@
+// Names in a spec that each node has its own answer to: Docker's socket as the source of a bind, and host-gateway as an address.
+// Specs keep them as they were written; they are resolved each time a container is made.
+
+import { stat } from "node:fs/promises";
+import { posix } from "node:path";
+import { type ContainerSpec, type Mount, Mount_Type } from "../../proto/gen/specs.ts";
+import { HOST_GATEWAY } from "../../proto/model/host-name.ts";
+import type { ContainerRequest } from "./request.ts";
+
+export interface NodeNames {
+  /** Where this daemon serves Docker's API. */
+  readonly dockerSocket: string;
+  hostGateway(): Promise<string>;
+}
+
+const DOCKER_SOCKETS: readonly string[] = ["/var/run/docker.sock", "/run/docker.sock"];
+
+export function bindsDockerSocket({ type, source }: Mount): boolean {
+  return type === Mount_Type.BIND && DOCKER_SOCKETS.includes(posix.normalize(source));
+}
+
+export async function withNodeNames(
+  { spec, prefersMachineDocker = false }: ContainerRequest,
+  names: NodeNames,
+  isSocket: (path: string) => Promise<boolean> = isSocketHere,
+): Promise<ContainerSpec> {
+  const resolved = async (mount: Mount): Promise<Mount> => {
+    if (!bindsDockerSocket(mount) || (prefersMachineDocker && (await isSocket(mount.source)))) return mount;
+    return { ...mount, source: names.dockerSocket, bindCreateSrc: false };
+  };
+  const gateway = spec.hosts.some((line) => HOST_GATEWAY.test(line)) ? await names.hostGateway() : "";
+  const hosts = spec.hosts.map((line) => line.replace(HOST_GATEWAY, gateway));
+  return { ...spec, hosts, mounts: await Promise.all(spec.mounts.map(resolved)) };
+}
+
+function isSocketHere(path: string): Promise<boolean> {
+  return stat(path).then(
+    (found) => found.isSocket(),
+    () => false,
+  );
+}
