@@ -6,15 +6,45 @@ import type { VirtualAddress } from "../../proto/gen/networks.ts";
 import { type Endpoint, Network, type NetworkAttachment } from "../../proto/gen/objects.ts";
 import type { EndpointSpec } from "../../proto/gen/specs.ts";
 import { parseIpRange } from "../../proto/model/ip-range.ts";
+import { isHostIn } from "../../proto/model/ipam.ts";
 import { networkScope } from "../../proto/model/network-driver.ts";
-import { wholeNetwork, wholeService } from "../../proto/model/objects.ts";
+import { type WholeNetwork, wholeNetwork, wholeService } from "../../proto/model/objects.ts";
 import { type Json, endpointSpecJson, isoTime, portJson } from "./spec.ts";
 
 const VNI_OPTION = "com.docker.network.driver.overlay.vxlanid_list";
 
+/** What lists show of Docker's JSON. */
+export interface ListedNetwork {
+  readonly Id: string;
+  readonly Name: string;
+  readonly Driver: string;
+  readonly Scope: string;
+  readonly Created: string;
+  readonly EnableIPv6: boolean;
+  readonly Internal: boolean;
+  readonly Labels: Readonly<Record<string, string>>;
+}
+
 /** `verbose`: with its services and their tasks. */
 export function networkJson(details: NetworkDetails, options: { readonly verbose: boolean }): Json {
   const network = wholeNetwork(details.network ?? Network.create());
+  return {
+    ...networkFactsJson(network),
+    Containers: Object.fromEntries(details.tasks.map((task) => [task.id, containerJson(task)])),
+    Use: details.use.map(({ subnet, total, used }) => ({ Subnet: subnet, Addresses: total, InUse: used })),
+    ...(options.verbose ? { Services: networkServicesJson(details, network.id) } : {}),
+  };
+}
+
+/** Without who is on it. `auxiliary`: bare addresses that no container gets, by what has them. */
+export function networkFactsJson(
+  network: WholeNetwork,
+  auxiliary: Readonly<Record<string, string>> = {},
+): ListedNetwork & Readonly<Record<string, Json>> {
+  const keptIn = (subnet: string): Readonly<Record<string, Json>> => {
+    const kept = Object.entries(auxiliary).filter(([, address]) => isHostIn({ subnet, address }));
+    return kept.length === 0 ? {} : { AuxiliaryAddresses: Object.fromEntries(kept) };
+  };
   const { ipam, meta, spec, vni } = network;
   const asked = spec.ipam.map(({ subnet }) => subnet);
   return {
@@ -32,6 +62,7 @@ export function networkJson(details: NetworkDetails, options: { readonly verbose
         Subnet: subnet,
         ...(asked.includes(subnet) && ipRange !== subnet ? { IPRange: ipRange } : {}),
         Gateway: gateway,
+        ...keptIn(subnet),
       })),
     },
     Internal: spec.internal,
@@ -39,11 +70,9 @@ export function networkJson(details: NetworkDetails, options: { readonly verbose
     Ingress: spec.ingress,
     ConfigFrom: { Network: "" },
     ConfigOnly: false,
-    Containers: Object.fromEntries(details.tasks.map((task) => [task.id, containerJson(task)])),
+    Containers: {},
     Options: { ...(vni === 0 ? {} : { [VNI_OPTION]: String(vni) }), ...spec.options },
     Labels: spec.labels,
-    Use: details.use.map(({ subnet, total, used }) => ({ Subnet: subnet, Addresses: total, InUse: used })),
-    ...(options.verbose ? { Services: servicesJson(details, network.id) } : {}),
   };
 }
 
@@ -64,9 +93,9 @@ export function attachmentsJson(attachments: readonly NetworkAttachment[]): Json
   return attachments.map(({ addresses, networkId }) => ({ Network: { ID: networkId }, Addresses: addresses }));
 }
 
-function containerJson({ addresses, id, name }: NetworkTask): Json {
+function containerJson({ addresses, id, name, serviceId }: NetworkTask): Json {
   return {
-    Name: `${name}.${id}`,
+    Name: serviceId === "" ? name : `${name}.${id}`,
     EndpointID: id,
     MacAddress: macOf(addresses),
     IPv4Address: addresses.find((address) => !address.includes(":")) ?? "",
@@ -82,7 +111,7 @@ function macOf(addresses: readonly string[]): string {
   return ["02", "42", ...(hex.match(/../g) ?? [])].join(":");
 }
 
-function servicesJson({ services, tasks }: NetworkDetails, networkId: string): Json {
+export function networkServicesJson({ services, tasks }: NetworkDetails, networkId: string): Json {
   return Object.fromEntries(
     services.map((service) => {
       const { endpoint, id, spec } = wholeService(service);

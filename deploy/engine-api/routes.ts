@@ -8,6 +8,7 @@ import { NODE_ROUTES } from "./swarm/nodes.ts";
 import { SERVICE_ROUTES } from "./swarm/services.ts";
 import { TASK_ROUTES } from "./swarm/tasks.ts";
 import { SWARM_LOG_ROUTES } from "./swarm/logs.ts";
+import { NETWORK_ROUTES } from "./networks/routes.ts";
 import type { Routes } from "./route.ts";
 import { SECRET_ROUTES } from "./secrets.ts";
 import { PING_ROUTES } from "./system/ping.ts";
@@ -16,6 +17,7 @@ export const ROUTES: Routes = {
   ...PING_ROUTES,
   ...IMAGE_ROUTES,
   ...REGISTRY_ROUTES,
+  ...NETWORK_ROUTES,
   ...VOLUME_ROUTES,
   ...SECRET_ROUTES,
   ...CLUSTER_ROUTES,

@@ -15,17 +15,17 @@ import type {
 import { Network } from "../../proto/gen/objects.ts";
 import type { NetworkSpec } from "../../proto/gen/specs.ts";
 import { newId } from "../../proto/model/ids.ts";
-import { OVERLAY_DRIVER, PREDEFINED_NETWORKS, networkScope } from "../../proto/model/network-driver.ts";
+import { OVERLAY_DRIVER } from "../../proto/model/network-driver.ts";
 import { type WholeNetwork, wholeNetwork } from "../../proto/model/objects.ts";
 import { allot, poolsOf } from "../addresses/subnets.ts";
 import type { Store } from "../store/store.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
-import { type FilterTable, compileFilters, hasLabel, oneOf } from "../../proto/model/filters.ts";
+import { isPredefined, networkFilters, networkPruneFilters } from "../../proto/model/network-filters.ts";
+import { compileFilters } from "../../proto/model/filters.ts";
 import { networkTasks, servicesOn, usageOf, usageWarnings, userOf } from "./network-use.ts";
 import { pagesOf } from "../../proto/rpc/pages.ts";
 import { resolve } from "./resolve.ts";
 import { compareText } from "./text.ts";
-import { untilMs } from "./until.ts";
 import { mtuOf, validateNetworkSpec } from "./validate-network.ts";
 import { refused } from "./validate.ts";
 
@@ -68,7 +68,8 @@ export function addNetwork(tx: WriteTx, id: string, spec: NetworkSpec): void {
 }
 
 export function* listNetworks(view: ReadTx, { filters }: ListRequest): Generator<ListNetworksResponse> {
-  const networks = view.networks.all().filter(compileFilters(filters, listFilters(view)));
+  const table = networkFilters(({ id }) => userOf(view, id) === undefined);
+  const networks = view.networks.all().filter(compileFilters(filters, table));
   const sorted = networks.sort((a, b) => compareText(a.spec.name, b.spec.name));
   for (const page of pagesOf(sorted, Network)) yield { networks: [...page] };
 }
@@ -116,7 +117,7 @@ export function dropNetwork(tx: WriteTx, id: string): void {
 /** Those that nobody uses and that the filters let through; one that is taken into use meanwhile stays. */
 export async function pruneNetworks({ store }: NetworkDeps, { filters }: ListRequest): Promise<PruneNetworksResponse> {
   const removed = await store.update((tx) => {
-    const holds = compileFilters(filters, pruneFilters(tx.atMs));
+    const holds = compileFilters(filters, networkPruneFilters(tx.atMs));
     const unused = tx.networks
       .all()
       .filter((network) => !isPredefined(network) && userOf(tx, network.id) === undefined);
@@ -129,32 +130,3 @@ export async function pruneNetworks({ store }: NetworkDeps, { filters }: ListReq
 
 /** What one transaction takes; a second call goes on. */
 const PRUNED_MAX = 100;
-
-function isPredefined({ spec }: WholeNetwork): boolean {
-  return PREDEFINED_NETWORKS.includes(spec.name);
-}
-
-function listFilters(view: ReadTx): FilterTable<WholeNetwork> {
-  return {
-    dangling: oneOf("dangling", ["true", "false"], (network) =>
-      String(!isPredefined(network) && userOf(view, network.id) === undefined),
-    ),
-    driver: (value) => (network) => network.spec.driver === value,
-    id: (value) => (network) => network.id.startsWith(value),
-    label: (value) => (network) => hasLabel(network.spec.labels, value),
-    name: (value) => (network) => network.spec.name.includes(value),
-    scope: oneOf("scope", ["swarm", "local", "global"], networkScope),
-    type: oneOf("type", ["custom", "builtin"], (network) => (isPredefined(network) ? "builtin" : "custom")),
-  };
-}
-
-function pruneFilters(nowMs: number): FilterTable<WholeNetwork> {
-  return {
-    label: (value) => (network) => hasLabel(network.spec.labels, value),
-    "label!": (value) => (network) => !hasLabel(network.spec.labels, value),
-    until: (value) => {
-      const until = untilMs(value, nowMs);
-      return (network) => network.meta.createdAtMs < until;
-    },
-  };
-}

@@ -8,6 +8,7 @@ import { Slots } from "../../../proto/base/slots.ts";
 import type { NetworkEntry } from "../../../proto/gen/networks.ts";
 import { IpamConfig } from "../../../proto/gen/specs.ts";
 import { complete } from "../../../proto/model/ipam.ts";
+import { MTU_OPTION } from "../../../proto/model/network-driver.ts";
 import { speaksV6 } from "../bridge/host-v6.ts";
 import type { NodeNetwork } from "../bridge/node-network.ts";
 import { allotSubnets } from "./addresses.ts";
@@ -56,7 +57,14 @@ export class Catalog {
   async start(signal: AbortSignal): Promise<void> {
     const { bridge, clock, firewall } = this.#options;
     const { name, subnet } = bridge.describe();
-    const options = { "com.docker.network.bridge.default_bridge": "true", [OPTION.device]: name };
+    const options = {
+      "com.docker.network.bridge.default_bridge": "true",
+      [OPTION.device]: name,
+      [OPTION.icc]: "true",
+      [OPTION.masquerade]: "true",
+      [OPTION.hostIp]: "0.0.0.0",
+      [MTU_OPTION]: "1500",
+    };
     const first = { ...BRIDGE, spec: { ...BRIDGE.spec, options }, ipam: [complete(IpamConfig.create({ subnet }))] };
     for (const each of [first, HOST, NONE]) this.#networks.set(each.id, { ...each, createdAtMs: clock.now() });
     await firewall.write(this.custom());

@@ -8,7 +8,7 @@ import type { Logger } from "../../../proto/base/log.ts";
 import type { NodeNetworks } from "../node-networks.ts";
 import { hasEnded } from "../part.ts";
 import type { ContainerWires, MachineRequest, NetworkRequest, Reservation } from "../request.ts";
-import type { HostPorts } from "./host-ports.ts";
+import { type HostPorts, isEverywhere } from "./host-ports.ts";
 import { type Member, hasNames } from "./members.ts";
 import { HOST, NONE, OPTION } from "./network.ts";
 import type { Places } from "./places.ts";
@@ -132,7 +132,9 @@ export class Holdings {
       return { ...empty, shared: this.#shareWith(request.mode.slice(SHARES.length)) };
     const members = await places.take({ containerId: id, request, had: [] }, signal);
     if (isOn(members, HOST) || isOn(members, NONE)) return { ...empty, members };
-    const [usual = ""] = members.flatMap((each) => each.network.options[OPTION.hostIp] ?? []);
+    const [usual = ""] = members
+      .flatMap((each) => each.network.options[OPTION.hostIp] ?? [])
+      .filter((each) => !isEverywhere(each));
     const asked = request.ports.map((port) => ({ ...port, hostIp: port.hostIp || usual }));
     try {
       return { ...empty, members, ports: await ports.take(id, asked) };

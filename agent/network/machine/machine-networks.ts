@@ -37,7 +37,7 @@ export interface MachineNetworksOptions extends Omit<ResolversOptions, "worker">
   readonly ownPorts: () => readonly OwnPort[];
 }
 
-export type NetworkCatalog = Pick<Catalog, "list" | "get" | "byPrefix" | "create" | "remove">;
+export type NetworkCatalog = Pick<Catalog, "list" | "get" | "create" | "remove">;
 
 /** How often kernel and leader are compared with what should be. */
 const CHECK_MS = 10_000;

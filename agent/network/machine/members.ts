@@ -51,14 +51,7 @@ export class Members {
   /** "NAME.NETWORK" is a name too. Containers that share an alias are all in the answer. */
   find(name: string, { links, network }: Member): NameRecord | undefined {
     const asked = name.toLowerCase().replace(/\.$/, "");
-    const link = links
-      .map((each) =>
-        each
-          .toLowerCase()
-          .split(":")
-          .map((part) => part.replace(/.*\//, "")),
-      )
-      .find((names) => names.includes(asked));
+    const link = links.map((each) => each.toLowerCase().split(":")).find((names) => names.includes(asked));
     if (link === undefined && network.id === BRIDGE.id) return undefined;
     const wanted = link?.[0] ?? asked;
     const suffix = `.${network.name.toLowerCase()}`;

@@ -20,14 +20,18 @@ const SPEC_BYTES_MAX = 262_144;
 
 export function checkNetwork({ auxiliary, spec }: NetworkWish): void {
   const { driver, ipam, name } = spec;
-  if (["bridge", "host", "none", "default"].includes(name))
+  if (["bridge", "host", "none", "ingress", "default"].includes(name))
     throw new SwarmError("PermissionDenied", `operation is not permitted on predefined ${name} network`);
   if (!NAME.test(name) || name.startsWith("container:"))
     throw invalid("name", name, 'it has 1 to 255 characters, no slash, and does not begin with "container:"');
   if (driver === "host" || driver === "null")
     throw new SwarmError("PermissionDenied", `only one instance of "${driver}" network is allowed`);
   if (driver !== BRIDGE_DRIVER)
-    throw invalid("driver", driver, "one machine has bridge networks, a cluster overlay and macvlan networks too");
+    throw invalid(
+      "driver",
+      driver,
+      "one machine has bridge networks; overlay and macvlan networks are a cluster's (--scope swarm)",
+    );
   if (spec.ingress) throw invalid("driver", driver, "an ingress network is an overlay");
   if (NetworkSpec.encode(spec).finish().byteLength > SPEC_BYTES_MAX)
     throw invalid("network", name, `its labels and options may take ${SPEC_BYTES_MAX} bytes`);

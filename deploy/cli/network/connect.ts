@@ -1,48 +1,84 @@
-// `tsswarm network connect` and `disconnect`. The containers of a cluster are those of its services, so what is connected is a
-// service: its tasks are replaced by ones that are on the network, as an update does it.
+// `tsswarm network connect` and `disconnect`. A container of this machine is connected as it runs. On a manager a service of that name
+// comes first: its tasks are replaced by ones that are on the network, as an update does it.
 
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import type { Context } from "../context.ts";
+import { containerPath } from "../engine/query.ts";
+import { labelsOf } from "../options.ts";
 import { updateService } from "../service/update.ts";
+import { engineIfAny, isOnManager, networkPath } from "./machine.ts";
 
 export interface ConnectOptions {
   readonly alias?: readonly string[];
   readonly ip?: readonly string[];
+  readonly ip6?: readonly string[];
+  readonly link?: readonly string[];
+  readonly driverOpt?: readonly string[];
+  readonly gwPriority?: string;
   readonly detach?: boolean;
 }
 
-export async function connect(
-  context: Context,
-  pair: { readonly network: string; readonly service: string },
-  { alias = [], detach, ip = [] }: ConnectOptions,
-): Promise<void> {
+interface Pair {
+  readonly network: string;
+  /** A service or a container. */
+  readonly target: string;
+}
+
+export async function connect(context: Context, { network, target }: Pair, options: ConnectOptions): Promise<void> {
+  const { alias = [], detach, driverOpt, gwPriority, ip = [], ip6 = [], link } = options;
+  if (!(await isService(context, target))) {
+    const body = { Container: target, EndpointConfig: endpointJson(options) };
+    await (await context.engine()).call(`POST ${networkPath(network)}/connect`, { body });
+    return;
+  }
+  if ((link ?? driverOpt ?? gwPriority) !== undefined)
+    throw new SwarmError(
+      "InvalidArgument",
+      `--link, --driver-opt and --gw-priority are for containers, and ${target} is a service`,
+    );
   const fields = [
-    `name=${pair.network}`,
+    `name=${network}`,
     ...alias.map((name) => `alias=${name}`),
-    ...ip.map((address) => `ip=${address}`),
+    ...[...ip, ...ip6].map((address) => `ip=${address}`),
   ];
-  await change(context, pair.service, { networkAdd: [fields.join(",")], detach });
+  await updateService(context, target, { networkAdd: [fields.join(",")], detach });
 }
 
 export async function disconnect(
   context: Context,
-  pair: { readonly network: string; readonly service: string },
-  { detach }: Pick<ConnectOptions, "detach">,
+  { network, target }: Pair,
+  { detach }: ConnectOptions,
 ): Promise<void> {
-  await change(context, pair.service, { networkRm: [pair.network], detach });
+  if (await isService(context, target)) await updateService(context, target, { networkRm: [network], detach });
+  else await (await context.engine()).call(`POST ${networkPath(network)}/disconnect`, { body: { Container: target } });
 }
 
-async function change(context: Context, service: string, given: Readonly<Record<string, unknown>>): Promise<void> {
-  const control = await context.control();
-  try {
-    await control.getService({ ref: service }, { signal: context.signal });
-  } catch (error) {
-    if (!isSwarmError(error, "NotFound")) throw error;
-    throw new SwarmError(
-      "NotFound",
-      `service ${service} not found: the containers of a cluster are those of its services, so name the service that is to be connected or disconnected`,
-      { cause: error },
-    );
-  }
-  await updateService(context, service, given);
+function endpointJson({ alias, driverOpt, gwPriority = "0", ip = [], ip6 = [], link }: ConnectOptions): object {
+  if (ip.length > 1 || ip6.length > 1)
+    throw new SwarmError("InvalidArgument", "a container has one --ip and one --ip6 on a network");
+  if (!/^-?\d+$/.test(gwPriority))
+    throw new SwarmError("InvalidArgument", `invalid --gw-priority "${gwPriority}": it is a whole number`);
+  return {
+    Aliases: alias,
+    Links: link,
+    IPAMConfig: { IPv4Address: ip[0], IPv6Address: ip6[0] },
+    DriverOpts: labelsOf(driverOpt),
+    GwPriority: Number(gwPriority),
+  };
+}
+
+/** A container called "db" comes before a service whose id begins so. */
+async function isService(context: Context, ref: string): Promise<boolean> {
+  if (!(await isOnManager(context))) return false;
+  const found = await (await context.control()).getService({ ref }, { signal: context.signal }).catch(absent);
+  if (found?.spec?.name === ref) return true;
+  const engine = await engineIfAny(context);
+  const container = await engine?.call<{ readonly Name: string }>(`GET ${containerPath(ref)}/json`).catch(absent);
+  if (found === undefined && container === undefined)
+    throw new SwarmError("NotFound", `service ${ref} not found, and this machine has no such container either`);
+  return found !== undefined && container?.Name !== `/${ref}`;
+}
+
+function absent(error: unknown): undefined {
+  if (!isSwarmError(error, "NotFound")) throw error;
 }

@@ -6,6 +6,7 @@ import { parseIpRange } from "../../../proto/model/ip-range.ts";
 import { covers, parseCidr } from "../../../proto/model/subnet.ts";
 import { type Context, print, warn } from "../context.ts";
 import { labelsOf } from "../options.ts";
+import { isOnManager } from "./machine.ts";
 
 export interface CreateOptions {
   readonly driver?: string;
@@ -18,16 +19,17 @@ export interface CreateOptions {
   readonly ipv6?: boolean;
   readonly opt?: readonly string[];
   readonly label?: readonly string[];
+  readonly auxAddress?: readonly string[];
   readonly scope?: string;
 }
 
 /** What a command line asks for. Pure. Throws InvalidArgument. */
 export function networkSpec(name: string, options: CreateOptions): NetworkSpec {
   const { scope = "swarm" } = options;
-  if (scope !== "swarm" && scope !== "")
+  if (!["swarm", "local", ""].includes(scope))
     throw new SwarmError(
       "InvalidArgument",
-      `invalid --scope "${scope}": networks are of scope swarm, the same on every node`,
+      `invalid --scope "${scope}": it is swarm, the same on every node, or local, on this machine alone`,
     );
   return {
     ...NetworkSpec.create({ name }),
@@ -43,13 +45,44 @@ export function networkSpec(name: string, options: CreateOptions): NetworkSpec {
 }
 
 export async function createNetwork(context: Context, name: string, options: CreateOptions): Promise<void> {
+  const spec = networkSpec(name, options);
+  if (options.scope === "local" || !(await isOnManager(context))) {
+    const body = requestJson(spec, options);
+    print(
+      context,
+      (await (await context.engine()).call<{ readonly Id: string }>("POST /networks/create", { body })).Id,
+    );
+    return;
+  }
+  if (options.auxAddress !== undefined)
+    throw new SwarmError(
+      "InvalidArgument",
+      "--aux-address is for --scope local: keep such addresses out of --ip-range",
+    );
   const control = await context.control();
-  const { network, warnings } = await control.createNetwork(
-    { spec: networkSpec(name, options) },
-    { signal: context.signal },
-  );
+  const { network, warnings } = await control.createNetwork({ spec }, { signal: context.signal });
   for (const warning of warnings) warn(context, warning);
   print(context, network?.id ?? "");
+}
+
+function requestJson(spec: NetworkSpec, { auxAddress, scope }: CreateOptions): object {
+  const subnets = spec.ipam.map(({ gateway, ipRange, subnet }) => ({
+    Subnet: subnet,
+    IPRange: ipRange,
+    Gateway: gateway,
+  }));
+  return {
+    Name: spec.name,
+    Driver: spec.driver,
+    Scope: scope,
+    Internal: spec.internal,
+    Attachable: spec.attachable,
+    Ingress: spec.ingress,
+    EnableIPv6: spec.ipv6,
+    Options: spec.options,
+    Labels: spec.labels,
+    IPAM: { Config: [...subnets, { AuxiliaryAddresses: labelsOf(auxAddress) }] },
+  };
 }
 
 /** Ranges and gateways go to the subnet that they are in. */

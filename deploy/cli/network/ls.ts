@@ -1,13 +1,14 @@
 // `tsswarm network ls`.
 
-import { networkScope } from "../../../proto/model/network-driver.ts";
-import { type WholeNetwork, wholeNetwork } from "../../../proto/model/objects.ts";
+import { PREDEFINED_NETWORKS } from "../../../proto/model/network-driver.ts";
+import { wholeNetwork } from "../../../proto/model/objects.ts";
 import { gather } from "../../../proto/rpc/pages.ts";
-import { isoTime } from "../../docker/spec.ts";
+import { type ListedNetwork, networkFactsJson } from "../../docker/network.ts";
 import type { Context } from "../context.ts";
 import { labelTexts } from "../format/labels.ts";
 import { type Columns, type Row, formatList } from "../format/list.ts";
 import { filtersOf } from "../options.ts";
+import { engineIfAny, isOnManager, listed } from "./machine.ts";
 
 const COLUMNS: Columns = [
   ["NETWORK ID", "ID"],
@@ -28,25 +29,36 @@ export async function listNetworks(
     readonly trunc?: boolean;
   },
 ): Promise<void> {
-  const control = await context.control();
-  const { networks } = await gather(
-    control.listNetworks({ filters: filtersOf(options.filter) }, { signal: context.signal }),
-  );
-  const rows = networks.map((network) => networkRow(wholeNetwork(network), options.trunc !== false));
+  const { filter } = options;
+  const networks = await ((await isOnManager(context))
+    ? ofManager(context, filter)
+    : listed(await context.engine(), filter));
+  const rows = networks
+    .toSorted((a, b) => Number(a.Name > b.Name) - Number(a.Name < b.Name))
+    .map((each) => networkRow(each, options.trunc !== false));
   context.stdout.write(formatList({ rows, columns: COLUMNS, id: "ID" }, options));
 }
 
-function networkRow(network: WholeNetwork, cut: boolean): Row {
-  const { id, meta, spec } = network;
+/** The cluster's, and those that people made on this machine. */
+async function ofManager(context: Context, filter: readonly string[] | undefined): Promise<readonly ListedNetwork[]> {
+  const control = await context.control();
+  const { networks } = await gather(control.listNetworks({ filters: filtersOf(filter) }, { signal: context.signal }));
+  const known = await listed(await engineIfAny(context), filter);
+  const own = known.filter(({ Name, Scope }) => Scope === "local" && !PREDEFINED_NETWORKS.includes(Name));
+  return [...networks.map((network) => networkFactsJson(wholeNetwork(network))), ...own];
+}
+
+function networkRow(network: ListedNetwork, cut: boolean): Row {
+  const { Driver, Id, Name, Scope } = network;
   return {
-    ID: cut ? id.slice(0, SHORT_ID) : id,
-    Name: spec.name,
-    Driver: spec.driver,
-    Scope: networkScope(network),
+    ID: cut ? Id.slice(0, SHORT_ID) : Id,
+    Name,
+    Driver,
+    Scope,
     IPv4: "true",
-    IPv6: String(spec.ipv6),
-    Internal: String(spec.internal),
-    Labels: labelTexts(spec.labels).join(","),
-    CreatedAt: isoTime(meta.createdAtMs),
+    IPv6: String(network.EnableIPv6),
+    Internal: String(network.Internal),
+    Labels: labelTexts(network.Labels).join(","),
+    CreatedAt: network.Created,
   };
 }

@@ -2,16 +2,16 @@
 
 import type { Command } from "commander";
 import { isSwarmError } from "../../../proto/base/errors.ts";
-import { networkJson } from "../../docker/network.ts";
-import { type Context, print, warn } from "../context.ts";
-import { inspectObjects } from "../inspect.ts";
+import { type Context, print } from "../context.ts";
 import { FORMAT_HELP, collect, collectFilter } from "../options.ts";
 import { forEachRef } from "../refs.ts";
 import { detachable } from "../service/options.ts";
 import { type ConnectOptions, connect, disconnect } from "./connect.ts";
 import { type CreateOptions, createNetwork } from "./create.ts";
 import { type DoctorFlags, examineNetworks } from "./doctor.ts";
+import { type InspectOptions, inspectNetworks } from "./inspect.ts";
 import { listNetworks } from "./ls.ts";
+import { clusterRefs, networkPath } from "./machine.ts";
 import { pruneNetworks } from "./prune.ts";
 
 export function addNetwork(command: Command, context: Context): void {
@@ -21,7 +21,10 @@ export function addNetwork(command: Command, context: Context): void {
     .command("create")
     .description("Create a network")
     .argument("<network>")
-    .option("-d, --driver <string>", 'Driver to manage the Network: overlay, bridge, macvlan (default "overlay")')
+    .option(
+      "-d, --driver <string>",
+      'Driver to manage the Network: overlay, bridge, macvlan (default "overlay" for scope swarm, else "bridge")',
+    )
     .option("--subnet <subnet>", "Subnet in CIDR format that represents a network segment", collect)
     .option("--gateway <address>", "IPv4 or IPv6 Gateway for the subnet", collect)
     .option("--ip-range <range>", "Allocate container ip from a sub-range", collect)
@@ -35,7 +38,8 @@ export function addNetwork(command: Command, context: Context): void {
       collect,
     )
     .option("--label <label>", "Set metadata on a network", collect)
-    .option("--scope <scope>", "Control the network's scope (swarm)")
+    .option("--scope <scope>", "Control the network's scope: swarm (the default on a manager) or local")
+    .option("--aux-address <map>", "Addresses that no container gets (NAME=ADDRESS; scope local)", collect)
     .action((name: string, options: CreateOptions) => createNetwork(context, name, options));
 
   command
@@ -58,21 +62,7 @@ export function addNetwork(command: Command, context: Context): void {
     .argument("<network...>")
     .option("-f, --format <string>", FORMAT_HELP)
     .option("-v, --verbose", "Verbose output: services and their tasks")
-    .action(async (refs: readonly string[], options: { format?: string; verbose?: boolean }) => {
-      const control = await context.control();
-      await inspectObjects(context, {
-        refs,
-        format: options.format,
-        get: async (ref) => {
-          const details = await control.getNetwork({ ref }, { signal });
-          for (const warning of details.warnings) warn(context, `WARNING: ${warning}`);
-          if (details.tasksOmitted > 0) warn(context, `WARNING: ${details.tasksOmitted} more tasks are not shown`);
-          return details;
-        },
-        json: (details) => networkJson(details, { verbose: options.verbose === true }),
-        pretty: undefined,
-      });
-    });
+    .action((refs: readonly string[], options: InspectOptions) => inspectNetworks(context, refs, options));
 
   command
     .command("rm")
@@ -81,10 +71,11 @@ export function addNetwork(command: Command, context: Context): void {
     .argument("<network...>")
     .option("-f, --force", "Do not error if the network does not exist")
     .action(async (refs: readonly string[], options: { force?: boolean }) => {
-      const control = await context.control();
+      const isOfCluster = await clusterRefs(context);
       await forEachRef(context, refs, async (ref) => {
         try {
-          await control.removeNetwork({ ref }, { signal });
+          if (isOfCluster(ref)) await (await context.control()).removeNetwork({ ref }, { signal });
+          else await (await context.engine()).call(`DELETE ${networkPath(ref)}`);
         } catch (error) {
           if (options.force === true && isSwarmError(error, "NotFound")) return;
           throw error;
@@ -107,19 +98,24 @@ export function addNetwork(command: Command, context: Context): void {
     .option("--verbose", "Show each way")
     .action((options: DoctorFlags) => examineNetworks(context, options));
 
-  detachable(command.command("connect").description("Connect a service to a network"))
+  detachable(command.command("connect").description("Connect a service or a container to a network"))
     .argument("<network>")
     .argument("<service>")
-    .option("--alias <alias>", "Add network-scoped alias for the service", collect)
-    .option("--ip <address>", "Address of the first slot, then of the second ...", collect)
-    .action((network: string, service: string, options: ConnectOptions) =>
-      connect(context, { network, service }, options),
+    .option("--alias <alias>", "Add network-scoped alias", collect)
+    .option("--ip <address>", "IPv4 address; of a service that of the first slot, then of the second ...", collect)
+    .option("--ip6 <address>", "IPv6 address", collect)
+    .option("--link <list>", "Add link to another container", collect)
+    .option("--driver-opt <strings>", "Driver options for the network", collect)
+    .option("--gw-priority <int>", "Highest gw-priority provides the default gateway")
+    .action((network: string, target: string, options: ConnectOptions) =>
+      connect(context, { network, target }, options),
     );
 
-  detachable(command.command("disconnect").description("Disconnect a service from a network"))
+  detachable(command.command("disconnect").description("Disconnect a service or a container from a network"))
     .argument("<network>")
     .argument("<service>")
-    .action((network: string, service: string, options: ConnectOptions) =>
-      disconnect(context, { network, service }, options),
+    .option("-f, --force", "Accepted as docker has it: nothing needs to be forced")
+    .action((network: string, target: string, options: ConnectOptions) =>
+      disconnect(context, { network, target }, options),
     );
 }

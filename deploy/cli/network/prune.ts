@@ -2,18 +2,24 @@
 
 import { confirmed } from "../confirm.ts";
 import { type Context, print } from "../context.ts";
+import { filtersQuery } from "../engine/query.ts";
 import { filtersOf } from "../options.ts";
+import { engineIfAny, isOnManager } from "./machine.ts";
 
-const WARNING = "WARNING! This will remove all custom networks not used by at least one service.";
+const WARNING = "WARNING! This will remove all custom networks not used by at least one service or container.";
 
 export async function pruneNetworks(
   context: Context,
   options: { readonly filter?: readonly string[]; readonly force?: boolean },
 ): Promise<void> {
   if (options.force !== true && !(await confirmed(context, WARNING))) return;
-  const control = await context.control();
-  const names: string[] = [];
-  for (;;) {
+  const engine = await engineIfAny(context);
+  const query = { filters: filtersQuery(options.filter) };
+  const pruned = await engine?.call<{ readonly NetworksDeleted: string[] | null }>("POST /networks/prune", { query });
+  const names = pruned?.NetworksDeleted ?? [];
+  // The API takes a network that has all labels of the filters; of the cluster's, one of them is enough.
+  while (await isOnManager(context)) {
+    const control = await context.control();
     const { removed } = await control.pruneNetworks({ filters: filtersOf(options.filter) }, { signal: context.signal });
     if (removed.length === 0) break;
     names.push(...removed);

@@ -35,7 +35,7 @@ async function prune(context: Context, options: PruneOptions): Promise<void> {
   const { isManager } = await (await context.local()).info({}, { signal: context.signal });
   const what = [
     "all stopped containers",
-    ...(isManager ? ["all networks not used by at least one service"] : []),
+    `all networks not used by at least one ${isManager ? "service or " : ""}container`,
     ...(volumes ? ["all anonymous volumes not used by at least one container"] : []),
     all ? "all images without at least one container associated to them" : "all dangling images",
   ];
@@ -43,7 +43,7 @@ async function prune(context: Context, options: PruneOptions): Promise<void> {
   if (options.force !== true && !(await confirmed(context, warning))) return;
   const filters = filter === undefined ? {} : { filter };
   const containerBytes = await pruneContainers(context, filter);
-  if (isManager) await pruneNetworks(context, { ...filters, force: true });
+  await pruneNetworks(context, { ...filters, force: true });
   const volumeBytes = volumes ? await removeUnusedVolumes(context, filters) : 0;
   const imageBytes = await pruneImages(context, { ...filters, all });
   print(context, `Total reclaimed space: ${printDecimalBytes(containerBytes + volumeBytes + imageBytes, 4)}`);

@@ -53,7 +53,7 @@ test("a gateway or a range without its subnet is refused in Docker's words", () 
   refused({ subnet: ["10.0.0.0/24"], gateway: ["10.1.0.1"] }, /no matching subnet for gateway 10\.1\.0\.1$/);
   refused({ subnet: ["10.0.0.0/24"], ipRange: ["10.0.0.0/16"] }, /no matching subnet for range 10\.0\.0\.0\/16$/);
   refused({ subnet: ["10.0.0.0/24"], gateway: ["10.0.0.1", "10.0.0.2"] }, /cannot configure multiple gateways/);
-  refused({ scope: "local" }, /invalid --scope "local"/);
+  refused({ scope: "world" }, /invalid --scope "world"/);
 });
 
 test("a service is put on networks in the short form and the long one, and taken off by update", () => {

@@ -1,7 +1,7 @@
 // The value of a filter `until`: a time, or how long ago it was.
 
-import { isSwarmError, SwarmError } from "../../proto/base/errors.ts";
-import { parseDuration } from "../../proto/base/units.ts";
+import { isSwarmError, SwarmError } from "../base/errors.ts";
+import { parseDuration } from "../base/units.ts";
 
 /** "24h", "2026-01-31T08:00:00Z" or Unix seconds, as Unix time in ms. Throws InvalidArgument. */
 export function untilMs(text: string, nowMs: number): number {
