@@ -38,7 +38,10 @@ export async function* sealBackup(
 
 /** The plain backup; without a passphrase, what comes in. Throws InvalidArgument where backup and passphrase do not go together. */
 export async function* unsealBackup(source: AsyncIterable<Uint8Array>, passphrase: string): AsyncGenerator<Uint8Array> {
-  if (passphrase === "") return yield* source;
+  if (passphrase === "") {
+    yield* source;
+    return;
+  }
   const input = new Input(source);
   if (!(await input.take(MAGIC.length)).equals(MAGIC))
     throw unusable("it is not a sealed backup; for a plain one leave --passphrase-file out");

@@ -4,7 +4,8 @@ import type { FileDetails } from "../../proto/gen/files.ts";
 import type { FileSpec } from "../../proto/gen/specs.ts";
 import { wholeFile } from "../../proto/model/objects.ts";
 import type { Fields } from "./fields.ts";
-import { type Json, isoTime } from "./spec.ts";
+import { metaFields } from "./objects.ts";
+import type { Json } from "./spec.ts";
 
 export const NO_DRIVERS = "there are no secret drivers: the managers keep each secret's content themselves";
 
@@ -12,9 +13,7 @@ export function fileJson({ data, file }: FileDetails): Json {
   const { id, meta, spec } = wholeFile(file);
   return {
     ID: id,
-    Version: { Index: meta.version },
-    CreatedAt: isoTime(meta.createdAtMs),
-    UpdatedAt: isoTime(meta.updatedAtMs),
+    ...metaFields(meta),
     Spec: {
       Name: spec.name,
       Labels: spec.labels,

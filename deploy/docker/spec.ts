@@ -20,6 +20,7 @@ import {
   RestartPolicy_Condition,
   type UpdateConfig,
 } from "../../proto/gen/specs.ts";
+import { referencesJson } from "./file-references.ts";
 import { healthcheckJson } from "./health.ts";
 import { modeJson } from "./mode.ts";
 import { DEFAULTS } from "../../proto/model/defaults.ts";
@@ -197,6 +198,8 @@ function containerJson(container: ContainerSpec): Json {
     OomScoreAdj: container.oomScoreAdj,
     ReadOnly: container.readOnly,
     Mounts: container.mounts.map(mountJson),
+    Secrets: referencesJson(container.secrets, "Secret"),
+    Configs: referencesJson(container.configs, "Config"),
     StopSignal: container.stopSignal,
     StopGracePeriod: (container.stopGraceMs ?? DEFAULTS.stopGraceMs) * NS_PER_MS,
     Healthcheck: healthcheckJson(container.healthcheck),

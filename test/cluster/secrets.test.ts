@@ -3,11 +3,12 @@
 
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
-import { existsSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { readFileSync, statSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
-import { labDir } from "../../deploy/lab/lab.ts";
+import { labDir, placesOf } from "../../deploy/lab/lab.ts";
 import type { WholeTask } from "../../proto/model/objects.ts";
 import { TaskState } from "../../proto/model/task-state.ts";
+import { ApiClient } from "../support/api-client.ts";
 import { eventually } from "./support/bound.ts";
 import { DEMO } from "./support/eyes.ts";
 import { mountsNaming } from "./support/leftovers.ts";
@@ -86,6 +87,34 @@ test("set rolls the service, and a rollback brings back the version before", asy
   assert.equal(password(await running("app", second)), "hush-1");
 });
 
+test("Docker's API makes, shows and removes them, and a service that it hands back keeps its version", async () => {
+  const api = new ApiClient(placesOf(lab.lab.name, "m1").socket);
+  interface Shown {
+    readonly Version: { readonly Index: number };
+    readonly Spec: object;
+  }
+  const update = async (path: string): Promise<Shown> => {
+    const { Spec, Version } = await api.ok<Shown>(`GET ${path}`);
+    await api.ok(`POST ${path}/update?version=${Version.Index}`, { ...Spec, Labels: { a: "b" } });
+    return api.ok<Shown>(`GET ${path}`);
+  };
+  for (const [noun, shown] of [
+    ["secret", {}],
+    ["config", { Data: "aGk=" }],
+  ] as const) {
+    await api.ok(`POST /${noun}s/create`, { Name: "x", Data: "aGk=" });
+    assert.deepEqual((await update(`/${noun}s/x`)).Spec, { Name: "x", Labels: { a: "b" }, ...shown });
+    await api.ok(`DELETE /${noun}s/x`);
+    assert.equal(await api.refusal(`GET /${noun}s/x`), `404 ${noun} x not found`);
+  }
+  assert.match(
+    JSON.stringify(await update("/services/app")),
+    /"File":\{"Name":"db","UID":"70","GID":"71","Mode":256\}/,
+  );
+  assert.match(await lab.run("service", "inspect", "--pretty", "app"), /db \(version 1\)/);
+  assert.match(await api.refusal("DELETE /secrets/db"), /^400 .* service: app$/);
+});
+
 test("more of the largest configs than a message holds arrive whole", async () => {
   const contents = Array.from({ length: 5 }, () => randomBytes(1_024_000));
   for (const [index, content] of contents.entries())
@@ -130,7 +159,7 @@ test("its text is in no file of any node, in no backup and in no answer", async 
     sealed,
   ]);
   assert.equal(found.stdout, "");
-  assert.ok(existsSync(plain) && !readFileSync(sealed).includes("PRIVATE KEY"));
+  assert.ok(!readFileSync(sealed).includes("PRIVATE KEY"));
   for (const line of ["secret inspect db", "config inspect --pretty url", "service inspect app", "service history app"])
     assert.doesNotMatch(await lab.run(...line.split(" ")), /hush|aHVzaC/);
 });

@@ -7,6 +7,7 @@ import type { Command } from "commander";
 import type { StackSpec } from "../../../proto/gen/stacks.ts";
 import type { Project } from "../../compose/load.ts";
 import { type Context, warn } from "../context.ts";
+import { keepOutOfCoreFiles } from "../core-files.ts";
 import { collect } from "../options.ts";
 import { diskFiles, readInput } from "./disk.ts";
 
@@ -43,6 +44,7 @@ export async function readProject(context: Context, options: FileOptions, name?:
 
 /** Prints what cannot be honoured. Throws SwarmError, which names the file and the line. */
 export async function readStack(context: Context, name: string, options: FileOptions): Promise<StackSpec> {
+  keepOutOfCoreFiles();
   const project = await readProject(context, options, name);
   // First: a variable that is not set is often why the rest fails.
   for (const doubt of project.reading.doubts.lines()) warn(context, doubt);

@@ -6,6 +6,7 @@ import { imageDigestOf, imageTitle } from "../../../proto/model/service-image.ts
 import { readMount } from "../container/read-mounts.ts";
 import { readHealthcheck } from "../container/read-process.ts";
 import type { Fields } from "../fields.ts";
+import { readReferences } from "../file-references.ts";
 import { saidMs } from "./read-values.ts";
 
 export function readTaskContainer(task: Fields): ContainerSpec {
@@ -28,6 +29,8 @@ export function readTaskContainer(task: Fields): ContainerSpec {
     oomScoreAdj: container.integer("OomScoreAdj", { min: -1_000, max: 1_000 }) || undefined,
     readOnly: container.boolean("ReadOnly"),
     mounts: container.objects("Mounts").map(readMount),
+    secrets: readReferences(container, "Secret"),
+    configs: readReferences(container, "Config"),
     stopSignal: container.string("StopSignal"),
     stopGraceMs: saidMs(container, "StopGracePeriod", DEFAULTS.stopGraceMs),
     healthcheck: container.has("Healthcheck") ? readHealthcheck(container.object("Healthcheck")) : undefined,

@@ -379,7 +379,7 @@ test("a watcher that wants an unknown kind is told the kinds", async () => {
   const { control } = await set();
   const request = { kinds: ["pod"], serviceId: "", includePresent: false };
   const messages = control.watch(request, LOCAL)[Symbol.asyncIterator]();
-  await assert.rejects(messages.next(), refusal("InvalidArgument", /one of cluster, node, network, service, task/));
+  await assert.rejects(messages.next(), refusal("InvalidArgument", /one of cluster, node, network, .*service, task/));
 });
 
 test("a watcher that falls too far behind is cut off and nobody waits for it", async () => {

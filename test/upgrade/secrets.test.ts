@@ -1,0 +1,25 @@
+// Secrets beside the managers, nodes and command of a release that knows none.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { DEMO } from "../cluster/support/eyes.ts";
+import { MixedLab } from "./support/mixed-lab.ts";
+
+const mixed = await MixedLab.open({ name: "hush", release: "74fe8e6", managers: 1, workers: 1 });
+const { lab } = mixed;
+const typed = (line: string): ReturnType<typeof lab.tsswarm> => lab.tsswarm("m1", line.split(" "), { input: "hush" });
+
+test("a manager of the earlier release takes no secret and seals no backup, and still gives a plain one", async () => {
+  assert.equal((await typed("secret create db -")).code, 1);
+  assert.match((await typed("system backup -o - --passphrase-file -")).stderr, /cannot seal a backup/);
+  await lab.run("system", "backup", "-o", `${lab.scratch}/plain`);
+});
+
+test("its nodes get no task that has a secret, and its command takes none away", async () => {
+  await mixed.upgrade("m1");
+  assert.equal((await typed("secret create db -")).code, 0);
+  await lab.create("web", "--secret", "db", DEMO);
+  await mixed.earlier("m1", "service", "scale", "-d", "web=2");
+  for (const { id } of await lab.untilRunning("web", 2))
+    assert.equal(await lab.run("exec", id, "cat", "/run/secrets/db"), "hush");
+});
