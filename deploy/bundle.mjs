@@ -30,6 +30,7 @@ await build({
   entryPoints: {
     tsswarm: "deploy/cli/start.ts",
     tsswarmd: "deploy/node/main.ts",
+    "files-worker": "native/files/files-worker.ts",
     "layer-worker": "native/archive/layer-worker.ts",
     "network-worker": "native/network/network-worker.ts",
   },

@@ -19,6 +19,10 @@ export { type Cgroup, type CgroupDriver, openCgroups } from "./cgroup/cgroup.ts"
 export type { BlockUsage, CgroupUsage } from "./cgroup/cgroup-usage.ts";
 export { defaultSeccomp } from "./seccomp/seccomp.ts";
 export { readSeccompProfile } from "./seccomp/seccomp-profile.ts";
+export { FileWorkers } from "./files/file-workers.ts";
+export type { FileChange } from "./files/layer-changes.ts";
+export type { PathFacts } from "./files/root-paths.ts";
+export { type RootView, viewRunning, viewStopped } from "./files/root-view.ts";
 export { deviceNumbers } from "./device-numbers.ts";
 export { type FileLock, lockFile } from "./file-lock.ts";
 export { closedFirewall } from "./network/closed-firewall.ts";

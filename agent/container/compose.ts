@@ -1,7 +1,7 @@
 // Readies a container's folder: writes its hosts, resolv.conf and hostname files, sees that what it binds is there, and says
 // as an OCI document how it is to run.
 
-import { chmod, mkdir, readFile, stat, writeFile } from "node:fs/promises";
+import { chmod, mkdir, readFile, readlink, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { type RuntimeSpec, defaultInitPath } from "../../native/index.ts";
 import { SwarmError, errorText } from "../../proto/base/errors.ts";
@@ -13,7 +13,7 @@ import { machineDevices } from "./machine-devices.ts";
 import { machineMasks } from "./masked-paths.ts";
 import { type NodeNames, withNodeNames } from "./node-names.ts";
 import type { ComposeRequest } from "./parts.ts";
-import type { ContainerRequest } from "./request.ts";
+import type { ContainerRequest, Neighbour } from "./request.ts";
 import { ETC_FILES, runtimeSpec } from "./spec.ts";
 
 export interface ComposeOptions {
@@ -41,12 +41,13 @@ export function createCompose(options: ComposeOptions): (request: ComposeRequest
     const named =
       options.names === undefined ? written.request.spec : await withNodeNames(written.request, options.names);
     const asked = { ...written, request: { ...written.request, spec: named } };
-    const { image, cgroupParent, dir, onHostNetwork } = asked;
+    const { image, cgroupParent, dir } = asked;
     // In the network of another container it has that one's name and files.
     const neighbour = asked.request.joins?.network;
+    const onHostNetwork = asked.onHostNetwork || (await hasMachines(neighbour, "net"));
     const theirs = neighbour === undefined ? "" : await readBounded(join(neighbour.dir, "hostname"));
     const hostname = theirs.trim() || asked.hostname;
-    const request = await withGroupIds(asked);
+    const request = await withMachineIpc(await withGroupIds(asked));
     const container = request.spec;
     // Before anything is written: what the task asks may be impossible.
     const ulimits = await defaultUlimits(options.defaultUlimits ?? []);
@@ -95,6 +96,20 @@ async function writeEtcFiles(asked: ComposeRequest, options: ComposeOptions): Pr
   }
 }
 
+/** Whether another container's namespace is the machine's, where no sysctl is to be set. That it has ended, the shim will say. */
+async function hasMachines(other: Neighbour | undefined, kind: "net" | "ipc"): Promise<boolean> {
+  if (other === undefined) return false;
+  return (
+    (await readlink(`/proc/${other.pid}/ns/${kind}`).catch(() => "")) === (await readlink(`/proc/self/ns/${kind}`))
+  );
+}
+
+async function withMachineIpc(request: ContainerRequest): Promise<ContainerRequest> {
+  return (await hasMachines(request.joins?.ipc, "ipc"))
+    ? { ...request, options: { ...request.options, ipc: "host" } }
+    : request;
+}
+
 async function withGroupIds({ request, image }: ComposeRequest): Promise<ContainerRequest> {
   const { spec } = request;
   const groups = await groupIds(spec.groups, { ref: spec.image, layers: image.layers });
@@ -118,6 +133,7 @@ function withInit(spec: RuntimeSpec, source: string): RuntimeSpec {
   return { ...spec, process, mounts: [...spec.mounts, mount] };
 }
 
+/** Sees that what a mount binds is there. */
 export async function checkSource({ type, source, bindCreateSrc }: Mount): Promise<void> {
   if (type !== Mount_Type.BIND) return;
   try {

@@ -37,6 +37,14 @@ export function specMounts(
   return [...provided, ...own].sort((a, b) => depth(a.destination) - depth(b.destination));
 }
 
+/** Those that hold files while the container does not run. */
+export function lastingMounts(mounts: readonly Mount[]): readonly SpecMount[] {
+  return mounts
+    .filter(({ type }) => type !== Mount_Type.TMPFS)
+    .map((mount) => bind({ ...mount, bindPropagation: "" }, checkTarget(mount.target)))
+    .sort((a, b) => depth(a.destination) - depth(b.destination));
+}
+
 /** A shared bind of /dev, /sys or /etc only follows the machine: what every container has in there would cover the machine's own. */
 function keepingIn(mount: SpecMount, provided: readonly SpecMount[]): SpecMount {
   if (!provided.some(({ destination }) => destination.startsWith(`${mount.destination}/`))) return mount;

@@ -1,9 +1,10 @@
-// `image import --change`: Dockerfile instructions that set parts of the configuration, as `docker import` takes them.
+// `--change` of import and commit: Dockerfile instructions that set parts of the configuration, as Docker takes them.
 
 import { posix } from "node:path";
 import { SwarmError } from "../../proto/base/errors.ts";
 import { signalNumber } from "../../proto/base/signals.ts";
-import type { ImageRunConfig } from "./image-config.ts";
+import { parseDuration } from "../../proto/base/units.ts";
+import type { ImageHealthcheck, ImageRunConfig } from "./image-config.ts";
 
 const CHANGES_MAX = 500;
 const CHANGE_LENGTH_MAX = 65_536;
@@ -18,15 +19,27 @@ const INSTRUCTIONS: Readonly<Record<string, Change>> = {
     ...config,
     ExposedPorts: { ...config.ExposedPorts, ...keys(words(rest).flatMap(ports)) },
   }),
+  HEALTHCHECK: (config, rest) => ({ ...config, Healthcheck: healthcheck(rest) }),
   LABEL: (config, rest) => ({ ...config, Labels: { ...config.Labels, ...Object.fromEntries(pairs("LABEL", rest)) } }),
+  ONBUILD: (config, rest) => ({ ...config, OnBuild: [...(config.OnBuild ?? []), rest] }),
   STOPSIGNAL: (config, rest) => ({ ...config, StopSignal: stopSignal(one("STOPSIGNAL", rest)) }),
   USER: (config, rest) => ({ ...config, User: one("USER", rest) }),
   VOLUME: (config, rest) => ({ ...config, Volumes: { ...config.Volumes, ...keys(jsonList(rest) ?? words(rest)) } }),
   WORKDIR: (config, rest) => ({ ...config, WorkingDir: posix.resolve("/", config.WorkingDir ?? "/", rest) }),
 };
 
-/** `config` with the instructions applied in their order. Throws InvalidArgument naming the instruction that is wrong. */
-export function applyChanges(config: ImageRunConfig, changes: readonly string[]): ImageRunConfig {
+/** Their variables are a shell's matter, later. */
+const AS_WRITTEN: readonly string[] = ["CMD", "ENTRYPOINT", "HEALTHCHECK", "ONBUILD"];
+
+/**
+ * `config` with the instructions applied in their order. Throws InvalidArgument naming the instruction that is wrong. `isLikeBuild`:
+ * variables of the configuration are filled in, and ENTRYPOINT spares a CMD among the instructions.
+ */
+export function applyChanges(
+  config: ImageRunConfig,
+  changes: readonly string[],
+  { isLikeBuild = false }: { readonly isLikeBuild?: boolean } = {},
+): ImageRunConfig {
   if (changes.length > CHANGES_MAX) throw invalid(`there are more than ${CHANGES_MAX} of them`);
   return changes.reduce((current, line) => {
     if (line.length > CHANGE_LENGTH_MAX || line.includes("\0")) throw invalid("one is too long or holds a NUL");
@@ -38,8 +51,52 @@ export function applyChanges(config: ImageRunConfig, changes: readonly string[])
     }
     const rest = (match?.[2] ?? "").trim();
     if (rest === "") throw invalid(`${name} requires at least one argument`);
-    return apply(current, rest);
+    if (!isLikeBuild) return apply(current, rest);
+    const next = apply(current, AS_WRITTEN.includes(name) ? rest : expanded(rest, current, name === "WORKDIR"));
+    return name === "ENTRYPOINT" && current.Cmd !== config.Cmd ? { ...next, Cmd: current.Cmd ?? null } : next;
   }, config);
+}
+
+/** $NAME, ${NAME}, ${NAME:-else} and ${NAME:+then}, but not in single quotes or behind a backslash. */
+function expanded(rest: string, { Env }: ImageRunConfig, isOneWord: boolean): string {
+  // A value stays one word of NAME=VALUE.
+  const isSplit = !isOneWord && /^\S*=/.test(rest);
+  let quote = "";
+  let length = rest.length;
+  const fill = (all: string, ...[bare, braced, sign, other = ""]: (string | undefined)[]): string => {
+    if (all === quote) quote = "";
+    else if (quote === "" && all.length === 1) quote = all;
+    const name = bare ?? braced;
+    if (name === undefined || quote === "'") return all;
+    const value = Env?.findLast((entry) => entry.startsWith(`${name}=`))?.slice(name.length + 1) ?? "";
+    length += value.length;
+    if (length > CHANGE_LENGTH_MAX) throw invalid("one is too long with its variables filled in");
+    const text = sign === (value === "" ? "-" : "+") ? other : value;
+    return isSplit ? text.replaceAll(/[\s\\"']/g, String.raw`\$&`) : text;
+  };
+  return rest.replaceAll(/\\.|["']|\$(\w+)|\$\{(\w+)(?::([-+])([^$}]*))?\}/g, fill);
+}
+
+const HEALTH_TIMES = new Map([
+  ["interval", "Interval"],
+  ["timeout", "Timeout"],
+  ["start-period", "StartPeriod"],
+  ["start-interval", "StartInterval"],
+]);
+
+function healthcheck(rest: string): ImageHealthcheck {
+  if (/^none$/i.test(rest)) return { Test: ["NONE"] };
+  const [, flags = "", line] = /^((?:--\S+\s+)*)cmd\s+(.+)$/is.exec(rest) ?? [];
+  if (line === undefined) throw invalid("HEALTHCHECK needs NONE, or options and then CMD with a command");
+  const options = words(flags).map((flag): [string, number] => {
+    const [name = "", value = ""] = flag.slice(2).split("=");
+    const time = HEALTH_TIMES.get(name);
+    if (time !== undefined) return [time, parseDuration(value) * 1_000_000];
+    if (name === "retries" && /^\d{1,9}$/.test(value)) return ["Retries", Number(value)];
+    throw invalid(`HEALTHCHECK cannot take ${JSON.stringify(flag.slice(0, 80))}`);
+  });
+  const list = jsonList(line);
+  return { Test: list === undefined ? ["CMD-SHELL", line] : ["CMD", ...list], ...Object.fromEntries(options) };
 }
 
 /** The exec form (a JSON list), else a line for the shell. */

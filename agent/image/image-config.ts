@@ -18,6 +18,7 @@ export interface ImageRunConfig {
   readonly Labels?: Readonly<Record<string, string>> | null;
   readonly StopSignal?: string | null;
   readonly Healthcheck?: ImageHealthcheck | null;
+  readonly OnBuild?: readonly string[] | null;
 }
 
 export interface ImageHealthcheck {

@@ -16,6 +16,7 @@ import { historyOf } from "./history.ts";
 import { missingContent } from "./content-store.ts";
 import { Cleaner, type CleaningLimits, type DiskUse } from "./cleaner.ts";
 import type { ManifestBytes, Origin, Outgoing } from "./content.ts";
+import { type Derivation, deriveImage } from "./derive.ts";
 import { DOCUMENT_BYTES_MAX, type ImageDocument } from "./image-config.ts";
 import { digestOf } from "./image-facts.ts";
 import type { StoredImage } from "./image-index.ts";
@@ -142,6 +143,11 @@ export class ImageStore implements ImageCalls {
     signal: AbortSignal,
   ): AsyncIterable<ImageProgress> {
     return this.#intake.importTar(options, stream, signal);
+  }
+
+  /** Makes an image of one that is here and a further layer; answers its id. Throws as load does. */
+  derive(step: Derivation, signal: AbortSignal): Promise<string> {
+    return deriveImage({ parts: this.#parts, intake: this.#intake }, step, signal);
   }
 
   /** Throws as load does; also NotFound when nobody has it or it has nothing for the platform, and what the last origin said. */

@@ -26,7 +26,7 @@ import { fetchBeside, type MakeRoom, takeImage } from "./take-image.ts";
 export interface ImportOptions {
   /** "web:1"; "": the image gets no name. */
   readonly reference: string;
-  /** Dockerfile instructions: CMD, ENTRYPOINT, ENV, EXPOSE, LABEL, STOPSIGNAL, USER, VOLUME, WORKDIR. */
+  /** Dockerfile instructions: CMD, ENTRYPOINT, ENV, EXPOSE, HEALTHCHECK, LABEL, ONBUILD, STOPSIGNAL, USER, VOLUME, WORKDIR. */
   readonly changes: readonly string[];
   readonly message: string;
 }
@@ -45,6 +45,8 @@ export interface Arrival {
   /** Where it is called by its digest: "docker.io/library/nginx". */
   readonly repositories: readonly string[];
   readonly feed: ProgressFeed;
+  /** The origins need not have the layers that lie here unpacked. */
+  readonly lacksBase?: boolean;
 }
 
 export interface Arrived {
@@ -97,7 +99,13 @@ export class ImageIntake {
       const arrived = await parts.pinned(async (pins) => {
         pins.content(all);
         const origins = arrival.origins.map((origin) => noted(origin, () => used.add(origin)));
-        const taking = { chosen, origins, isAll: isLocal, feed: arrival.feed, makeRoom: this.#makeRoom };
+        const taking = {
+          chosen,
+          origins,
+          isAll: isLocal && arrival.lacksBase !== true,
+          feed: arrival.feed,
+          makeRoom: this.#makeRoom,
+        };
         const { configBytes } = await takeImage(parts, taking, pins.layers, signal);
         await fetchBeside(parts, { blobs: arrival.beside, origins }, signal);
         // Who brought it goes home: a power cut must not take it back. What a registry has can be pulled again.

@@ -1,5 +1,8 @@
 // All routes of Docker's Engine API.
 
+import { COMMIT_ROUTES } from "./contents/commit.ts";
+import { FILE_ROUTES } from "./contents/files.ts";
+import { USAGE_ROUTES } from "./contents/usage.ts";
 import { IMAGE_ROUTES } from "./images/store.ts";
 import { REGISTRY_ROUTES } from "./images/registry.ts";
 import { VOLUME_ROUTES } from "./volumes.ts";
@@ -15,6 +18,9 @@ import { PING_ROUTES } from "./system/ping.ts";
 
 export const ROUTES: Routes = {
   ...PING_ROUTES,
+  ...FILE_ROUTES,
+  ...COMMIT_ROUTES,
+  ...USAGE_ROUTES,
   ...IMAGE_ROUTES,
   ...REGISTRY_ROUTES,
   ...NETWORK_ROUTES,

@@ -7,6 +7,7 @@ import {
   ClusterLogins,
   ContainerEngine,
   ContainerExecutor,
+  ContainerFiles,
   Direct,
   EventBus,
   ImagePeers,
@@ -70,6 +71,7 @@ export interface Machine {
   /** Of people's containers. */
   readonly networks: MachineNetworks;
   readonly engine: ContainerEngine;
+  readonly files: ContainerFiles;
   readonly executor: ContainerExecutor;
   readonly describe: () => Promise<NodeDescription>;
 }
@@ -189,7 +191,21 @@ export async function openMachine(surroundings: Surroundings, signal: AbortSigna
   await volumes.open();
   await networks.open(signal);
   await engine.open();
-  return { images, logins, peers, transfers, registries, volumes, network, networks, engine, executor, describe };
+  const files = new ContainerFiles({ images, clock });
+  return {
+    files,
+    images,
+    logins,
+    peers,
+    transfers,
+    registries,
+    volumes,
+    network,
+    networks,
+    engine,
+    executor,
+    describe,
+  };
 }
 
 /** What root of this machine has logged in with. */

@@ -14,6 +14,7 @@ import {
   makeHardlink,
   makeNode,
   makeSymlink,
+  OPAQUE_ATTRIBUTE,
   openChild,
   openInRoot,
   openRoot,
@@ -31,7 +32,6 @@ import { shownName, type TarEntry, type TarSink } from "./tar-entry.ts";
 const WHITEOUT = ".wh.";
 const WHITEOUT_META = ".wh..wh.";
 const OPAQUE = ".wh..wh..opq";
-const OPAQUE_ATTRIBUTE = "trusted.overlay.opaque";
 /** Directories kept open, so that the files of one need no lookup each. */
 const OPEN_DIRECTORIES_MAX = 200;
 /** Dangling symlinks followed in one name, as many as the kernel follows symlinks. */

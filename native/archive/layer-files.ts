@@ -1,7 +1,7 @@
 // The file system calls a layer is unpacked with: all relative to an open directory, names as byte strings, paths resolved
 // by the kernel inside the layer's root (openat2 with RESOLVE_IN_ROOT). Blocking: for a Worker, never for the main thread.
 
-import { lstatSync, readdirSync } from "node:fs";
+import { constants as fileConstants, lstatSync, readdirSync } from "node:fs";
 import { constants } from "node:os";
 import { SwarmError } from "../../proto/base/errors.ts";
 import { check, errnoError, lastErrno, libc } from "../ffi.ts";
@@ -17,17 +17,20 @@ const AT_EMPTY_PATH = 0x1000;
 const O_WRONLY = 0o1;
 const O_CREAT = 0o100;
 const O_EXCL = 0o200;
-const O_DIRECTORY = 0o200000;
-const O_NOFOLLOW = 0o400000;
+/** These differ between architectures. */
+const { O_DIRECTORY, O_NOFOLLOW } = fileConstants;
 const O_CLOEXEC = 0o2000000;
-const O_PATH = 0o10000000;
+export const O_PATH = 0o10000000;
 const SYS_OPENAT2 = 437;
 const SYS_MKNODAT = process.arch === "arm64" ? 33 : 259;
+const RESOLVE_NO_XDEV = 0x01n;
 const RESOLVE_NO_MAGICLINKS = 0x02n;
 const RESOLVE_IN_ROOT = 0x10n;
 const S_IFCHR = 0o020000;
 const S_IFBLK = 0o060000;
 const S_IFIFO = 0o010000;
+
+export const OPAQUE_ATTRIBUTE = "trusted.overlay.opaque";
 
 type Path = Uint8Array;
 
@@ -89,6 +92,10 @@ const DIRECTORY_IN_ROOT = Buffer.alloc(24);
 DIRECTORY_IN_ROOT.writeBigUInt64LE(BigInt(O_PATH | O_DIRECTORY | O_CLOEXEC), 0);
 DIRECTORY_IN_ROOT.writeBigUInt64LE(RESOLVE_IN_ROOT | RESOLVE_NO_MAGICLINKS, 16);
 
+const ENTRY_OF_SAME_MOUNT = Buffer.alloc(24);
+ENTRY_OF_SAME_MOUNT.writeBigUInt64LE(BigInt(O_PATH | O_NOFOLLOW | O_CLOEXEC), 0);
+ENTRY_OF_SAME_MOUNT.writeBigUInt64LE(RESOLVE_NO_XDEV, 16);
+
 /** Tries of a path lookup that a rename elsewhere on the machine disturbed (the kernel answers EAGAIN then). */
 const LOOKUP_TRIES = 100;
 
@@ -123,11 +130,10 @@ export function openInRoot(root: DirFd, path: string): DirFd | Refusal {
     const result = attempt(
       openat2(SYS_OPENAT2, root, name, DIRECTORY_IN_ROOT, 24),
       ["ENOENT", "ENOTDIR", "ELOOP", "EAGAIN"],
-      () => `cannot open directory ${shownName(path)} of the layer`,
+      () => `cannot open directory ${shownName(path)}`,
     );
     if (result !== "EAGAIN") return result;
-    if (tries === LOOKUP_TRIES)
-      throw errnoError(constants.errno.EAGAIN, `cannot open directory ${shownName(path)} of the layer`);
+    if (tries === LOOKUP_TRIES) throw errnoError(constants.errno.EAGAIN, `cannot open directory ${shownName(path)}`);
   }
 }
 
@@ -138,6 +144,13 @@ export function openChild(dir: DirFd, name: string): DirFd | Refusal {
     ["ENOENT", "ENOTDIR", "ELOOP"],
     () => `cannot open directory ${shownName(name)}`,
   );
+}
+
+export function isMountPoint(dir: DirFd, name: string): boolean {
+  const opened = openat2(SYS_OPENAT2, dir, bytes(name), ENTRY_OF_SAME_MOUNT, 24);
+  const result = attempt(opened, ["ENOENT", "EXDEV"], () => `cannot open ${shownName(name)}`);
+  if (typeof result === "number") close(result);
+  return result === "EXDEV";
 }
 
 /** Makes a new file and answers its descriptor, for node:fs to write and close. `mode`: less what the umask takes away. */
@@ -258,15 +271,24 @@ const xattrBuffer = Buffer.alloc(XATTR_BYTES_MAX);
 
 /** The extended attributes of an entry itself, by name; none where its file system has none. */
 export function xattrsOf(dir: DirFd, name: string): ReadonlyMap<string, Buffer> {
-  const path = bytes(`/proc/self/fd/${dir}/${name}`);
-  const what = (): string => `cannot read the attributes of ${shownName(name)}`;
-  const length = attempt(llistxattr(path, xattrBuffer, xattrBuffer.length), ["EOPNOTSUPP"], what);
+  return xattrsAt(`/proc/self/fd/${dir}/${name}`);
+}
+
+/** What goes away meanwhile is left out. */
+export function xattrsAt(place: string): ReadonlyMap<string, Buffer> {
+  const path = bytes(place);
+  const what = (): string => `cannot read the attributes of ${shownName(place.slice(place.lastIndexOf("/") + 1))}`;
+  const length = attempt(llistxattr(path, xattrBuffer, xattrBuffer.length), ["EOPNOTSUPP", "ENOENT"], what);
   if (typeof length !== "number" || length === 0) return new Map();
   const names = xattrBuffer.toString("latin1", 0, length - 1).split("\0");
   return new Map(
-    names.sort().map((attribute) => {
-      const size = check(lgetxattr(path, bytes(attribute), xattrBuffer, xattrBuffer.length), what());
-      return [attribute, Buffer.from(xattrBuffer.subarray(0, size))];
+    names.sort().flatMap((attribute) => {
+      const size = attempt(
+        lgetxattr(path, bytes(attribute), xattrBuffer, xattrBuffer.length),
+        ["ENOENT", "ENODATA"],
+        what,
+      );
+      return typeof size === "number" ? [[attribute, Buffer.from(xattrBuffer.subarray(0, size))] as const] : [];
     }),
   );
 }

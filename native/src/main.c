@@ -1,5 +1,6 @@
 /* tsswarm-shim PLAN: makes the container the plan describes, holds it, records how it ended. Says on standard output
- * "R PID SHIM_PID" once it is made, or "E sentence". The first process only forks: the shim is nobody's child. */
+ * "R PID SHIM_PID" once it is made, or "E sentence". The first process only forks: the shim is nobody's child.
+ * tsswarm-shim view-running NAMESPACE, view-stopped PLAN: see view.h. Says "ok" and waits to be killed, or a sentence. */
 #define _GNU_SOURCE
 #include <errno.h>
 #include <fcntl.h>
@@ -17,6 +18,7 @@
 
 #include "shim.h"
 #include "util.h"
+#include "view.h"
 
 static int load_plan(struct plan *plan, const char *path, struct error *err) {
     size_t length;
@@ -101,9 +103,28 @@ static int set_up(struct shim *shim, const char *plan, struct error *err) {
     return proc_spawn_container(&shim->container, &shim->plan, err);
 }
 
+static int show_files(bool running, const char *path) {
+    static struct plan plan;
+    struct error err;
+    prctl(PR_SET_PDEATHSIG, SIGKILL);
+    prctl(PR_SET_DUMPABLE, 0);
+    prctl(PR_SET_NAME, "tsswarm-view");
+    umask(022);
+    bool failed = running ? view_running(path, &err) < 0 : load_plan(&plan, path, &err) < 0 || view_stopped(&plan, &err) < 0;
+    /* Nobody hears it when the daemon died before its death could be asked for. */
+    if (dprintf(1, "%s\n", failed ? err.text : "ok") < 0 || failed)
+        return 1;
+    close(1);
+    close(2);
+    for (;;)
+        pause();
+}
+
 int main(int argc, char **argv) {
     static struct shim shim = {.listener = -1, .ready = -1, .root = -1, .signals = -1};
     struct error err;
+    if (argc == 3 && strncmp(argv[1], "view-", 5) == 0)
+        return show_files(strcmp(argv[1], "view-running") == 0, argv[2]);
     if (argc != 2) {
         fprintf(stderr, "usage: tsswarm-shim PLAN\n");
         return 2;

@@ -32,7 +32,7 @@ enum plan_op {
     PLAN_BIND = 36,             /* source, target, mount attributes, recursive 0|1, propagation, path in source */
     PLAN_DEVICE = 37,           /* path, mode with type, major, minor, uid, gid */
     PLAN_SYMLINK = 38,          /* what it says, path */
-    PLAN_DIRECTORY = 39,        /* path */
+    PLAN_DIRECTORY = 39,        /* path, anything if it may fail */
     PLAN_SYSCTL = 40,           /* path below /proc/sys, value */
     PLAN_MASK = 41,             /* path */
     PLAN_READ_ONLY = 42,        /* path */

@@ -25,9 +25,9 @@ static int bind_root(const char *path, struct error *err) {
     return root < 0 ? error_make(err, errno, "root folder %s", path) : root;
 }
 
-static int make_directory(int root, const char *path, struct error *err) {
-    cleanup_close int made = resolve_path(root, path, RESOLVE_MAKE_DIRECTORY, err);
-    return made < 0 ? -1 : 0;
+static int make_directory(int root, const struct record *record, struct error *err) {
+    cleanup_close int made = resolve_path(root, record_text(record, 0), RESOLVE_MAKE_DIRECTORY, err);
+    return made < 0 && record_field(record, 1) == NULL ? -1 : 0;
 }
 
 static int set_hostname(const char *name, struct error *err) {
@@ -96,7 +96,7 @@ static int apply(const struct record *record, int *root, struct supplies *suppli
     case PLAN_SYMLINK:
         return device_symlink(*root, record, err);
     case PLAN_DIRECTORY:
-        return make_directory(*root, record_text(record, 0), err);
+        return make_directory(*root, record, err);
     case PLAN_SYSCTL:
         return sysctl_set(*root, record, err);
     case PLAN_MASK:

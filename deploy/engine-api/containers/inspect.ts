@@ -63,7 +63,7 @@ function filesJson({ dir, id, logPath, state }: ContainerView): JsonObject {
   };
 }
 
-function configJson(view: ContainerView, asked: Asked): Json {
+export function configJson(view: ContainerView, asked: Asked): Json {
   const { container, options } = view.config;
   const setOf = (keys: readonly string[]): Json => Object.fromEntries(keys.map((key) => [key, {}]));
   const volumes = [...Object.keys(view.imageConfig.Volumes ?? {}), ...asked.volumes];

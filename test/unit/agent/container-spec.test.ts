@@ -2,6 +2,9 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { specDevices } from "../../../agent/container/spec-devices.ts";
+import { changedResources } from "../../../agent/container/spec-limits.ts";
+import { valuesV2 } from "../../../native/cgroup/cgroup-v2-limits.ts";
 import type { ImageConfig } from "../../../agent/container/spec-process.ts";
 import { runtimeSpec } from "../../../agent/container/spec.ts";
 import type { RuntimeSpec } from "../../../native/index.ts";
@@ -14,6 +17,7 @@ const ID = "ab".repeat(32);
 interface Given {
   readonly container?: Partial<ContainerSpec>;
   readonly limits?: Partial<Resources>;
+  readonly options?: Partial<MachineOptions>;
   readonly image?: ImageConfig;
   readonly onHostNetwork?: boolean;
   readonly defaultUlimits?: readonly Ulimit[];
@@ -22,6 +26,7 @@ interface Given {
 function specOf({
   container = {},
   limits = {},
+  options = {},
   image = { Cmd: ["/bin/sh"] },
   onHostNetwork = false,
   defaultUlimits = [],
@@ -32,7 +37,7 @@ function specOf({
       title: "web",
       spec: { ...ContainerSpec.create({ image: "web:1" }), ...container },
       limits: { ...Resources.create(), ...limits },
-      options: MachineOptions.create(),
+      options: { ...MachineOptions.create(), ...options },
       variables: {},
       annotations: {},
       network: { taskId: "", networks: [], ports: [], dnsServers: [] },
@@ -251,4 +256,50 @@ test("a container has namespaces and a cgroup of its own", () => {
   assert.ok(linux.maskedPaths?.includes("/proc/kcore"));
   assert.ok(linux.maskedPaths?.includes("/sys/devices/system/cpu/cpu0/thermal_throttle"));
   assert.ok(linux.readonlyPaths?.includes("/proc/sys"));
+});
+
+test("nothing that a container is given lands in the machine's own /dev or sysctls", () => {
+  const mounts = [Mount.create({ source: "/dev", target: "/dev/", bindPropagation: "rshared" })];
+  const node = { path: "/dev/fuse", type: "c", major: 10, minor: 229, fileMode: 0o666, uid: 0, gid: 0 } as const;
+  assert.deepEqual(specDevices([{ node, access: "rwm" }], []), [node]);
+  assert.deepEqual(specDevices([{ node, access: "rwm" }], mounts), []);
+  const dev = specOf({ container: { mounts } }).mounts.find(({ destination }) => destination === "/dev");
+  assert.deepEqual(dev?.options, ["rbind", "rslave"]);
+  refuses({ options: { ipc: "host" }, container: { sysctls: { "kernel.shmmax": "1" } } }, /with --ipc host/);
+});
+
+test("a cgroup parent is a path or a slice", () => {
+  assert.equal(specOf({ options: { cgroupParent: "ci/jobs" } }).linux.cgroupsPath, `/ci/jobs/${ID}`);
+  assert.equal(specOf({ options: { cgroupParent: "a-b.slice" } }).linux.cgroupsPath, `/a.slice/a-b.slice/${ID}`);
+});
+
+test("limits that an update takes away are lifted in cgroup v2", () => {
+  const before = {
+    limits: Resources.create({ memoryBytes: 9, pids: 5, nanoCpus: 1e9 }),
+    options: MachineOptions.create(),
+  };
+  const after = { limits: Resources.create(), options: MachineOptions.create({ cpuShares: 1024, cpus: "1" }) };
+  assert.equal(
+    valuesV2(changedResources({ before, after }))
+      .map(({ file, value }) => `${file}=${value}`)
+      .join(" "),
+    "cpu.weight=100 cpu.max=max cpuset.cpus=1 memory.low=0 memory.max=max memory.swap.max=max pids.max=max",
+  );
+});
+
+test("a seccomp profile with any part of a wrong type is refused by name", () => {
+  const arg = { index: 0, value: 1, op: "SCMP_CMP_EQ" };
+  const rule = { names: ["read"], action: "SCMP_ACT_LOG", args: [arg], includes: { caps: ["CAP_KILL"] } };
+  const profile = { defaultAction: "SCMP_ACT_ALLOW", syscalls: [rule] };
+  assert.equal(
+    specOf({ options: { seccomp: `\uFEFF${JSON.stringify(profile)}\r\n` } }).linux.seccomp?.syscalls.length,
+    1,
+  );
+  assert.equal(specOf({ options: { seccomp: "unconfined" } }).linux.seccomp, undefined);
+  for (const part of Object.keys({ ...profile, ...rule, ...arg, ...rule.includes })) {
+    for (const wrong of ["constructor", -1, true, [0]]) {
+      const seccomp = JSON.stringify(profile, (key, value: unknown) => (key === part ? wrong : value));
+      refuses({ options: { seccomp } }, new RegExp(`^invalid seccomp profile: .*${part}`));
+    }
+  }
 });

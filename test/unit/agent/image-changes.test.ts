@@ -84,3 +84,23 @@ test("any line is either taken or refused as InvalidArgument", () => {
     }),
   );
 });
+
+test("those of a commit fill variables in, and keep their own CMD", () => {
+  const changes = [
+    'CMD ["$A"]',
+    'ENTRYPOINT ["app"]',
+    "LABEL a=$A b='$A' c=\"it's ${A}\" d=\\$A e=${B:-none} f=${A:+set}${B:+not}",
+    "WORKDIR /$A",
+    "HEALTHCHECK --interval=2s --retries=4 CMD test $A",
+    "ONBUILD RUN make",
+  ];
+  assert.deepEqual(applyChanges({ Env: ["A=x y"] }, changes, { isLikeBuild: true }), {
+    Env: ["A=x y"],
+    Cmd: ["$A"],
+    Entrypoint: ["app"],
+    Labels: { a: "x y", b: "$A", c: "it's x y", d: "$A", e: "none", f: "set" },
+    WorkingDir: "/x y",
+    Healthcheck: { Test: ["CMD-SHELL", "test $A"], Interval: 2e9, Retries: 4 },
+    OnBuild: ["RUN make"],
+  });
+});

@@ -1,0 +1,80 @@
+// Opens the roots of containers. Who comes while one is open gets the same view: a writable layer is mounted once at a time.
+
+import { existsSync } from "node:fs";
+import { join, posix } from "node:path";
+import { type RootView, viewRunning, viewStopped } from "../../../native/index.ts";
+import type { Clock } from "../../../proto/base/clock.ts";
+import { KeyedLock } from "../../../proto/base/keyed-lock.ts";
+import { type ContainerSpec, Mount } from "../../../proto/gen/specs.ts";
+import { checkSource } from "../../container/compose.ts";
+import { lastingMounts } from "../../container/spec-mounts.ts";
+import { ETC_FILES } from "../../container/spec.ts";
+import type { EngineContainer, HeldContainer } from "../types.ts";
+
+export type OpenRoot = Omit<RootView, "close"> & AsyncDisposable;
+
+export class Roots {
+  readonly #clock: Clock;
+  readonly #lock = new KeyedLock();
+  /** Invariant: a container is held for as long as it has a view here, so no view is of an earlier run than the last. */
+  readonly #open = new Map<string, { readonly view: RootView; users: number }>();
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** The container is neither started nor removed until it is disposed of. */
+  async open(container: EngineContainer, signal: AbortSignal): Promise<OpenRoot> {
+    const { id } = container;
+    const held = await container.hold(signal);
+    try {
+      const shared = await this.#lock.run(id, async () => {
+        const found = this.#open.get(id) ?? {
+          view: await this.#view(held, container.view().config.container, signal),
+          users: 0,
+        };
+        found.users++;
+        this.#open.set(id, found);
+        return found;
+      });
+      const leave = async (): Promise<void> => {
+        if (--shared.users > 0) return;
+        this.#open.delete(id);
+        await shared.view.close();
+      };
+      const { bare, whole } = shared.view;
+      return { bare, whole, [Symbol.asyncDispose]: () => this.#lock.run(id, leave).finally(() => held.release()) };
+    } catch (error) {
+      await held.release();
+      throw error;
+    }
+  }
+
+  async #view(
+    { dir, image, mounts, running }: HeldContainer,
+    spec: ContainerSpec,
+    signal: AbortSignal,
+  ): Promise<RootView> {
+    if (running !== undefined) {
+      try {
+        return await viewRunning(running.pid, this.#clock, signal);
+      } catch (error) {
+        const hasJustEnded = !existsSync(`/proc/${running.pid}/ns/mnt`);
+        if (!hasJustEnded) throw error;
+      }
+    }
+    for (const mount of mounts) await checkSource(mount);
+    const etc = ETC_FILES.map(([target, name]) =>
+      Mount.create({ target, source: join(dir, name), readOnly: spec.readOnly }),
+    );
+    const all = lastingMounts([...etc.filter(({ source }) => existsSync(source)), ...mounts]);
+    const root = {
+      dir,
+      layers: image.layers,
+      mounts: all,
+      workingDir: posix.resolve("/", spec.dir),
+      isReadOnly: spec.readOnly,
+    };
+    return viewStopped(root, this.#clock, signal);
+  }
+}

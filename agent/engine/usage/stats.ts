@@ -1,0 +1,53 @@
+// What a container uses of the machine: from its control group and its network namespace.
+
+import { readFile } from "node:fs/promises";
+import { totalmem } from "node:os";
+import type { CgroupUsage } from "../../../native/index.ts";
+import type { Clock } from "../../../proto/base/clock.ts";
+import type { EngineContainer } from "../types.ts";
+import { TICK_MS, procFile } from "./proc.ts";
+
+export interface Traffic {
+  readonly bytes: number;
+  readonly packets: number;
+  readonly errors: number;
+  readonly dropped: number;
+}
+
+export interface StatsSample extends CgroupUsage {
+  readonly atMs: number;
+  /** `cpuNs`: the time of all processors, idle or not. */
+  readonly machine: { readonly cpuNs: number; readonly cpus: number; readonly memoryBytes: number };
+  /** Without the loopback; none in the machine's own network. */
+  readonly interfaces: readonly { readonly name: string; readonly received: Traffic; readonly sent: Traffic }[];
+}
+
+/** Undefined while it does not run. */
+export async function sampleStats(container: EngineContainer, clock: Clock): Promise<StatsSample | undefined> {
+  const running = container.running();
+  if (running === undefined) return undefined;
+  const isOnHost = container.view().config.networkMode === "host";
+  const devices = isOnHost ? "" : await procFile(running.pid, "net/dev");
+  const machine = machineOf(await readFile("/proc/stat", "utf8"));
+  return { ...running.usage(), atMs: clock.now(), machine, interfaces: interfacesOf(devices) };
+}
+
+/** Of the first line Docker adds up seven numbers, from "user" to "softirq". */
+function machineOf(stat: string): StatsSample["machine"] {
+  const ticks = stat
+    .split(/\s+/, 8)
+    .slice(1)
+    .reduce((sum, text) => sum + Number(text), 0);
+  return { cpuNs: ticks * TICK_MS * 1e6, cpus: stat.match(/^cpu\d/gm)?.length ?? 1, memoryBytes: totalmem() };
+}
+
+function interfacesOf(devices: string): StatsSample["interfaces"] {
+  return [...devices.matchAll(/^ *(?!lo:)(\S+): *(.*)$/gm)].map(([, name = "", rest = ""]) => {
+    const numbers = rest.split(/ +/).map(Number);
+    return { name, received: trafficOf(numbers), sent: trafficOf(numbers.slice(8)) };
+  });
+}
+
+function trafficOf([bytes = 0, packets = 0, errors = 0, dropped = 0]: readonly number[]): Traffic {
+  return { bytes, packets, errors, dropped };
+}

@@ -1,0 +1,88 @@
+// An image made of another by one step: a further layer, another configuration, a line of history. Knows nothing of containers.
+
+import { createHash } from "node:crypto";
+import { createReadStream } from "node:fs";
+import { removeTree } from "../../native/index.ts";
+import { diskError } from "../../proto/base/disk-full.ts";
+import { made } from "./archive-images.ts";
+import { spool } from "./archive.ts";
+import type { Descriptor } from "./content.ts";
+import { type ImageRunConfig, parseJson, record, sha256 } from "./image-config.ts";
+import type { StoredImage } from "./image-index.ts";
+import type { ImageParts } from "./image-parts.ts";
+import type { ImageIntake } from "./intake.ts";
+import { localOrigin } from "./local-origin.ts";
+import { needImage, tagToGive } from "./naming.ts";
+import { ProgressFeed } from "./progress-feed.ts";
+
+const PLAIN = "application/vnd.docker.image.rootfs.diff.tar";
+
+export interface Derivation {
+  readonly baseId: string;
+  /** A plain tar with whiteouts. */
+  readonly layer: AsyncIterable<Uint8Array>;
+  /** In place of the base's. */
+  readonly config: ImageRunConfig;
+  /** "web:1"; "": the image gets no name. */
+  readonly reference: string;
+  readonly createdBy: string;
+  readonly author: string;
+  readonly comment: string;
+}
+
+/** Answers the id. */
+export async function deriveImage(
+  { intake, parts }: { readonly parts: ImageParts; readonly intake: ImageIntake },
+  step: Derivation,
+  signal: AbortSignal,
+): Promise<string> {
+  const tags = step.reference === "" ? [] : [tagToGive(step.reference)];
+  const base = needImage(parts.images, step.baseId).image;
+  const path = parts.temporary();
+  try {
+    return await parts.pinned(async (pins) => {
+      pins.layers(base.layers);
+      const hash = createHash("sha256");
+      const sizeBytes = await spool(step.layer, { path, onBytes: (bytes) => void hash.update(bytes) }, signal);
+      const digest = `sha256:${hash.digest("hex")}`;
+      const config = documentOf(base, { ...step, diffId: digest, created: new Date(parts.clock.now()).toISOString() });
+      const layers = [...layersOf(base, parts), { mediaType: PLAIN, digest, sizeBytes }];
+      const chosen = made({ digest: sha256(config), sizeBytes: config.length }, layers);
+      const origins = [localOrigin((wanted) => (wanted === digest ? createReadStream(path) : [config]))];
+      const arrival = { chosen, beside: [], origins, tags, repositories: [], feed: new ProgressFeed() };
+      return (await intake.arrive({ ...arrival, from: "here", lacksBase: true }, signal)).id;
+    });
+  } catch (error) {
+    throw diskError(error, parts.dir);
+  } finally {
+    await removeTree(path);
+  }
+}
+
+function documentOf(
+  base: StoredImage,
+  step: Derivation & { readonly diffId: string; readonly created: string },
+): Buffer {
+  const what = "the image configuration";
+  const { history, variant } = record(parseJson(base.configBytes, what), what);
+  const { architecture, diffIds, os } = base.document;
+  const said = { created: step.created, author: step.author || undefined, comment: step.comment || undefined };
+  // Lines and layers are matched by their order.
+  const before: readonly unknown[] = Array.isArray(history) && history.length > 0 ? history : diffIds.map(() => ({}));
+  const rootfs = { type: "layers", diff_ids: [...diffIds, step.diffId] };
+  const lines = [...before, { ...said, created_by: step.createdBy }];
+  return Buffer.from(
+    JSON.stringify({ architecture, variant, os, ...said, config: step.config, rootfs, history: lines }),
+  );
+}
+
+/** As they came, so that who has the base needs the new layer alone. Those that are gone are packed when the image leaves (sendable.ts). */
+function layersOf(base: StoredImage, { content }: ImageParts): readonly Descriptor[] {
+  const forms = base.roots.filter(({ config }) => config.digest === base.id).map(({ layers }) => layers);
+  const layers = forms.findLast((form) => form.every(({ digest }) => content.has(digest))) ?? forms[0];
+  if (layers === undefined)
+    return base.document.diffIds.map((digest) => ({ mediaType: PLAIN, digest, sizeBytes: content.sizeBytes(digest) }));
+  // In the words of a Docker manifest, which has none for zstd.
+  const typeOf = (mediaType: string): string => (mediaType.endsWith("gzip") ? `${PLAIN}.gzip` : PLAIN);
+  return layers.map((layer) => ({ ...layer, mediaType: typeOf(layer.mediaType) }));
+}

@@ -1,0 +1,53 @@
+// The route of docker commit. The image runs as the container did, with the request's body and then its instructions laid over that.
+
+import { type ImageRunConfig, applyChanges } from "../../../agent/index.ts";
+import { askedOf } from "../../docker/container/asked.ts";
+import { readWords } from "../../docker/container/read-process.ts";
+import type { Fields } from "../../docker/fields.ts";
+import { configJson } from "../containers/inspect.ts";
+import { json } from "../http/answer.ts";
+import { withTag } from "../images/asked.ts";
+import type { Routes } from "../route.ts";
+
+export const COMMIT_ROUTES: Routes = {
+  "POST /commit": async (request, { machine: { engine, files } }) => {
+    const { query, signal } = request;
+    const container = engine.find(query.string("container"));
+    const view = container.view();
+    const own = withBody(configJson(view, askedOf(view.config)) as ImageRunConfig, await request.json());
+    const lines = query.strings("changes").flatMap((text) => text.replaceAll(/\\\r?\n/g, "").split("\n"));
+    const changes = lines.filter((line) => !/^\s*(?:#|$)/.test(line));
+    const step = {
+      config: applyChanges({ ...view.imageConfig, ...own } as ImageRunConfig, changes, { isLikeBuild: true }),
+      reference: withTag(query.string("repo"), request),
+      createdBy: view.config.container.args.join(" "),
+      author: query.string("author"),
+      comment: query.string("comment"),
+    };
+    return json({ Id: await files.commit(container, { ...step, pauses: query.boolean("pause", true) }, signal) }, 201);
+  },
+};
+
+/** What is empty in the body is the container's; lists of names and maps are joined. */
+function withBody(own: ImageRunConfig, body: Fields): ImageRunConfig {
+  const [entrypoint, cmd, env] = [readWords(body, "Entrypoint"), readWords(body, "Cmd"), body.strings("Env")];
+  const variables = new Map([...(own.Env ?? []), ...env].map((entry) => [entry.split("=", 1)[0], entry]));
+  const joined = (key: "ExposedPorts" | "Volumes"): Record<string, object> | null => {
+    const names = Object.keys({ ...own[key], ...body.object(key).json });
+    return names.length === 0 ? null : Object.fromEntries(names.map((name) => [name, {}]));
+  };
+  const text = (key: "User" | "WorkingDir" | "StopSignal"): string => body.string(key) || (own[key] ?? "");
+  const check = { ...own.Healthcheck, ...body.object("Healthcheck").json };
+  return {
+    User: text("User"),
+    WorkingDir: text("WorkingDir"),
+    Env: [...variables.values()],
+    Entrypoint: entrypoint.length > 0 ? entrypoint : (own.Entrypoint ?? null),
+    Cmd: cmd.length + entrypoint.length > 0 ? cmd : (own.Cmd ?? null),
+    ExposedPorts: joined("ExposedPorts"),
+    Volumes: joined("Volumes"),
+    Labels: { ...own.Labels, ...body.stringMap("Labels") },
+    ...(text("StopSignal") === "" ? {} : { StopSignal: text("StopSignal") }),
+    ...(Object.keys(check).length === 0 ? {} : { Healthcheck: check }),
+  };
+}

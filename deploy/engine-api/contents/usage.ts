@@ -1,0 +1,46 @@
+// The routes of what a container is doing: docker stats and top.
+
+import { type EngineContainer, type StatsSample, processTable, sampleStats } from "../../../agent/index.ts";
+import type { Clock } from "../../../proto/base/clock.ts";
+import { SwarmError } from "../../../proto/base/errors.ts";
+import { json, jsonStream } from "../http/answer.ts";
+import type { Routes } from "../route.ts";
+import { statsJson } from "./stats-json.ts";
+
+export const USAGE_ROUTES: Routes = {
+  "GET /containers/{ref}/top": async ({ query, ref, signal }, { clock, machine }) => {
+    const table = await processTable(machine.engine.find(ref), { clock, psArgs: query.string("ps_args") }, signal);
+    return json({ Processes: table.rows, Titles: table.titles });
+  },
+
+  "GET /containers/{ref}/stats": async ({ query, ref, signal }, { clock, machine }) => {
+    const container = machine.engine.find(ref);
+    const isOneShot = query.boolean("one-shot");
+    if (query.boolean("stream", true)) {
+      if (isOneShot) throw new SwarmError("InvalidArgument", "cannot have stream=true and one-shot=true");
+      return jsonStream(untilRemoved(container, clock, signal));
+    }
+    const first = await sampleStats(container, clock);
+    if (isOneShot || first === undefined) return json(statsJson(container.view(), { now: first, before: undefined }));
+    // The share of the processors is a difference of two.
+    await clock.sleep(EVERY_MS, signal);
+    return json(statsJson(container.view(), { now: await sampleStats(container, clock), before: first }));
+  },
+};
+
+const EVERY_MS = 1000;
+
+async function* untilRemoved(container: EngineContainer, clock: Clock, signal: AbortSignal): AsyncGenerator<object> {
+  const state = { isOver: false };
+  const end = (): void => {
+    state.isOver = true;
+  };
+  container.wait("removed", signal).then(end, end);
+  let before: StatsSample | undefined;
+  while (!state.isOver) {
+    const now = await sampleStats(container, clock);
+    yield statsJson(container.view(), { now, before });
+    before = now;
+    await clock.sleep(EVERY_MS, signal);
+  }
+}

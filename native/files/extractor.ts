@@ -1,0 +1,197 @@
+// Unpacks an archive into a container's root, whose programs may be at work in the same folders. Neither they nor the archive lead out of
+// that root. A file takes its name when all of it is there, so an upload that breaks off leaves the old one. Blocking: for a Worker.
+
+import { chmodSync, closeSync, ftruncateSync, openSync, renameSync, rmdirSync, unlinkSync, writeSync } from "node:fs";
+import { posix } from "node:path";
+import { threadId } from "node:worker_threads";
+import { SwarmError } from "../../proto/base/errors.ts";
+import { holdEntry, namesIn, pathIn } from "../archive/held-entry.ts";
+import { cleanPath } from "../archive/layer-applier.ts";
+import {
+  type DirFd,
+  isMountPoint,
+  makeDirectory,
+  makeHardlink,
+  makeNode,
+  makeSymlink,
+  setOwnerAndMode,
+  setTimes,
+  setTimesOf,
+  setXattr,
+} from "../archive/layer-files.ts";
+import { shownName, type TarEntry, type TarSink } from "../archive/tar-entry.ts";
+import type { Owner } from "./root-owner.ts";
+import { type Folder, findFolder, needFolder, resolved } from "./root-paths.ts";
+
+export interface ExtractOptions {
+  /** Parts of the path of the directory that it goes to. */
+  readonly into: readonly string[];
+  /** Of all that is unpacked; undefined: as the archive says. */
+  readonly owner: Owner | undefined;
+  /** No directory takes the place of a file, nor the other way round. */
+  readonly keepsKinds: boolean;
+}
+
+/** The entry that is being unpacked. */
+interface Current {
+  readonly entry: TarEntry;
+  readonly dir: Folder;
+  readonly name: string;
+  /** What it is called until it is whole. */
+  draft?: string;
+  fd?: number;
+}
+
+let drafts = 0;
+
+export class Extractor implements TarSink, Disposable {
+  readonly #root: DirFd;
+  readonly #options: ExtractOptions;
+  /** Times of directories are set last, since every file put into one changes it. */
+  readonly #times = new Map<string, bigint>();
+  #current: Current | undefined;
+
+  constructor(root: DirFd, options: ExtractOptions) {
+    this.#root = root;
+    this.#options = options;
+  }
+
+  entry(entry: TarEntry): void {
+    const parts = this.#partsOf(entry.path);
+    const name = parts.at(-1);
+    if (name === undefined || parts.length === this.#options.into.length) {
+      if (entry.kind !== "directory") throw refused(entry, "would replace the directory that it is copied into");
+      return;
+    }
+    const current: Current = { entry, name, dir: this.#folder(parts.slice(0, -1)) };
+    this.#current = current;
+    if (entry.kind === "directory") this.#times.set(parts.join("/"), entry.mtimeNs);
+    using old = holdEntry(current.dir.fd, name);
+    if (old !== undefined && this.#options.keepsKinds && old.stat.isDirectory() !== (entry.kind === "directory")) {
+      const [was, comes] = old.stat.isDirectory() ? ["", "non-"] : ["non-", ""];
+      throw new SwarmError(
+        "InvalidArgument",
+        `cannot overwrite ${was}directory ${shownName(`/${parts.join("/")}`)} with ${comes}directory ${shownName(entry.path)}`,
+      );
+    }
+    if (old?.stat.isDirectory() === true && entry.kind === "directory") return;
+    if (old === undefined || !isMountPoint(current.dir.fd, name)) this.#make(current);
+    // A file that is bound there can only be written in place.
+    else if (entry.kind === "file" && old.stat.isFile()) current.fd = openSync(old.path, "w");
+    else throw mounted(name);
+  }
+
+  data(bytes: Uint8Array, position: number): void {
+    const fd = this.#current?.fd;
+    if (fd === undefined) return;
+    for (let done = 0; done < bytes.length;) done += writeSync(fd, bytes, done, bytes.length - done, position + done);
+  }
+
+  end(): void {
+    if (this.#current === undefined) return;
+    const { dir, draft, entry, fd, name } = this.#current;
+    if (fd !== undefined && entry.sparse) ftruncateSync(fd, entry.sizeBytes);
+    if (entry.kind === "directory" || (draft !== undefined && entry.kind !== "hardlink"))
+      this.#setFacts(dir.fd, draft ?? name, entry);
+    if (draft !== undefined) {
+      using old = holdEntry(dir.fd, name);
+      if (old?.stat.isDirectory() === true) remove(dir.fd, name);
+      renameSync(pathIn(dir.fd, draft), pathIn(dir.fd, name));
+      // The draft of a hard link stays where the name meant that file already.
+      if (entry.kind !== "hardlink") delete this.#current.draft;
+    }
+    this[Symbol.dispose]();
+  }
+
+  /** After the last entry. */
+  finish(): void {
+    for (const [path, mtimeNs] of this.#times) {
+      using dir = findFolder(this.#root, [path]);
+      if (dir !== undefined) setTimesOf(dir.fd, mtimeNs);
+    }
+  }
+
+  /** Lets go of the current entry, and takes away what there is of it when it is not whole. */
+  [Symbol.dispose](): void {
+    const current = this.#current;
+    this.#current = undefined;
+    if (current === undefined) return;
+    using dir = current.dir;
+    if (current.fd !== undefined) closeSync(current.fd);
+    if (current.draft !== undefined) remove(dir.fd, current.draft);
+  }
+
+  #make(current: Current): void {
+    const { entry } = current;
+    const dir = current.dir.fd;
+    if (entry.kind === "directory") {
+      remove(dir, current.name);
+      makeDirectory(dir, current.name, 0o700);
+      return;
+    }
+    const name = `.tsswarm-${process.pid}-${threadId}-${drafts++}`;
+    current.draft = name;
+    if (entry.kind === "file") current.fd = openSync(pathIn(dir, name), "wx", 0o600);
+    else if (entry.kind === "symlink") makeSymlink(dir, { name, target: entry.linkPath });
+    else if (entry.kind === "hardlink") {
+      const parts = this.#partsOf(entry.linkPath);
+      using from = findFolder(this.#root, parts.slice(0, -1));
+      if (from === undefined || makeHardlink({ dir: from.fd, name: parts.at(-1) ?? "." }, { dir, name }) !== "made")
+        throw refused(entry, `is a hard link to ${shownName(entry.linkPath)}, which is no file there`);
+    } else makeNode(dir, { name, kind: entry.kind, major: entry.deviceMajor, minor: entry.deviceMinor });
+  }
+
+  /** The owner first: its change takes setuid and capabilities away. */
+  #setFacts(dir: DirFd, name: string, entry: TarEntry): void {
+    const { gid, uid } = this.#options.owner ?? entry;
+    setOwnerAndMode(dir, { name, uid, gid, mode: undefined });
+    setMode(dir, name, entry.mode);
+    for (const [attribute, value] of entry.xattrs) {
+      if (!/^(?:trusted|user)\.overlay\./.test(attribute)) setXattr(dir, { name, attribute, value });
+    }
+    setTimes(dir, { name, mtimeNs: entry.mtimeNs });
+  }
+
+  #partsOf(path: string): readonly string[] {
+    if (/^\.\.(?:\/|$)/.test(posix.normalize(path)))
+      throw refused({ path }, "is outside of the directory that it is copied into");
+    return [...this.#options.into, ...cleanPath(path)];
+  }
+
+  /** Made with its parents where it is missing. */
+  #folder(parts: readonly string[]): Folder {
+    const found = findFolder(this.#root, parts);
+    if (found !== undefined) return found;
+    const real = resolved(this.#root, parts);
+    for (const [index, name] of real.entries()) {
+      using above = needFolder(this.#root, real.slice(0, index));
+      if (makeDirectory(above.fd, name, 0o755) === "made") setMode(above.fd, name, 0o755);
+    }
+    return needFolder(this.#root, real);
+  }
+}
+
+/** By its name, chmod would follow a link that came meanwhile, to a file of the machine. */
+function setMode(dir: DirFd, name: string, mode: number): void {
+  using held = holdEntry(dir, name);
+  if (held?.stat.isSymbolicLink() === false) chmodSync(held.path, mode);
+}
+
+/** With all below it, up to mounts: the kernel guards only those of the caller's own namespace. */
+function remove(dir: DirFd, name: string, depth = 0): void {
+  using held = holdEntry(dir, name);
+  if (held === undefined) return;
+  if (isMountPoint(dir, name)) throw mounted(name);
+  if (held.stat.isDirectory()) {
+    for (const child of namesIn(held.fd, depth)) remove(held.fd, child, depth + 1);
+    rmdirSync(pathIn(dir, name));
+  } else unlinkSync(pathIn(dir, name));
+}
+
+function mounted(name: string): SwarmError {
+  return new SwarmError("InvalidArgument", `cannot replace ${shownName(name)}: something is mounted there`);
+}
+
+function refused({ path }: Pick<TarEntry, "path">, why: string): SwarmError {
+  return new SwarmError("InvalidArgument", `the archive's entry ${shownName(path)} ${why}`);
+}

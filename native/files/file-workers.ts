@@ -1,0 +1,106 @@
+// Runs the jobs of file-jobs.ts in a few Workers, which are started on demand and ended when they have had nothing to do for a while.
+// A job has one step under way at most, so a slow client keeps one piece waiting and no thread.
+
+import { Worker } from "node:worker_threads";
+import type { Clock } from "../../proto/base/clock.ts";
+import { SwarmError } from "../../proto/base/errors.ts";
+import { freePieces } from "../archive/free-pieces.ts";
+import type { FileJobs } from "./file-jobs.ts";
+
+const WORKERS_MAX = 4;
+const IDLE_MS = 5_000;
+
+type Name = keyof FileJobs;
+type Asked<Job extends Name> = Parameters<FileJobs[Job]>[0];
+type Yielded<Job extends Name> = ReturnType<FileJobs[Job]> extends Iterable<infer Value> ? Value : never;
+
+export type Step = { readonly id: number } & (
+  | { readonly kind: "begin"; readonly name: Name; readonly asked: unknown }
+  | { readonly kind: "next"; readonly input: Uint8Array | undefined }
+  | { readonly kind: "end" }
+);
+
+export type StepAnswer =
+  | { readonly kind: "done"; readonly result: IteratorResult<unknown> }
+  | ({ readonly kind: "failed" } & Pick<SwarmError, "code" | "details" | "message">);
+
+interface Thread {
+  readonly worker: Worker;
+  /** Steps are answered in their order. */
+  readonly waiting: PromiseWithResolvers<IteratorResult<unknown>>[];
+  jobs: number;
+  stayAwake?: () => void;
+}
+
+export class FileWorkers {
+  readonly #clock: Clock;
+  readonly #threads = new Set<Thread>();
+  #ids = 0;
+
+  constructor({ clock }: { readonly clock: Clock }) {
+    this.#clock = clock;
+  }
+
+  /** What the job yields; what `next` is given goes to it. It has let go of every file when this has ended, or was returned from. */
+  async *run<Job extends Name>(
+    name: Job,
+    asked: Asked<Job>,
+  ): AsyncGenerator<Yielded<Job>, void, Uint8Array | undefined> {
+    const id = this.#ids++;
+    const thread = this.#choose();
+    thread.stayAwake?.();
+    thread.jobs++;
+    try {
+      for (let step = await this.#ask(thread, { id, kind: "begin", name, asked }); step.done !== true;) {
+        const input = yield step.value as Yielded<Job>;
+        freePieces(step.value instanceof Uint8Array ? step.value.length : (input?.length ?? 0));
+        step = await this.#ask(thread, { id, kind: "next", input });
+      }
+    } finally {
+      await this.#ask(thread, { id, kind: "end" }).finally(() => {
+        if (--thread.jobs === 0 && this.#threads.has(thread))
+          thread.stayAwake = this.#clock.after(IDLE_MS, () => this.#end(thread));
+      });
+    }
+  }
+
+  #choose(): Thread {
+    const [least] = [...this.#threads].sort(
+      (one, other) => one.waiting.length - other.waiting.length || one.jobs - other.jobs,
+    );
+    return least !== undefined && (least.jobs === 0 || this.#threads.size === WORKERS_MAX) ? least : this.#start();
+  }
+
+  #ask(thread: Thread, step: Step): Promise<IteratorResult<unknown>> {
+    if (!this.#threads.has(thread)) return Promise.reject(ended());
+    const answer = Promise.withResolvers<IteratorResult<unknown>>();
+    thread.waiting.push(answer);
+    thread.worker.postMessage(step);
+    return answer.promise;
+  }
+
+  #start(): Thread {
+    // The bundle keeps the Worker beside the programs, compiled.
+    const file = import.meta.url.endsWith(".ts") ? "./files-worker.ts" : "./files-worker.js";
+    const worker = new Worker(new URL(file, import.meta.url), { name: "files", execArgv: [] });
+    const thread: Thread = { worker, waiting: [], jobs: 0 };
+    worker.on("message", (answer: StepAnswer) => {
+      const waiting = thread.waiting.shift();
+      if (answer.kind === "done") waiting?.resolve(answer.result);
+      else waiting?.reject(new SwarmError(answer.code, answer.message, { details: answer.details }));
+    });
+    worker.on("error", (error) => this.#end(thread, error));
+    this.#threads.add(thread);
+    return thread;
+  }
+
+  #end(thread: Thread, cause?: unknown): void {
+    this.#threads.delete(thread);
+    for (const waiting of thread.waiting.splice(0)) waiting.reject(ended(cause));
+    void thread.worker.terminate();
+  }
+}
+
+function ended(cause?: unknown): SwarmError {
+  return new SwarmError("Internal", "The thread that copies files ended.", { cause });
+}

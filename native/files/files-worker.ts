@@ -1,0 +1,44 @@
+// The Worker that reads and writes containers' files: it takes the steps of jobs that file-workers.ts asks for, and answers each.
+
+import { constants } from "node:os";
+import { parentPort } from "node:worker_threads";
+import { defined } from "../../proto/base/assert.ts";
+import { SwarmError, errorText, isSwarmError } from "../../proto/base/errors.ts";
+import { freePieces } from "../archive/free-pieces.ts";
+import { errnoError } from "../ffi.ts";
+import { FILE_JOBS } from "./file-jobs.ts";
+import type { Step, StepAnswer } from "./file-workers.ts";
+
+const port = defined(parentPort, "the port of a Worker");
+const jobs = new Map<number, Generator<unknown, void, Uint8Array | undefined>>();
+
+port.on("message", (step: Step) => {
+  try {
+    port.postMessage({ kind: "done", result: take(step) } satisfies StepAnswer);
+  } catch (error) {
+    const { code, details, message } = known(error);
+    port.postMessage({ kind: "failed", code, details, message } satisfies StepAnswer);
+  }
+});
+
+function take(step: Step): IteratorResult<unknown> {
+  if (step.kind === "begin") jobs.set(step.id, FILE_JOBS[step.name](step.asked as never));
+  const job = defined(jobs.get(step.id), "a job that was begun");
+  if (step.kind === "end") {
+    jobs.delete(step.id);
+    return job.return();
+  }
+  const input = step.kind === "next" ? step.input : undefined;
+  freePieces(input?.length ?? 0);
+  return job.next(input);
+}
+
+/** The texts of node:fs name descriptors, which tell nobody anything. */
+function known(error: unknown): SwarmError {
+  if (isSwarmError(error)) return error;
+  const { code, syscall } = error as NodeJS.ErrnoException;
+  const errno = Object.entries(constants.errno).find(([name]) => name === code)?.[1];
+  return errno === undefined
+    ? new SwarmError("Internal", errorText(error))
+    : errnoError(errno, `cannot ${syscall ?? "use"} a file of the container`);
+}

@@ -1,0 +1,36 @@
+// Who a container's user is by its own /etc/passwd and /etc/group. Blocking: for a Worker.
+
+import { readFileSync } from "node:fs";
+import { SwarmError } from "../../proto/base/errors.ts";
+import { holdEntry } from "../archive/held-entry.ts";
+import type { DirFd } from "../archive/layer-files.ts";
+import { findFolder, resolved } from "./root-paths.ts";
+
+const FILE_BYTES_MAX = 16n * 1024n * 1024n;
+
+export interface Owner {
+  readonly uid: number;
+  readonly gid: number;
+}
+
+/** `user`: name|uid[:group|gid]. */
+export function ownerOf(root: DirFd, user: string): Owner {
+  const [name = "", group = ""] = user.split(":");
+  const account = lineOf(root, "passwd", name || "0");
+  const uid = account?.[2] ?? (name || "0");
+  const gid = group === "" ? (account?.[3] ?? "0") : (lineOf(root, "group", group)?.[2] ?? group);
+  if (/^\d{1,10}:\d{1,10}$/.test(`${uid}:${gid}`)) return { uid: Number(uid), gid: Number(gid) };
+  throw new SwarmError(
+    "InvalidArgument",
+    `unable to find user ${user}: no matching entries in the container's passwd and group files`,
+  );
+}
+
+function lineOf(root: DirFd, file: "passwd" | "group", key: string): readonly string[] | undefined {
+  const parts = resolved(root, ["etc", file]);
+  using dir = findFolder(root, parts.slice(0, -1));
+  using held = dir === undefined ? undefined : holdEntry(dir.fd, parts.at(-1) ?? ".");
+  if (held?.stat.isFile() !== true || held.stat.size === 0n || held.stat.size > FILE_BYTES_MAX) return undefined;
+  const lines = readFileSync(held.path, "utf8").split("\n");
+  return lines.find((line) => line.split(":", 3).some((field, index) => index !== 1 && field === key))?.split(":");
+}

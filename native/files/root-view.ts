@@ -1,0 +1,88 @@
+// A container's root as folders that the daemon can open, whether or not the container runs. A process of ours holds the mounts in a
+// namespace of its own (native/src/view.h): nothing is mounted on the machine, and nothing stays when the daemon dies.
+
+import { mkdir, rm, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+
+import type { Clock } from "../../proto/base/clock.ts";
+import { SwarmError } from "../../proto/base/errors.ts";
+import { overlayFolders, readyOverlay } from "../container/overlay-folders.ts";
+import { addMounts } from "../container/plan-mounts.ts";
+import { PlanWriter } from "../container/plan-records.ts";
+import type { SpecMount } from "../container/runtime-spec.ts";
+import { openShimBinary } from "../container/spawn.ts";
+import { readAll, reapIfEnded, startProgram } from "../launch.ts";
+import { defaultShimPath } from "../programs.ts";
+
+/** What lies in these folders is hostile, and is for the jobs of file-jobs.ts alone. */
+export interface RootView {
+  /** With volumes and binds. */
+  readonly whole: string;
+  /** The image and the writable layer alone. */
+  readonly bare: string;
+  /** Once. */
+  close(): Promise<void>;
+}
+
+export interface StoppedRoot {
+  /** The container's folder. */
+  readonly dir: string;
+  /** Topmost first. */
+  readonly layers: readonly string[];
+  readonly mounts: readonly SpecMount[];
+  /** Made where it is missing. */
+  readonly workingDir: string;
+  readonly isReadOnly: boolean;
+}
+
+const REAP_MS_MAX = 1000;
+const NEVER = new AbortController().signal;
+
+/** It outlasts process `pid`. */
+export function viewRunning(pid: number, clock: Clock, signal: AbortSignal): Promise<RootView> {
+  return show(["view-running", `/proc/${pid}/ns/mnt`], clock, signal);
+}
+
+/** Nothing else may mount the writable layer until it is closed. */
+export async function viewStopped(root: StoppedRoot, clock: Clock, signal: AbortSignal): Promise<RootView> {
+  const [target, planPath] = [join(root.dir, "rootfs"), join(root.dir, "plan")];
+  const folders = overlayFolders(root.dir);
+  const plan = new PlanWriter().add("OVERLAY", target, folders.upperDir, folders.workDir, ...root.layers);
+  addMounts(plan, root.mounts, []);
+  plan.add("DIRECTORY", root.workingDir, "if possible");
+  if (root.isReadOnly) plan.add("ROOT_READ_ONLY");
+  readyOverlay(folders);
+  await mkdir(target, { recursive: true });
+  await writeFile(planPath, plan.finish(), { mode: 0o600 });
+  try {
+    return await show(["view-stopped", planPath], clock, signal);
+  } finally {
+    await rm(planPath, { force: true });
+  }
+}
+
+async function show(args: readonly string[], clock: Clock, signal: AbortSignal): Promise<RootView> {
+  const { output, pid } = startShim(args);
+  const close = async (): Promise<void> => {
+    process.kill(pid, "SIGKILL");
+    for (let ms = 1; !reapIfEnded(pid); ms = Math.min(ms + 1, REAP_MS_MAX)) await clock.sleep(ms, NEVER);
+  };
+  try {
+    const said = (await readAll(output, signal)).trim();
+    signal.throwIfAborted();
+    if (said !== "ok") throw new SwarmError("FailedPrecondition", `the container's files cannot be opened: ${said}`);
+    return { whole: `/proc/${pid}/root/.`, bare: `/proc/${pid}/cwd/.`, close };
+  } catch (error) {
+    await close();
+    throw error;
+  }
+}
+
+function startShim(args: readonly string[]): ReturnType<typeof startProgram> {
+  const binary = openShimBinary(defaultShimPath());
+  try {
+    return startProgram({ path: binary.path, args: ["tsswarm-shim", ...args] });
+  } finally {
+    binary.close();
+  }
+}

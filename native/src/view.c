@@ -1,0 +1,36 @@
+#define _GNU_SOURCE
+#include "view.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <sched.h>
+#include <sys/mount.h>
+#include <unistd.h>
+
+#include "root.h"
+#include "separate.h"
+#include "util.h"
+
+static int enter_bare_root(struct error *err) {
+    /* Stays open as long as the process lives. */
+    int bare = open_tree(AT_FDCWD, "/", OPEN_TREE_CLONE);
+    return bare < 0 || fchdir(bare) < 0 ? error_make(err, errno, "copying the container's root") : 0;
+}
+
+static int copy_mounts(struct error *err) {
+    return unshare(CLONE_NEWNS) < 0 ? error_make(err, errno, "new mount namespace") : 0;
+}
+
+int view_running(const char *path, struct error *err) {
+    if (separate_join(path, CLONE_NEWNS, err) < 0 || copy_mounts(err) < 0 || separate_mounts(err) < 0)
+        return -1;
+    /* A privileged container may have taken them away itself. */
+    umount2("/proc", MNT_DETACH | UMOUNT_NOFOLLOW);
+    umount2("/sys", MNT_DETACH | UMOUNT_NOFOLLOW);
+    return enter_bare_root(err);
+}
+
+int view_stopped(const struct plan *plan, struct error *err) {
+    cleanup_close int root = copy_mounts(err) < 0 ? -1 : root_build(plan, err);
+    return root < 0 || root_enter(plan, root, err) < 0 ? -1 : enter_bare_root(err);
+}
