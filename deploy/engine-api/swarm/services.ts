@@ -18,14 +18,15 @@ import type { Backend, Routes } from "../route.ts";
 import { changing, versionOf } from "./asked.ts";
 import { changedSpec } from "./changed-spec.ts";
 import { networksById } from "./networks-by-id.ts";
+import { settledService, withoutPastUpdate } from "./progress.ts";
 
 export const SERVICE_ROUTES: Routes = {
   "GET /services": (request, { control }) =>
     jsonList(control.listServices({ filters: request.query.filters() }, request), ({ services }) =>
       services.map((counted) => listedJson(counted, request)),
     ),
-  "GET /services/{ref}": async (request, { control }) => {
-    const service = wholeService(await control.getService({ ref: request.ref }, request));
+  "GET /services/{ref}": async (request, backend) => {
+    const service = withoutPastUpdate(await settledService(request, backend));
     return json(apiServiceJson(service, { withDefaults: request.query.boolean("insertDefaults") }));
   },
   "POST /services/create": changing(create),
@@ -42,7 +43,7 @@ function listedJson(counted: ServiceWithCounts, { query }: ApiRequest): Json {
   const { completedTasks, desiredTasks, runningTasks, service = Service.create() } = counted;
   const ServiceStatus = { RunningTasks: runningTasks, DesiredTasks: desiredTasks, CompletedTasks: completedTasks };
   return extended(
-    apiServiceJson(wholeService(service), { withDefaults: false }),
+    apiServiceJson(withoutPastUpdate(wholeService(service)), { withDefaults: false }),
     query.boolean("status") ? { ServiceStatus } : {},
   );
 }

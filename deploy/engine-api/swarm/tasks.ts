@@ -1,7 +1,5 @@
 // The routes for tasks.
 
-import { SwarmError } from "../../../proto/base/errors.ts";
-import type { Filter } from "../../../proto/gen/control.ts";
 import type { Task } from "../../../proto/gen/objects.ts";
 import { compileFilters, hasLabel } from "../../../proto/model/filters.ts";
 import { wholeTask } from "../../../proto/model/objects.ts";
@@ -12,6 +10,7 @@ import type { ApiRequest } from "../http/request.ts";
 import { takeSwitch } from "../http/switch-filter.ts";
 import type { Backend, Routes } from "../route.ts";
 import { networksById } from "./networks-by-id.ts";
+import { upToDate } from "./progress.ts";
 
 export const TASK_ROUTES: Routes = {
   "GET /tasks": list,
@@ -23,7 +22,7 @@ export const TASK_ROUTES: Routes = {
 
 async function list(request: ApiRequest, backend: Backend): Promise<Answer> {
   const { isOn, others } = takeSwitch(request.query.filters(), "_up-to-date");
-  const isCurrent = isOn === true ? await upToDate(others, request, backend) : () => true;
+  const current = isOn === true ? await upToDate(others, request, backend) : (task: Task) => [task];
   // Docker's filter goes by the labels of the service, the managers' by those of the container.
   const isLabelled = compileFilters<Task>(
     others.filter(({ key }) => key === "label"),
@@ -32,19 +31,9 @@ async function list(request: ApiRequest, backend: Backend): Promise<Answer> {
   const filters = others.filter(({ key }) => key !== "label");
   const networks = await networksById(request, backend);
   return jsonList(backend.control.listTasks({ filters }, request), ({ tasks }) =>
-    tasks.filter((task) => isCurrent(task) && isLabelled(task)).map((task) => apiTaskJson(wholeTask(task), networks)),
+    tasks
+      .filter(isLabelled)
+      .flatMap(current)
+      .map((task) => apiTaskJson(wholeTask(task), networks)),
   );
-}
-
-/** For the progress bars of Docker's command. A task that an update need not replace is given the new version by the managers. */
-async function upToDate(
-  filters: readonly Filter[],
-  request: ApiRequest,
-  { control }: Backend,
-): Promise<(task: Task) => boolean> {
-  const [ref, second] = filters.flatMap(({ key, values }) => (key === "service" ? values : []));
-  if (ref === undefined || second !== undefined)
-    throw new SwarmError("InvalidArgument", "invalid filter '_up-to-date': it goes with the filter for one service");
-  const { specVersion } = await control.getService({ ref }, request);
-  return (task) => task.specVersion >= specVersion;
 }

@@ -1,0 +1,116 @@
+// Services, images and logins through Docker's API on a real node: what the replay of recordings, which compares shapes, cannot see.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { placesOf } from "../../deploy/lab/lab.ts";
+import { gather } from "../../proto/rpc/pages.ts";
+import { ApiClient, filtersQuery } from "../support/api-client.ts";
+import { bound } from "./support/bound.ts";
+import { DEMO } from "./support/eyes.ts";
+import { startLabRegistry } from "./support/lab-registry.ts";
+import { openTestLab } from "./support/test-lab.ts";
+
+interface Service {
+  readonly Version: { readonly Index: number };
+  readonly Spec: object;
+  readonly UpdateStatus?: { readonly State: string };
+  readonly JobStatus?: { readonly JobIteration: { readonly Index: number } };
+}
+
+const lab = await openTestLab({ name: "dswarm", workers: 0 });
+const api = new ApiClient(placesOf(lab.lab.name, "m1").socket);
+const service = (name: string): Promise<Service> => api.ok(`GET /services/${name}`);
+
+async function update(name: string, change: object): Promise<void> {
+  const { Spec, Version } = await service(name);
+  await api.ok(`POST /services/${name}/update?version=${Version.Index}`, { ...Spec, ...change });
+}
+
+test("scaling a service of our own command replaces no task, keeps its settings, and is not taken for done", async () => {
+  await lab.create("web", "--on-disconnect", "keep", "--update-monitor", "1ms", "--label", "tier=front", DEMO);
+  await lab.untilRunning("web", 1);
+  await lab.run("service", "update", "-d", "--force", "web");
+  const before = await lab.until((view) =>
+    (view.service("web")?.updateStatus?.completedAtMs ?? 0) > 0 ? view.service("web") : undefined,
+  );
+  assert.equal((await service("web")).UpdateStatus?.State, "completed");
+
+  await update("web", { Mode: { Replicated: { Replicas: 2 } }, OnDisconnect: null });
+  const after = await lab.control.getService({ ref: "web" }, { signal: bound() });
+  assert.equal(after.specVersion, before.specVersion);
+  assert.deepEqual(after.spec?.onDisconnect, before.spec.onDisconnect);
+  assert.equal((await service("web")).UpdateStatus, undefined);
+
+  const running = await lab.untilRunning("web", 2);
+  const filters = filtersQuery({ service: ["web"], "_up-to-date": ["true"], label: ["tier=front"] });
+  const listed = await api.ok<{ ID: string }[]>(`GET /tasks?${filters}`);
+  assert.deepEqual(listed.map(({ ID }) => ID).sort(), running.map(({ id }) => id).sort());
+  assert.match(
+    await api.refusal("POST /services/web/update?version=1", (await service("web")).Spec),
+    /^500 .*out of sequence/,
+  );
+});
+
+test("a job has its run as soon as it is made or changed", async () => {
+  const TaskTemplate = { ContainerSpec: { Image: DEMO, Args: ["sleep", "1000"] } };
+  await api.ok("POST /services/create", { Name: "job", Mode: { ReplicatedJob: {} }, TaskTemplate });
+  assert.equal((await service("job")).JobStatus?.JobIteration.Index, 1);
+  await update("job", { TaskTemplate: { ...TaskTemplate, ForceUpdate: 1 } });
+  assert.equal((await service("job")).JobStatus?.JobIteration.Index, 2);
+});
+
+test("a login goes to its own registry, and with a service to the managers; what happens to images is told", async (t) => {
+  const login = { username: "ann", password: "p:ä?>" };
+  const registry = await startLabRegistry(lab, { kind: "basic", ...login });
+  t.after(() => registry.close());
+  const name = `${registry.host}/web:1`;
+  const auth = (serveraddress: string): Record<string, string> => ({
+    "X-Registry-Auth": Buffer.from(JSON.stringify({ ...login, serveraddress })).toString("base64url"),
+  });
+  const own = auth(`http://${registry.host}/v2/`);
+  assert.match(await api.refusal("POST /auth", { ...login, password: "no", serveraddress: registry.host }), /^401/);
+  await api.ok(`POST /images/create?fromSrc=-&repo=${name}`, Buffer.alloc(1_024));
+  const digest = /"Digest":"(.*?)"/.exec((await api.call(`POST /images/${name}/push`, undefined, own)).text)?.[1];
+  await api.ok(`DELETE /images/${name}`);
+  assert.partialDeepStrictEqual(JSON.parse((await api.call(`GET /distribution/${name}/json`, undefined, own)).text), {
+    Descriptor: { digest },
+  });
+
+  const pull = `POST /images/create?fromImage=${name}`;
+  assert.equal((await api.call(pull, undefined, auth("other.example"))).status, 404);
+  assert.match((await api.call(pull, undefined, own)).text, /Downloaded newer image/);
+  const { text } = await api.call(
+    `GET /events?since=1&until=${Date.now() / 1_000 + 0.1}&${filtersQuery({ type: ["image"] })}`,
+  );
+  assert.equal(
+    text
+      .match(/(?<="Action":")\w+/g)
+      ?.filter((action) => action !== "untag")
+      .join(" "),
+    "load load import push delete pull",
+  );
+
+  await api.call(
+    "POST /services/create",
+    { TaskTemplate: { ContainerSpec: { Image: name } }, Mode: { Replicated: { Replicas: 0 } } },
+    own,
+  );
+  const { credentials } = await gather(lab.control.listRegistryLogins({ filters: [] }, { signal: bound() }));
+  assert.partialDeepStrictEqual(credentials, [{ spec: { registry: registry.host, username: "ann" } }]);
+});
+
+test("bad requests are refused with a sentence", async () => {
+  const cases: readonly (readonly [string, unknown, RegExp])[] = [
+    ["POST /services/create", {}, /^400 .*image/],
+    ["POST /services/web/update", {}, /^400 version is missing/],
+    ["GET /services/nosuch/logs?stdout=1", undefined, /^404/],
+    [`GET /tasks?${filtersQuery({ colour: ["red"] })}`, undefined, /^400 invalid filter 'colour'/],
+    ["POST /nodes/m1/update?version=1", { Availability: "active" }, /^400 invalid Role/],
+    ["POST /swarm/update?version=1", { EncryptionConfig: { AutoLockManagers: true } }, /^501 autolock/],
+    [`POST /images/prune?${filtersQuery({ dangling: ["maybe"] })}`, undefined, /^400 invalid filter 'dangling/],
+    ["POST /images/load", Buffer.from("no archive"), /^400 .*damaged/],
+    [`GET /images/${DEMO}/json?platform=linux/s390x`, undefined, /^404 .*not for linux\/s390x/],
+    ["POST /volumes/create", { Name: "a/b" }, /^400 .*invalid characters/],
+  ];
+  for (const [target, body, expected] of cases) assert.match(await api.refusal(target, body), expected);
+});
