@@ -14,6 +14,7 @@ import {
   type SessionMessage,
 } from "../proto/gen/dispatcher.ts";
 import type { NetworkTableMessage, NetworksService } from "../proto/gen/networks.ts";
+import type { GuestLink } from "../proto/model/guest-link.ts";
 import type { ImageOpen, ProbeOpen, StreamFrame } from "../proto/gen/streams.ts";
 import { NodeDescription } from "../proto/gen/objects.ts";
 import {
@@ -85,6 +86,7 @@ export interface NetworkFollower {
   connect(
     uplink: ((taskId: string, signal: AbortSignal) => Promise<void>) | undefined,
     tellPorts?: () => Promise<void>,
+    guests?: GuestLink,
   ): void;
   /** Published ports that programs of this node have, "22/tcp". Absent: not known. */
   programPorts?(): readonly string[];
@@ -195,8 +197,17 @@ async function followNetworks(
   const withdraw = async (taskId: string, until: AbortSignal): Promise<void> => {
     await client.withdraw({ sessionId, taskId }, { signal: until, timeoutMs: WITHDRAW_MS_MAX });
   };
+  const bounded = (until: AbortSignal): { readonly signal: AbortSignal; readonly timeoutMs: number } => ({
+    signal: until,
+    timeoutMs: ANSWER_MS_MAX,
+  });
+  const guests: GuestLink = {
+    find: async (ref, until) => (await client.findAttachable({ sessionId, ref }, bounded(until))).network,
+    attach: async (asked, until) => (await client.attachContainer({ sessionId, ...asked }, bounded(until))).addresses,
+    detach: async (id, until) => void (await client.detachContainer({ sessionId, id }, bounded(until))),
+  };
   // Nothing new is followed: what was confirmed stays so.
-  follower.connect(withdraw, () => acknowledge(0));
+  follower.connect(withdraw, () => acknowledge(0), guests);
   try {
     for await (const message of client.table({ sessionId }, { signal })) {
       const sequence = await follower.take(message, signal);

@@ -83,6 +83,9 @@ export const ACCESS: AccessTable = {
     table: NODES,
     acknowledge: NODES,
     withdraw: NODES,
+    findAttachable: NODES,
+    attachContainer: NODES,
+    detachContainer: NODES,
   },
   imageSources: {
     tell: NODES,

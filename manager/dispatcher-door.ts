@@ -61,6 +61,9 @@ export function networksDoor({ leadership }: Pick<DispatcherDoorOptions, "leader
     },
     acknowledge: (request, context) => Promise.try(() => leader(context).acknowledge(request, context)),
     withdraw: (request, context) => Promise.try(() => leader(context).withdraw(request, context)),
+    findAttachable: (request, context) => Promise.try(() => leader(context).findAttachable(request, context)),
+    attachContainer: (request, context) => Promise.try(() => leader(context).attachContainer(request, context)),
+    detachContainer: (request, context) => Promise.try(() => leader(context).detachContainer(request, context)),
   };
 }
 

@@ -2,7 +2,7 @@
 // what changes. Services hold their virtual addresses, nodes theirs on the ingress network, tasks theirs until they have ended.
 
 import type { NetworkAttachment } from "../../proto/gen/objects.ts";
-import type { WholeNode, WholeService, WholeTask } from "../../proto/model/objects.ts";
+import type { WholeAttachment, WholeNode, WholeService, WholeTask } from "../../proto/model/objects.ts";
 import { TaskState, isEnded, wantsToRun } from "../../proto/model/task-state.ts";
 import { spanOf } from "../addresses/span.ts";
 import type { StoreEvent } from "../store/events.ts";
@@ -12,6 +12,8 @@ import { AddressSet } from "./address-set.ts";
 /** Objects that one `sync` looks at, where one that holds nothing counts for little. A millisecond or two. */
 const LOOKS_MAX = 500;
 const SKIP_LOOKS = 0.1;
+
+type Holder = WholeAttachment | WholeNode | WholeService | WholeTask;
 
 interface Held {
   readonly networkId: string;
@@ -30,13 +32,14 @@ export class AddressBook {
   readonly #stale = new Set<string>();
   readonly #staleNetworks = new Set<string>();
   /** Ends with what has not been looked at since the beginning; undefined: nothing has. */
-  #unread: Iterator<WholeNode | WholeService | WholeTask> | undefined;
+  #unread: Iterator<Holder> | undefined;
   readonly #released = new Set<string>();
   #ingressId = "";
 
   observe(event: StoreEvent): void {
     if (event.kind === "network") this.#staleNetworks.add(event.object.id);
-    else if (event.kind === "service" || event.kind === "node") this.#stale.add(event.object.id);
+    else if (event.kind === "service" || event.kind === "node" || event.kind === "attachment")
+      this.#stale.add(event.object.id);
     else if (event.kind === "task") {
       if (event.object.networks.length > 0 || (event.old?.networks.length ?? 0) > 0) this.#stale.add(event.object.id);
     }
@@ -46,7 +49,7 @@ export class AddressBook {
   sync(tx: ReadTx): boolean {
     if (this.#unread === undefined) {
       for (const { id } of tx.networks.all()) this.#staleNetworks.add(id);
-      this.#unread = chained<WholeNode | WholeService | WholeTask>([tx.tasks.all(), tx.services.all(), tx.nodes.all()]);
+      this.#unread = chained<Holder>([tx.tasks.all(), tx.services.all(), tx.nodes.all(), tx.attachments.all()]);
     }
     for (const id of this.#staleNetworks) this.#readNetwork(tx, id);
     this.#staleNetworks.clear();
@@ -124,6 +127,8 @@ export class AddressBook {
   #holdings(tx: ReadTx, id: string): readonly Held[] {
     const task = tx.tasks.get(id);
     if (task !== undefined) return holdsAddresses(task) ? this.#heldAt(task.networks) : [];
+    const attachment = tx.attachments.get(id);
+    if (attachment !== undefined) return this.#heldAt([attachment]);
     const service = tx.services.get(id);
     if (service !== undefined) return this.#heldByService(service);
     const addresses = tx.nodes.get(id)?.ingressAddresses ?? [];

@@ -11,6 +11,7 @@ import type { StoreEvent } from "../store/events.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
 import { AddressBook } from "./address-book.ts";
 import { attachmentsFor, nodeAddressesFor, virtualAddressesFor } from "./attach.ts";
+import { allocateAttachment } from "./attachments.ts";
 import { missingNetworks } from "./cluster-networks.ts";
 import { PortBook } from "./ports.ts";
 import { Waiting } from "./waiting.ts";
@@ -41,6 +42,7 @@ export class AllocatePass implements Pass {
   readonly #tasks = new Set<string>();
   readonly #services = new Set<string>();
   readonly #nodes = new Set<string>();
+  readonly #attachments = new Set<string>();
   readonly #waiting = new Waiting();
   readonly #troubles = new Map<string, Trouble>();
   #ingressId = "";
@@ -55,7 +57,10 @@ export class AllocatePass implements Pass {
     const { id } = event.object;
     if (event.kind === "service") this.#services.add(id);
     else if (event.kind === "node") this.#nodes.add(id);
-    else if (event.kind === "task") {
+    else if (event.kind === "attachment") {
+      this.#attachments.add(id);
+      this.#wake(id);
+    } else if (event.kind === "task") {
       this.#waiting.forget(id);
       this.#wake(id);
       if (event.object.status.state === TaskState.NEW) this.#tasks.add(id);
@@ -77,12 +82,14 @@ export class AllocatePass implements Pass {
   }
 
   #run(tx: WriteTx, run: Run): UnixMs | null {
-    if (this.#tasks.size + this.#services.size + this.#nodes.size === 0 && !this.#addresses.hasNews()) return null;
+    const marked = this.#tasks.size + this.#services.size + this.#nodes.size + this.#attachments.size;
+    if (marked === 0 && !this.#addresses.hasNews()) return null;
     if (!this.#addresses.sync(tx)) return run.now;
     this.#ports.sync(tx);
     const before = [
       visit(tx, this.#nodes, (id) => this.#node(tx, id, run)),
       visit(tx, this.#services, (id) => this.#service(tx, id, run)),
+      visit(tx, this.#attachments, (id) => allocateAttachment(tx, this.#addresses, { id, limit: run.limit })),
     ];
     this.#wakeAll();
     // A task of a service that was not looked at would be given what the service lacks.
@@ -93,6 +100,7 @@ export class AllocatePass implements Pass {
 
   #node(tx: WriteTx, id: string, run: Run): StepResult {
     const node = tx.nodes.get(id);
+    if (node === undefined) for (const each of tx.attachments.byNode(id)) this.#attachments.add(each.id);
     // Who waits for an address of its slot that a task there has, waits no more.
     if (node?.status.state === NodeStatus_State.DOWN) for (const task of tx.tasks.byNode(id)) this.#wake(task.id);
     if (node === undefined || node.description.hostname === "") return 1;

@@ -149,7 +149,7 @@ function exactly(
 }
 
 /** The newest of the slot's last addresses that is free, else the next. */
-function anyOf(set: AddressSet, network: WholeNetwork, last: readonly string[]): Outcome<string> {
+export function anyOf(set: AddressSet, network: WholeNetwork, last: readonly string[]): Outcome<string> {
   for (const address of last) {
     const offset = set.offsetOf(address);
     if (offset === undefined || set.ownerOf(offset) !== undefined || set.keptFor(offset) !== undefined) continue;
@@ -176,7 +176,9 @@ function edge({ span: { subnet } }: AddressSet, offset: number): { readonly bits
   return { bits: subnet.bits, address: subnet.address + BigInt(offset) };
 }
 
-function ownerName(tx: ReadTx, id: string): string {
+export function ownerName(tx: ReadTx, id: string): string {
+  const [container] = tx.attachments.get(id)?.names ?? [];
+  if (container !== undefined) return `container ${container}`;
   const task = tx.tasks.get(id);
   if (task !== undefined) return `task ${taskName(task)} (${id})`;
   const service = tx.services.get(id);

@@ -21,7 +21,7 @@ export function servicesOn(view: ReadTx, { id, spec }: WholeNetwork): readonly W
   });
 }
 
-/** Tasks with a place there that have not ended, by name. */
+/** Tasks with a place there that have not ended, and containers of no service, by name. */
 export function networkTasks(view: ReadTx, networkId: string): readonly NetworkTask[] {
   const found = view.tasks.all().flatMap((task): readonly NetworkTask[] => {
     if (isEnded(task.status.state)) return [];
@@ -31,6 +31,8 @@ export function networkTasks(view: ReadTx, networkId: string): readonly NetworkT
     const { id, nodeId, serviceId } = task;
     return [{ id, name: taskName(task), serviceId, nodeId, addresses: attachment.addresses }];
   });
+  for (const { addresses, id, names, nodeId } of view.attachments.byNetwork(networkId))
+    found.push({ id, name: names[0] ?? "", serviceId: "", nodeId, addresses });
   return found.sort((a, b) => compareText(a.name, b.name) || compareText(a.id, b.id));
 }
 
@@ -41,6 +43,8 @@ export function userOf(view: ReadTx, networkId: string): string | undefined {
     .find(({ pendingDelete, spec }) => !pendingDelete && spec.task.networks.some(({ target }) => target === networkId));
   if (service !== undefined) return `service ${service.spec.name}`;
   const [task] = networkTasks(view, networkId);
+  if (task?.serviceId === "")
+    return `container ${task.name} on node ${view.nodes.get(task.nodeId)?.description.hostname ?? task.nodeId}`;
   if (task !== undefined) return `task ${task.name} (${task.id}), which has not stopped yet`;
   // Until the leader has taken back what it gave.
   const holder = view.services
@@ -68,7 +72,7 @@ export function usageOf(view: ReadTx, network: WholeNetwork): SubnetUse[] {
 
 /** A sentence for each subnet that is nearly full. What has room for the whole cluster is not counted. */
 export function usageWarnings(view: ReadTx, network: WholeNetwork): string[] {
-  const holders = view.tasks.count() + view.services.count() + view.nodes.count();
+  const holders = view.tasks.count() + view.services.count() + view.nodes.count() + view.attachments.count();
   if (network.ipam.every((config) => holders * 100 < spanOf(config).total * NEARLY_FULL)) return [];
   return usageOf(view, network).flatMap(({ subnet, total, used }) => {
     if (used * 100 < total * NEARLY_FULL) return [];

@@ -22,6 +22,7 @@ import type { WholeNode, WholeTask } from "../../proto/model/objects.ts";
 import { TaskState } from "../../proto/model/task-state.ts";
 import type { Store, StoreCommit } from "../store/store.ts";
 import { AssignmentSet } from "./assignment-set.ts";
+import { attachContainer, detachContainer, findAttachable } from "./attachments.ts";
 import { BatchWindow } from "./batch-window.ts";
 import { BatchWriter } from "./batch-writer.ts";
 import { LoginSet } from "./login-set.ts";
@@ -101,6 +102,7 @@ export class Dispatcher {
         const { id } = this.#node(nodeOf(caller).nodeId);
         this.#end(id, new SwarmError("FailedPrecondition", `node ${id} has left the cluster`));
         await this.#life.left(id);
+        for (const each of options.store.view().attachments.byNode(id)) await detachContainer(options.store, each);
         return {};
       },
     };
@@ -112,6 +114,20 @@ export class Dispatcher {
         return Promise.resolve({});
       },
       withdraw: (request, context) => this.#withdraw(request, context),
+      findAttachable: ({ ref, sessionId }, { caller }) => {
+        this.#current(caller, sessionId);
+        return Promise.resolve({ network: findAttachable(options.store.view(), ref) });
+      },
+      attachContainer: async ({ sessionId, ...asked }, { caller, signal }) => {
+        const { nodeId } = this.#current(caller, sessionId);
+        const addresses = await attachContainer(options.store, { ...asked, nodeId }, signal);
+        await this.#feed().untilKnown([`endpoint/${asked.id}`], signal);
+        return { addresses };
+      },
+      detachContainer: async ({ id, sessionId }, { caller }) => {
+        await detachContainer(options.store, { id, nodeId: this.#current(caller, sessionId).nodeId });
+        return {};
+      },
     };
   }
 

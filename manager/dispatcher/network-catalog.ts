@@ -3,14 +3,16 @@
 
 import { never } from "../../proto/base/assert.ts";
 import type { NetworkTableChange } from "../../proto/gen/networks.ts";
-import type { WholeService, WholeTask } from "../../proto/model/objects.ts";
+import type { WholeService } from "../../proto/model/objects.ts";
 import type { StoreEvent } from "../store/events.ts";
 import type { ReadTx } from "../store/tx.ts";
 import {
+  attachmentEntry,
   endpointEntry,
-  isEndpoint,
   isPublished,
   type PathMtu,
+  type Place,
+  placeOf,
   networkEntry,
   networksOf,
   nodeEntry,
@@ -42,7 +44,7 @@ export class NetworkCatalog {
   readonly #members = new Map<string, Members>();
   readonly #ingress = new Set<string>();
   /** Of each endpoint: where it is counted. */
-  readonly #placed = new Map<string, { readonly nodeId: string; readonly networkIds: readonly string[] }>();
+  readonly #placed = new Map<string, Place>();
   /** Networks of each service, published ones with those of the ingress. */
   readonly #attached = new Map<string, readonly string[]>();
   readonly #published = new Set<string>();
@@ -54,11 +56,11 @@ export class NetworkCatalog {
 
   constructor(view: () => ReadTx) {
     this.#view = view;
-    const { networks, nodes, services, tasks } = view();
+    const { attachments, networks, nodes, services, tasks } = view();
     this.#path = pathMtu(nodes.all());
     for (const network of networks.all()) if (network.spec.ingress) this.#ingress.add(network.id);
     for (const service of services.all()) this.#placeService(service.id, service);
-    for (const task of tasks.all()) this.#placeTask(task.id, task);
+    for (const each of [...tasks.all(), ...attachments.all()]) this.#placeTask(each.id, placeOf(each));
   }
 
   /** Brings the indexes up to date with one change, which is in the view already. */
@@ -80,7 +82,8 @@ export class NetworkCatalog {
         return this.#touch([`service/${object.id}`], [...before, ...this.#reach(object.id)]);
       }
       case "task":
-        return this.#observeTask(object.id, gone ? undefined : event.object);
+      case "attachment":
+        return this.#observeTask(object.id, gone ? undefined : placeOf(event.object));
       default:
         // Nothing else is told to nodes by their tables.
         return [];
@@ -144,7 +147,7 @@ export class NetworkCatalog {
 
   #make(key: EntryKey): Entry | undefined {
     const { kind, id } = partsOf(key);
-    const { clusters, networks, nodes, services, tasks } = this.#view();
+    const { attachments, clusters, networks, nodes, services, tasks } = this.#view();
     switch (kind) {
       case "network": {
         const network = networks.get(id);
@@ -160,6 +163,9 @@ export class NetworkCatalog {
         return service && { $case: kind, value: serviceEntry(service) };
       }
       case "endpoint": {
+        const attachment = attachments.get(id);
+        if (attachment !== undefined)
+          return { $case: kind, value: attachmentEntry(attachment, nodes.get(attachment.nodeId)) };
         const task = tasks.get(id);
         if (task === undefined) return undefined;
         const [withdrawn, announced] = [this.#withdrawn.has(id), this.#announced.has(id)];
@@ -172,7 +178,7 @@ export class NetworkCatalog {
   }
 
   #observeNode(nodeId: string): readonly Concern[] {
-    const { networks, nodes, tasks } = this.#view();
+    const { attachments, networks, nodes, tasks } = this.#view();
     const concerns = [this.#all([`node/${nodeId}`])];
     const path = pathMtu(nodes.all());
     if (path.bare !== this.#path.bare || path.encapsulated !== this.#path.encapsulated) {
@@ -180,17 +186,17 @@ export class NetworkCatalog {
       concerns.push(this.#all(networks.all().map(({ id }): EntryKey => `network/${id}`)));
     }
     // Whether the node is there decides whether its tasks serve.
-    for (const { id } of tasks.byNode(nodeId)) {
+    for (const { id } of [...tasks.byNode(nodeId), ...attachments.byNode(nodeId)]) {
       const placed = this.#placed.get(id);
       if (placed !== undefined) concerns.push(...this.#touch([`endpoint/${id}`], placed.networkIds));
     }
     return concerns;
   }
 
-  #observeTask(taskId: string, task: WholeTask | undefined): readonly Concern[] {
+  #observeTask(taskId: string, place: Place | undefined): readonly Concern[] {
     const before = this.#placed.get(taskId);
-    if (before === undefined && (task === undefined || !isEndpoint(task))) return [];
-    const changed = this.#placeTask(taskId, task);
+    if (before === undefined && place === undefined) return [];
+    const changed = this.#placeTask(taskId, place);
     const after = this.#placed.get(taskId);
     const networkIds = [...(before?.networkIds ?? []), ...(after?.networkIds ?? [])];
     const concerns = this.#touch([`endpoint/${taskId}`], networkIds);
@@ -204,12 +210,12 @@ export class NetworkCatalog {
   }
 
   /** The answer: nodes that came to a network, or left one. */
-  #placeTask(taskId: string, task: WholeTask | undefined): { readonly nodeId: string; readonly networkId: string }[] {
+  #placeTask(taskId: string, place: Place | undefined): { readonly nodeId: string; readonly networkId: string }[] {
     const turned: { readonly nodeId: string; readonly networkId: string }[] = [];
     const before = this.#placed.get(taskId);
-    const networkIds = task !== undefined && isEndpoint(task) ? task.networks.map(({ networkId }) => networkId) : [];
+    const networkIds = place?.networkIds ?? [];
     const stays =
-      before !== undefined && before.nodeId === task?.nodeId && networkIds.join() === before.networkIds.join();
+      before !== undefined && before.nodeId === place?.nodeId && networkIds.join() === before.networkIds.join();
     if (stays) return turned;
     for (const networkId of before?.networkIds ?? []) {
       const { nodes, taskIds } = this.#membersOf(networkId);
@@ -222,13 +228,13 @@ export class NetworkCatalog {
         turned.push({ nodeId, networkId });
       }
     }
-    if (task === undefined || networkIds.length === 0) {
+    if (place === undefined) {
       this.#placed.delete(taskId);
       this.#withdrawn.delete(taskId);
       this.#announced.delete(taskId);
       return turned;
     }
-    const { nodeId } = task;
+    const { nodeId } = place;
     this.#placed.set(taskId, { nodeId, networkIds });
     for (const networkId of networkIds) {
       const { nodes, taskIds } = this.#membersOf(networkId);

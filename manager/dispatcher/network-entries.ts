@@ -4,7 +4,7 @@ import type { EndpointEntry, NetworkEntry, NodeEntry, ServiceEntry } from "../..
 import { type Network, NodeStatus_State } from "../../proto/gen/objects.ts";
 import { PortConfig_PublishMode } from "../../proto/gen/specs.ts";
 import { MACVLAN_DRIVER, isDirect, vxlanOverhead } from "../../proto/model/network-driver.ts";
-import type { WholeNode, WholeService, WholeTask } from "../../proto/model/objects.ts";
+import type { WholeAttachment, WholeNode, WholeService, WholeTask } from "../../proto/model/objects.ts";
 import { taskName } from "../../proto/model/task-name.ts";
 import { TaskState, isEnded, wantsToRun } from "../../proto/model/task-state.ts";
 
@@ -107,8 +107,41 @@ export function endpointEntry(task: WholeTask, { node, withdrawn, announced }: E
   };
 }
 
+export function attachmentEntry(attachment: WholeAttachment, node: WholeNode | undefined): EndpointEntry {
+  const { id: taskId, networkId, nodeId } = attachment;
+  const [name = "", ...aliases] = attachment.names;
+  const addresses = attachment.addresses.map((address) => ({ networkId, address }));
+  // An alias may be that of containers on other nodes too, which are there.
+  const serving = node !== undefined && node.status.state !== NodeStatus_State.DOWN;
+  return {
+    taskId,
+    serviceId: "",
+    nodeId,
+    slot: 0,
+    name,
+    hostname: "",
+    addresses,
+    aliases: serving ? aliases : [],
+    serving,
+  };
+}
+
+/** Where an endpoint is. */
+export interface Place {
+  readonly nodeId: string;
+  readonly networkIds: readonly string[];
+}
+
+/** Undefined: it is no endpoint now. */
+export function placeOf(object: WholeTask | WholeAttachment): Place | undefined {
+  const { nodeId } = object;
+  if ("networkId" in object)
+    return object.addresses.length > 0 ? { nodeId, networkIds: [object.networkId] } : undefined;
+  return isEndpoint(object) ? { nodeId, networkIds: object.networks.map(({ networkId }) => networkId) } : undefined;
+}
+
 /** On a node and not ended: what it has of addresses is in use there. */
-export function isEndpoint(task: WholeTask): boolean {
+function isEndpoint(task: WholeTask): boolean {
   const { state } = task.status;
   return task.networks.length > 0 && task.nodeId !== "" && state >= TaskState.ASSIGNED && !isEnded(state);
 }

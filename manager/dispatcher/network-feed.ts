@@ -104,19 +104,25 @@ export class NetworkFeed {
     if (concerns.length === 0) return;
     this.#tell(concerns);
     const keys = begun.flatMap(({ id, serviceId }): EntryKey[] => [`endpoint/${id}`, `service/${serviceId}`]);
-    const late = await this.#confirmed(
-      ({ subscription, isLate }) => isLate || keys.every((key) => subscription.hasConfirmed(key)),
-      { what: "telling the nodes of a task", signal },
-    );
+    const late = await this.untilKnown(keys, signal);
     if (late.length === 0) return;
-    for (const nodeId of late) {
-      const follower = this.#followers.get(nodeId);
-      if (follower !== undefined) follower.isLate = true;
-    }
     this.#options.logger.warn("nodes did not confirm in time that they know of a task that runs", {
       tasks: taskIds.slice(0, NAMED_MAX).join(","),
       nodes: late.join(","),
     });
+  }
+
+  /** Waits as `announce` does, for these entries as they are now. The answer: ids of the nodes that have not confirmed. */
+  async untilKnown(keys: readonly EntryKey[], signal: AbortSignal): Promise<readonly string[]> {
+    const late = await this.#confirmed(
+      ({ subscription, isLate }) => isLate || keys.every((key) => subscription.hasConfirmed(key)),
+      { what: "telling the nodes of a task", signal },
+    );
+    for (const nodeId of late) {
+      const follower = this.#followers.get(nodeId);
+      if (follower !== undefined) follower.isLate = true;
+    }
+    return late;
   }
 
   /**

@@ -2,6 +2,7 @@
 // those who watch see follow from it. A kind that control.proto has and this file has not does not compile.
 
 import {
+  Attachment,
   Cluster,
   FileVersion,
   Network,
@@ -13,6 +14,7 @@ import {
   Task,
 } from "../../proto/gen/objects.ts";
 import {
+  type WholeAttachment,
   type WholeCluster,
   type WholeFile,
   type WholeFileVersion,
@@ -22,6 +24,7 @@ import {
   type WholeRevision,
   type WholeService,
   type WholeTask,
+  wholeAttachment,
   wholeCluster,
   wholeFile,
   wholeFileVersion,
@@ -51,6 +54,10 @@ interface Types {
   readonly secret: FileType;
   readonly config: FileType;
   readonly fileVersion: { readonly object: WholeFileVersion; readonly lookups: { readonly byFile: string } };
+  readonly attachment: {
+    readonly object: WholeAttachment;
+    readonly lookups: { readonly byNode: string; readonly byNetwork: string };
+  };
   readonly service: {
     readonly object: WholeService;
     readonly lookups: {
@@ -125,6 +132,12 @@ export const KINDS: { readonly [K in Kind]: KindDescriptor<K, Objects[K], Lookup
     whole: wholeFileVersion,
     lookups: { byFile: by(({ fileId }) => fileId) },
     secrets: { data: "shown to nobody" },
+  },
+  attachment: {
+    message: Attachment,
+    whole: wholeAttachment,
+    lookups: { byNode: by(({ nodeId }) => nodeId), byNetwork: by(({ networkId }) => networkId) },
+    secrets: {},
   },
   service: {
     message: Service,

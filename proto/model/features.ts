@@ -50,6 +50,14 @@ const STACKS: Feature = {
   otherwise: "refuse",
 };
 
+/** Nodes that do not know them take them for tasks of no service, and know them by their first name alone. */
+const ATTACHMENTS: Feature = {
+  level: 2,
+  what: "a container on a network of the cluster",
+  fields: ["Attachment"],
+  otherwise: "refuse",
+};
+
 const NEARLY_FULL: Feature = {
   level: 2,
   what: "a node whose disk is nearly full",
@@ -75,7 +83,15 @@ const GATEWAY_HOSTS: Feature = {
 };
 
 /** One that is asked for by name (`tx.allows`, `tx.require`) is a constant of its own, and stands here too. */
-export const FEATURES: readonly Feature[] = [IMAGE_DIGEST, REGISTRY_LOGINS, FILES, GATEWAY_HOSTS, STACKS, NEARLY_FULL];
+export const FEATURES: readonly Feature[] = [
+  IMAGE_DIGEST,
+  REGISTRY_LOGINS,
+  FILES,
+  GATEWAY_HOSTS,
+  STACKS,
+  NEARLY_FULL,
+  ATTACHMENTS,
+];
 
 /** Where specs are in the stored objects, by kind. */
 const PLACES: Readonly<Record<string, readonly (readonly string[])[]>> = {

@@ -2,6 +2,7 @@
 // is: `whole*` is called once where an object comes in (wire, log, snapshot) and fills what is missing with empty parts.
 
 import {
+  type Attachment,
   Cluster,
   type FileVersion,
   Meta,
@@ -52,6 +53,7 @@ export type WholeNetwork = Whole<Network, "meta" | "spec">;
 export type WholeRegistryCredential = Whole<RegistryCredential, "meta" | "spec">;
 export type WholeFile = Whole<StoredFile, "meta" | "spec">;
 export type WholeFileVersion = Whole<FileVersion, "meta">;
+export type WholeAttachment = Whole<Attachment, "meta">;
 export type WholeCluster = Whole<Cluster, "meta" | "spec" | "rootCa">;
 
 export function wholeTaskSpec(spec: TaskSpec | undefined): WholeTaskSpec {
@@ -107,6 +109,10 @@ export function wholeNode(node: Node): WholeNode {
     description: node.description ?? NodeDescription.create(),
     status: node.status ?? NodeStatus.create(),
   };
+}
+
+export function wholeAttachment(attachment: Attachment): WholeAttachment {
+  return { ...attachment, meta: attachment.meta ?? Meta.create() };
 }
 
 export function wholeNetwork(network: Network): WholeNetwork {

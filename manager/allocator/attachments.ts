@@ -1,0 +1,52 @@
+// Addresses for containers that are no tasks. Somebody waits at a terminal for each, so one that can have none is told why and removed.
+
+import type { WholeAttachment } from "../../proto/model/objects.ts";
+import { parseAddress } from "../../proto/model/subnet.ts";
+import type { StepResult } from "../pass.ts";
+import type { ReadTx, WriteTx } from "../store/tx.ts";
+import type { AddressBook } from "./address-book.ts";
+import { anyOf, ownerName } from "./attach.ts";
+
+export function allocateAttachment(
+  tx: WriteTx,
+  book: AddressBook,
+  { id, limit }: { readonly id: string; readonly limit: number },
+): StepResult {
+  const attachment = tx.attachments.get(id);
+  if (attachment === undefined) return 1;
+  const isOver = attachment.error !== "" || tx.nodes.get(attachment.nodeId) === undefined;
+  if (!isOver && attachment.addresses.length > 0) return 1;
+  const changed = isOver ? attachment : { ...attachment, ...outcomeFor(tx, book, attachment) };
+  if (!tx.fits(limit, [changed])) return "full";
+  if (isOver) tx.attachments.remove(id);
+  else tx.attachments.update(changed);
+  book.wrote(tx, id);
+  return 1;
+}
+
+function outcomeFor(
+  tx: ReadTx,
+  book: AddressBook,
+  { asked, networkId }: WholeAttachment,
+): Pick<WholeAttachment, "addresses"> | Pick<WholeAttachment, "error"> {
+  const network = tx.networks.get(networkId);
+  if (network === undefined) return { error: `network ${networkId} not found` };
+  const addresses: string[] = [];
+  for (const set of book.setsOf(networkId)) {
+    const wish = asked.filter((address) => parseAddress(address)?.bits === set.span.subnet.bits);
+    for (const address of wish) {
+      const offset = set.offsetOf(address);
+      if (offset === undefined)
+        return { error: `address ${address} is not one that network ${network.spec.name} hands out` };
+      const holder = set.ownerOf(offset) ?? set.keptFor(offset);
+      if (holder !== undefined)
+        return {
+          error: `Address already in use: ${ownerName(tx, holder)} has ${address} on network ${network.spec.name}`,
+        };
+    }
+    const outcome = anyOf(set, network, wish);
+    if (outcome.kind === "waits") return { error: outcome.error };
+    addresses.push(outcome.value);
+  }
+  return { addresses };
+}

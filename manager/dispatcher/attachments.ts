@@ -1,0 +1,107 @@
+// What nodes ask for containers that are no tasks and want to be on attachable networks. An attachment is written without addresses; the
+// allocator gives them, and the node is answered when they are committed.
+
+import { abortable } from "../../proto/base/abort.ts";
+import { SwarmError } from "../../proto/base/errors.ts";
+import type { AttachContainerRequest, NetworkEntry } from "../../proto/gen/networks.ts";
+import { Attachment } from "../../proto/gen/objects.ts";
+import { ALIASES_MAX, isAlias } from "../../proto/model/network-driver.ts";
+import { type WholeAttachment, type WholeNetwork, wholeAttachment } from "../../proto/model/objects.ts";
+import { parseAddress, printAddress } from "../../proto/model/subnet.ts";
+import type { Store } from "../store/store.ts";
+import type { ReadTx, WriteTx } from "../store/tx.ts";
+import { networkEntry, pathMtu } from "./network-entries.ts";
+
+/** Of one node. */
+const ATTACHMENTS_MAX = 4_096;
+/** Its name, its id and its host name beside its aliases. */
+const NAMES_MAX = ALIASES_MAX + 3;
+
+type Asked = Omit<AttachContainerRequest, "sessionId"> & { readonly nodeId: string };
+
+export function findAttachable(view: ReadTx, ref: string): NetworkEntry | undefined {
+  const named = view.networks.byName(ref);
+  const [network, ...more] =
+    named.length > 0 ? named : view.networks.all().filter(({ id }) => ref !== "" && id.startsWith(ref));
+  if (more.length > 0)
+    throw new SwarmError("InvalidArgument", `network ${ref} is ambiguous (${more.length + 1} matches found)`);
+  return network && networkEntry(attachable(network), { path: pathMtu(view.nodes.all()) });
+}
+
+/** The answer: its addresses. */
+export async function attachContainer(store: Store, asked: Asked, signal: AbortSignal): Promise<readonly string[]> {
+  check(asked);
+  const decided = Promise.withResolvers<WholeAttachment>();
+  const unsubscribe = store.subscribe(({ events }) => {
+    for (const event of events) {
+      if (event.kind !== "attachment" || event.object.id !== asked.id || event.action === "remove") continue;
+      if (event.object.addresses.length > 0 || event.object.error !== "") decided.resolve(event.object);
+    }
+  });
+  try {
+    const written = await store.update((tx) => write(tx, asked));
+    const { addresses, error } = written.addresses.length > 0 ? written : await abortable(decided.promise, signal);
+    if (error !== "") throw new SwarmError("FailedPrecondition", error);
+    return addresses;
+  } finally {
+    unsubscribe();
+  }
+}
+
+export async function detachContainer(store: Store, which: Pick<Asked, "id" | "nodeId">): Promise<void> {
+  await store.update((tx) => {
+    if (ownAttachment(tx, which) !== undefined) tx.attachments.remove(which.id);
+  });
+}
+
+function write(tx: WriteTx, { asked, id, names, networkId, nodeId }: Asked): WholeAttachment {
+  const network = tx.networks.get(networkId);
+  if (network === undefined) throw new SwarmError("NotFound", `network ${networkId.slice(0, 80)} not found`);
+  attachable(network);
+  const old = ownAttachment(tx, { id, nodeId });
+  if (old === undefined && tx.attachments.byNode(nodeId).length >= ATTACHMENTS_MAX)
+    throw new SwarmError(
+      "ResourceExhausted",
+      `a node has ${ATTACHMENTS_MAX} containers on networks of the cluster at most`,
+    );
+  const has = old?.networkId === networkId ? old.addresses : [];
+  const wishes = asked.flatMap((address) => parseAddress(address) ?? []).map(printAddress);
+  const addresses = wishes.every((wish) => has.some((each) => each.startsWith(`${wish}/`))) ? has : [];
+  const attachment = wholeAttachment({
+    ...(old ?? Attachment.create({ id, nodeId })),
+    networkId,
+    names,
+    asked,
+    addresses,
+    error: "",
+  });
+  if (old === undefined) tx.attachments.create(attachment);
+  else tx.attachments.update(attachment);
+  return attachment;
+}
+
+function ownAttachment(view: ReadTx, { id, nodeId }: Pick<Asked, "id" | "nodeId">): WholeAttachment | undefined {
+  const attachment = view.attachments.get(id);
+  if (attachment === undefined || attachment.nodeId === nodeId) return attachment;
+  throw new SwarmError(
+    "PermissionDenied",
+    `the container is attached as one of node ${attachment.nodeId}: remove that node if it is gone`,
+  );
+}
+
+function attachable(network: WholeNetwork): WholeNetwork {
+  const { name } = network.spec;
+  if (network.spec.attachable) return network;
+  throw new SwarmError(
+    "PermissionDenied",
+    `network ${name} not manually attachable: make it with --attachable, or with --scope local for the containers of one machine`,
+  );
+}
+
+function check({ asked, id, names }: Asked): void {
+  if (!/^[0-9a-f]{64}$/.test(id)) throw new SwarmError("InvalidArgument", "the id of an attachment is 64 hex digits");
+  if (names.length === 0 || names.length > NAMES_MAX || !names.every(isAlias))
+    throw new SwarmError("InvalidArgument", `an attachment has 1 to ${NAMES_MAX} names of 1 to 255 characters`);
+  if (asked.length > 2 || asked.some((address) => parseAddress(address) === undefined))
+    throw new SwarmError("InvalidArgument", "an attachment asks for one bare address of each family at most");
+}
