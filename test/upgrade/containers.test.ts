@@ -31,6 +31,8 @@ test("people's containers run on under the release, and keep their files and vol
   await mixed.replace("w1", "current");
   assert.equal(await run("inspect", "-f", "{{.State.Pid}}", "runs"), pid);
   assert.equal(await run("start", "-a", "ended"), "4\n");
+  // The release has taken the bridge away.
+  await run("restart", "-t", "0", "runs");
   await eventually(
     () => mixed.lab.http("m1", `http://${mixed.lab.address("w1")}:8080/`),
     () => "its port answers",
