@@ -41,6 +41,8 @@ await build({
   platform: "node",
   target: "node24",
   external: ["koffi"],
+  // Its build for Node loads more slowly, and prints what it reads when the user has LOG_STREAM or LOG_TOKENS set.
+  alias: { yaml: "./node_modules/yaml/browser/index.js" },
   banner: { js: REQUIRE },
   sourcemap: "linked",
   sourcesContent: false,

@@ -24,7 +24,7 @@ export interface Reading {
   readonly interpolates: boolean;
   /** Where relative paths begin. */
   readonly folder: string;
-  /** What is lost of the file. */
+  /** What is surely not meant as it is read. */
   readonly warnings: Notes;
   /** What may not be meant as it is read. */
   readonly doubts: Notes;

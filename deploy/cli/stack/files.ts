@@ -47,7 +47,7 @@ export async function readStack(context: Context, name: string, options: FileOpt
   keepOutOfCoreFiles();
   const project = await readProject(context, options, name);
   // First: a variable that is not set is often why the rest fails.
-  for (const doubt of project.reading.doubts.lines()) warn(context, doubt);
+  for (const line of [...project.reading.warnings.lines(), ...project.reading.doubts.lines()]) warn(context, line);
   const { stackOf } = await import("../../compose/stack/stack.ts");
   const { spec, notes } = stackOf(project, name);
   for (const note of notes) warn(context, note);

@@ -57,7 +57,10 @@ function shortPorts(field: Field): readonly Port[] {
   const isCompose = field.reading.dialect === "compose";
   if (isCompose && outers.length > targets.length) return [port(outer, 0)];
   if (!isCompose && namesAddress({ host_ip: address }))
-    field.reading.warnings.add(field.node.at, `ignoring IP-address (${written}): services listen on all addresses`);
+    field.reading.warnings.add(
+      field.node.at,
+      `the IP address in ${written} cannot be kept: services listen on all addresses`,
+    );
   return sortedBy(outers.map(port), ({ target }) => String(target));
 }
 

@@ -51,6 +51,8 @@ export function command(field: Field): readonly string[] | null {
   if (field.node.kind === "list") return list(text)(field);
   if (field.node.kind === "null") return composeOnly(() => null)(field);
   const line = text(field);
+  if (line.includes("\u00A0"))
+    field.reading.warnings.add(field.node.at, "the command has a no-break space, which parts no words");
   return within(field.node.at, pathOf(field), () => commandWords(line, field.reading.dialect));
 }
 

@@ -3,6 +3,7 @@
 
 import { capabilityName } from "../../../proto/base/capabilities.ts";
 import { ContainerSpec, HealthConfig } from "../../../proto/gen/specs.ts";
+import { DEFAULTS } from "../../../proto/model/defaults.ts";
 import { parseImageReference } from "../../../proto/model/image-reference.ts";
 import { LOG_DRIVERS, LOG_OPTIONS } from "../../../proto/model/log-driver.ts";
 import { mapNamed, placeOf, refusal, sortedBy, within } from "../place.ts";
@@ -10,7 +11,7 @@ import { durationMs } from "../text/duration.ts";
 import type { Service } from "../types.ts";
 import { fileReferences } from "./files.ts";
 import { mountsOf } from "./mounts.ts";
-import { type Scope, isSaid, make, stackLabels } from "./scope.ts";
+import { type Scope, isSaid, make, stackLabels, unless } from "./scope.ts";
 import { hasNoNewPrivileges } from "./unsupported.ts";
 
 export function containerOf(key: string, service: Service, scope: Scope): ContainerSpec {
@@ -33,7 +34,7 @@ export function containerOf(key: string, service: Service, scope: Scope): Contai
     secrets: fileReferences("secret", service, scope),
     configs: fileReferences("config", service, scope),
     stopSignal: service.stop_signal,
-    stopGraceMs: durationMs(service.stop_grace_period),
+    stopGraceMs: unless([DEFAULTS.stopGraceMs], durationMs(service.stop_grace_period)),
     hosts: service.extra_hosts?.map((entry) => entry.replace(/^([^:]*):(.*)$/s, "$2 $1")),
     dnsServers: service.dns,
     dnsSearch: service.dns_search,
@@ -42,7 +43,7 @@ export function containerOf(key: string, service: Service, scope: Scope): Contai
     ulimits: sortedBy(Object.entries(service.ulimits ?? {}), ([name]) => name).map(([name, limit]) =>
       typeof limit === "number" ? { name, soft: limit, hard: limit } : { name, soft: limit.soft, hard: limit.hard },
     ),
-    oomScoreAdj: service.oom_score_adj === 0 ? undefined : service.oom_score_adj,
+    oomScoreAdj: unless([0], service.oom_score_adj),
     healthcheck: healthOf(service),
     ...loggingOf(service, scope),
   });
@@ -85,14 +86,13 @@ function capabilitiesOf(service: Service): Pick<ContainerSpec, "capabilityAdd" |
 function healthOf({ healthcheck: check }: Service): HealthConfig | undefined {
   if (check === undefined) return undefined;
   if (check.disable === true) return make(HealthConfig, { test: ["NONE"] });
-  const given = (value: number | undefined): number | undefined => (value === 0 ? undefined : value);
   return make(HealthConfig, {
     test: check.test,
-    intervalMs: given(durationMs(check.interval)),
-    timeoutMs: given(durationMs(check.timeout)),
-    startPeriodMs: given(durationMs(check.start_period)),
-    startIntervalMs: given(durationMs(check.start_interval)),
-    retries: given(check.retries),
+    intervalMs: unless([0], durationMs(check.interval)),
+    timeoutMs: unless([0], durationMs(check.timeout)),
+    startPeriodMs: unless([0], durationMs(check.start_period)),
+    startIntervalMs: unless([0], durationMs(check.start_interval)),
+    retries: unless([0], check.retries),
   });
 }
 

@@ -13,10 +13,11 @@ import {
   UpdateConfig_Order as Order,
 } from "../../../proto/gen/specs.ts";
 import { architectureOf } from "../../../proto/model/architecture.ts";
+import { DEFAULTS } from "../../../proto/model/defaults.ts";
 import { type Placed, placeOf, refusal, within } from "../place.ts";
 import { durationMs } from "../text/duration.ts";
 import type { Service, Update } from "../types.ts";
-import { choice, make } from "./scope.ts";
+import { choice, make, unless } from "./scope.ts";
 
 const MODES = {
   replicated: { isGlobal: false, isJob: false },
@@ -84,7 +85,7 @@ export function restartOf(service: Service, isAwaited: boolean): RestartPolicy {
   if (policy !== undefined)
     return make(RestartPolicy, {
       condition: choice({ ...policy, condition: policy.condition?.replace("_", "-") }, "condition", CONDITIONS),
-      delayMs: durationMs(policy.delay),
+      delayMs: unless([DEFAULTS.restartDelayMs], durationMs(policy.delay)),
       maxAttempts: policy.max_attempts,
       windowMs: durationMs(policy.window),
     });
@@ -94,12 +95,11 @@ export function restartOf(service: Service, isAwaited: boolean): RestartPolicy {
   return make(RestartPolicy, { condition, maxAttempts: Number(attempts) });
 }
 
-export function updateOf(update: Update | undefined): UpdateConfig {
-  if (update === undefined) return UpdateConfig.create();
+export function updateOf(update: Update = {}): UpdateConfig {
   return make(UpdateConfig, {
-    parallelism: update.parallelism ?? 1,
+    parallelism: unless([DEFAULTS.updateParallelism], update.parallelism),
     delayMs: durationMs(update.delay),
-    monitorMs: update.monitor === "0s" ? undefined : durationMs(update.monitor),
+    monitorMs: unless([0, DEFAULTS.updateMonitorMs], durationMs(update.monitor)),
     failureAction: choice(update, "failure_action", ACTIONS),
     maxFailureRatio: update.max_failure_ratio,
     order: choice(update, "order", ORDERS),

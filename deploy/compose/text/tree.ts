@@ -23,6 +23,17 @@ interface Walk {
 const MERGED_KEYS_MAX = 1_000_000;
 const NULL: Value = { kind: "null", text: "", written: "" };
 
+/** What comes along from web pages. Most of it may be meant within a text, and is blamed only in a file that cannot be read. */
+const PASTED = [
+  {
+    pattern: /^ *\u00A0[ \u00A0]*[\w.-]+:$/m,
+    cause: "it is indented with a no-break space: use blanks",
+    isCertain: true,
+  },
+  { pattern: /^ *(-|[\w.-]+:)?\u00A0/m, cause: "it has a no-break space: use a blank", isCertain: false },
+  { pattern: /^```/m, cause: "``` is Markdown, not YAML: remove that line", isCertain: false },
+];
+
 export interface YamlDocument {
   readonly at: Place;
   readonly isEmpty: boolean;
@@ -34,9 +45,11 @@ export interface YamlDocument {
 export function documentsOf({ file, text }: { readonly file: string; readonly text: string }): readonly YamlDocument[] {
   const parsed = parseLeniently(text);
   const placeAt = (offset: number): Place => ({ file, line: parsed.lineOf(offset) });
-  // As pages of the web have them. In a text of several lines one may be meant; before a key with nothing behind it, hardly.
-  const pasted = text.search(/^ *\u00A0[ \u00A0]*[\w.-]+:$/m);
-  if (pasted >= 0) throw refusal(placeAt(pasted), "the line is indented with a no-break space: use plain blanks");
+  const isBroken = parsed.documents.some(({ errors }) => errors.length > 0);
+  for (const { pattern, cause, isCertain } of PASTED) {
+    const offset = isBroken || isCertain ? text.search(pattern) : -1;
+    if (offset >= 0) throw refusal({ file, line: text.slice(0, offset).split("\n").length }, cause);
+  }
   return parsed.documents.map((document) => {
     let root: Node | undefined;
     return {

@@ -39,6 +39,8 @@ test("what cannot be read is refused with its cause", () => {
   assert.throws(() => read((text) => text.replaceAll("  ", "\t")), /compose.yml:2: .*Tabs/);
   assert.throws(() => read((text) => text.replaceAll("  ", "\u00A0\u00A0")), /compose.yml:2: .*no-break space/);
   assert.throws(() => read(() => "#".repeat(5_000_000)), /compose.yml is larger than 4MiB/);
+  assert.throws(() => read((text) => text.replace("image: ", "image:\u00A0")), /compose.yml:3: .*no-break space/);
+  assert.throws(() => read((text) => `\`\`\`yaml\n${text}`), /compose.yml:1: .*Markdown/);
   assert.throws(() => diskFiles().text(cwd), /open .*directory/);
 });
 

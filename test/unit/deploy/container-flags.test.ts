@@ -128,8 +128,8 @@ test("a check, a score or a swap that cannot be is refused by its field", () => 
   const check = (test: readonly string[]): void => {
     checkContainer({ path: "task.container", value: { ...container, healthcheck: { test } } });
   };
-  for (const test of [["NONE"], ["CMD", "a", "b"], ["CMD-SHELL", "a b"], []]) check(test);
-  for (const test of [["NONE", "x"], ["CMD"], ["CMD-SHELL"], ["CMD-SHELL", "a", "b"], ["wget"], ["CMD", ""]])
+  for (const test of [["NONE"], ["CMD", "a", "b"], ["CMD-SHELL", "a b"], ["CMD-SHELL", "a", "b"], []]) check(test);
+  for (const test of [["NONE", "x"], ["CMD"], ["CMD-SHELL"], ["wget"], ["CMD", ""]])
     assert.throws(() => check(test), /task\.container\.healthcheck\.test .* is not valid: a check is \["NONE"\]/);
   const range = /task\.container\.oom_score_adj 1001 is not valid/;
   assert.throws(() => checkContainer({ path: "task.container", value: { ...container, oomScoreAdj: 1_001 } }), range);
