@@ -93,6 +93,7 @@ export const PARTS: readonly Part[] = [
     flags: oneByOne(600_000),
     quick: {
       only: {
+        "cluster/testcontainers.test.ts": "a real client of Docker's API runs a real Redis",
         "cluster/service.test.ts":
           "three nodes, a service that answers on its published port, scaled, updated and removed",
       },

@@ -50,6 +50,7 @@ export function layTree(root: string, places: Places): void {
   }
   const unit = readFileSync(join(ROOT, "deploy/tsswarmd.service"), "utf8").replaceAll(UNIT_PROGRAMS, places.programs);
   writeFile(join(root, places.units, "tsswarmd.service"), unit);
+  cpSync(join(ROOT, "deploy/tsswarmd.socket"), join(root, places.units, "tsswarmd.socket"));
   for (const [shell, path] of Object.entries(places.completions))
     writeFile(join(root, path), SHELLS[shell]?.script ?? "");
 }

@@ -1,4 +1,4 @@
-// What a route answers, as a value. Streams are iterables that are resumed when the client has read, so one piece at most waits for a
+// What a route answers, as a value. Streams are iterables that are resumed when the client has read, so little waits for a
 // slow reader. They must end soon after the request's signal aborts.
 
 import { AssertionError } from "../../../proto/base/assert.ts";

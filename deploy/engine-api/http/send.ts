@@ -7,6 +7,8 @@ import { VERSION } from "../../version.ts";
 import type { Answer, Headers, Pieces, WholeAnswer } from "./answer.ts";
 import { API_VERSIONS } from "./router.ts";
 
+const WRITE_BYTES = 65_536;
+
 const COMMON: Headers = {
   "Api-Version": API_VERSIONS.newest,
   "Docker-Experimental": "false",
@@ -51,11 +53,22 @@ function headText(status: string, headers: Headers): string {
   return `HTTP/1.1 ${status}\r\n${lines.join("")}\r\n`;
 }
 
+/** Small pieces that come in one turn leave together: a write for each line of a log would take most of the time. */
 async function pour(pieces: Pieces, to: Writable, signal: AbortSignal): Promise<void> {
+  const held: Uint8Array[] = [];
+  let heldBytes = 0;
+  const flush = (): void => {
+    if (held.length > 0) to.write(held.length === 1 ? held[0] : Buffer.concat(held));
+    held.length = heldBytes = 0;
+  };
   for await (const piece of pieces) {
     signal.throwIfAborted();
-    if (!to.write(piece)) await once(to, "drain", { signal });
+    if (held.push(typeof piece === "string" ? Buffer.from(piece) : piece) === 1) process.nextTick(flush);
+    heldBytes += piece.length;
+    if (heldBytes >= WRITE_BYTES) flush();
+    if (to.writableNeedDrain) await once(to, "drain", { signal });
   }
+  flush();
   // A slow reader's connection is not idle before it has the last piece.
   await once(to.end(), "finish", { signal });
 }

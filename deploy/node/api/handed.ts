@@ -1,6 +1,6 @@
 // Listening sockets that systemd hands over (sd_listen_fds(3)). They outlive the daemon, so a container that has one bound keeps it.
 
-import { fstatSync, readFileSync } from "node:fs";
+import { socketPath } from "../../../native/index.ts";
 
 const FIRST_FD = 3;
 
@@ -16,10 +16,5 @@ export function takeHanded(env: NodeJS.ProcessEnv, pid: number): readonly Handed
   delete env["LISTEN_PID"];
   delete env["LISTEN_FDS"];
   delete env["LISTEN_FDNAMES"];
-  return Array.from({ length }, (_, index) => ({ fd: FIRST_FD + index, path: pathOf(FIRST_FD + index) }));
-}
-
-function pathOf(fd: number): string | undefined {
-  const line = new RegExp(`^(?:\\S+ +){6}${fstatSync(fd).ino} (.+)$`, "m");
-  return line.exec(readFileSync("/proc/net/unix", "utf8"))?.[1];
+  return Array.from({ length }, (_, index) => ({ fd: FIRST_FD + index, path: socketPath(FIRST_FD + index) }));
 }

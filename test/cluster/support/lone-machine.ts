@@ -1,0 +1,33 @@
+// A lab of one machine that is in no cluster, with the demo's images and a client of its Docker API.
+
+import { DEMO_IMAGE } from "../../../deploy/demo-image/shipped.ts";
+import { loadImage, untilUp } from "../../../deploy/lab/cluster.ts";
+import { nodeOf, placesOf, saveLab } from "../../../deploy/lab/lab.ts";
+import { makeSwitch, plugNode } from "../../../deploy/lab/network.ts";
+import { startDaemon } from "../../../deploy/lab/process.ts";
+import { ApiClient } from "../../support/api-client.ts";
+import { bound } from "./bound.ts";
+import { type TestLab, openTestLab } from "./test-lab.ts";
+
+export interface LoneMachine {
+  /** Its node is "m1". */
+  readonly lab: TestLab;
+  readonly api: ApiClient;
+}
+
+export async function openLoneMachine(name: string): Promise<LoneMachine> {
+  const lab = await openTestLab({
+    name,
+    workers: 0,
+    up: async (plan) => {
+      const node = nodeOf(plan, "m1");
+      await saveLab(plan);
+      await makeSwitch(plan, bound());
+      await plugNode(plan, node, bound());
+      await startDaemon(plan, node);
+      await untilUp(plan, node, bound());
+      await loadImage(plan, node, DEMO_IMAGE, bound());
+    },
+  });
+  return { lab, api: new ApiClient(placesOf(lab.lab.name, "m1").socket) };
+}

@@ -1,0 +1,43 @@
+// Lets a test file start real servers with testcontainers, on a daemon of our own. The file's process moves into a network of its own that
+// is plugged into the lab's switch, so that it reaches published ports and nothing else.
+
+import { execFileSync } from "node:child_process";
+import { switchNamespace } from "../../../deploy/lab/lab.ts";
+import { type LoneMachine, openLoneMachine } from "./lone-machine.ts";
+
+const MOVED = "TSSWARM_TEST_MOVED";
+const ADDRESS = "10.77.0.2/24";
+
+/** The first thing that a test file does: its process begins again from the top. */
+export async function openTestcontainers(name: string): Promise<LoneMachine> {
+  if (process.env[MOVED] !== String(process.pid)) {
+    const again = [process.execPath, ...process.execArgv, ...process.argv.slice(1)];
+    process.execve?.("/usr/bin/unshare", ["unshare", "--net", ...again], {
+      ...process.env,
+      [MOVED]: String(process.pid),
+    });
+    throw new Error("this Node cannot replace its process");
+  }
+  const machine = await openLoneMachine(name);
+  const { api, lab } = machine;
+  const hub = switchNamespace(lab.lab.name);
+  for (const line of [
+    `link add eth0 up type veth peer name tests netns ${hub}`,
+    `-n ${hub} link set tests master br0 up`,
+    `addr add ${ADDRESS} dev eth0`,
+    "link set lo up",
+  ])
+    execFileSync("ip", line.split(" "));
+  // testcontainers prefers a daemon that a file in the home folder names, and tries Docker's own where this call fails.
+  await api.ok("GET /info");
+  delete process.env["DOCKER_TLS_VERIFY"];
+  delete process.env["DOCKER_CERT_PATH"];
+  Object.assign(process.env, {
+    HOME: lab.scratch,
+    DOCKER_HOST: `unix://${api.socketPath}`,
+    TESTCONTAINERS_HOST_OVERRIDE: lab.address("m1"),
+    // The lab takes everything with it.
+    TESTCONTAINERS_RYUK_DISABLED: "true",
+  });
+  return machine;
+}
