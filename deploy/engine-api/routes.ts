@@ -14,10 +14,12 @@ import { SWARM_LOG_ROUTES } from "./swarm/logs.ts";
 import { NETWORK_ROUTES } from "./networks/routes.ts";
 import type { Routes } from "./route.ts";
 import { SECRET_ROUTES } from "./secrets.ts";
-import { PING_ROUTES } from "./system/ping.ts";
+import { CONTAINER_ROUTES } from "./containers/routes.ts";
+import { SYSTEM_ROUTES } from "./system/routes.ts";
 
 export const ROUTES: Routes = {
-  ...PING_ROUTES,
+  ...SYSTEM_ROUTES,
+  ...CONTAINER_ROUTES,
   ...FILE_ROUTES,
   ...COMMIT_ROUTES,
   ...USAGE_ROUTES,

@@ -89,6 +89,9 @@ export async function openMachine(surroundings: Surroundings, signal: AbortSigna
       dataPath: await network.dataPath(),
       diskNearlyFull: await fullness.look(),
     });
+  const apiPorts = options.api.ports.map(
+    ({ port }) => ({ port, protocol: "tcp", use: "Docker's API is served there" }) as const,
+  );
   const networkOptions = { dir: join(stateDir, "network"), clock, logger: logger.child("network") };
   const bridge = new NodeNetwork(networkOptions);
   const network: NodeNetworks = new NodeNetworks({
@@ -107,7 +110,7 @@ export async function openMachine(surroundings: Surroundings, signal: AbortSigna
         new NamesPart({ ...networkOptions, nodeId: id, worker, random, machineServers, lead }),
         new Mesh({
           ...{ ...networkOptions, dir: join(runDir, "netns"), worker, nodeId: id, dataPath },
-          ownPorts: network.ownPorts(options.imagePort),
+          ownPorts: [...network.ownPorts(options.imagePort), ...apiPorts],
         }),
       ];
     },
@@ -116,7 +119,7 @@ export async function openMachine(surroundings: Surroundings, signal: AbortSigna
     ...{ ...networkOptions, bridge, node: network, random, machineServers },
     dir: join(stateDir, "networks"),
     runDir: join(runDir, "endpoints"),
-    ownPorts: () => network.ownPorts(options.imagePort),
+    ownPorts: () => [...network.ownPorts(options.imagePort), ...apiPorts],
   });
   // The store asks the executor which images are in use, and the executor asks the store for images.
   const images: ImageStore = new ImageStore({

@@ -189,7 +189,7 @@ async function startTwiceWithSocket(): Promise<void> {
     ...places,
   ];
   const { fd } = (server as unknown as { _handle: { fd: number } })._handle;
-  spawn("nsenter", words, { stdio: ["ignore", "ignore", "inherit", fd] }).unref();
+  spawn("nsenter", words, { stdio: ["ignore", "ignore", "ignore", fd] }).unref();
   // Closing removes the path.
   renameSync(api.socketPath, `${api.socketPath}.kept`);
   server.close();

@@ -3,6 +3,7 @@
 import type { ContainerView } from "../../../agent/index.ts";
 import type { LogLineRecord } from "../../../native/index.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
+import { nanoTime } from "../../../proto/base/nano-time.ts";
 import { askedOf } from "../../docker/container/asked.ts";
 import { type Output, outputStream } from "../http/answer.ts";
 import { HttpError } from "../http/errors.ts";
@@ -23,7 +24,7 @@ export const logs: Route = (request, { machine }) => {
   const range = { tail: query.tail(), sinceMs: query.timeMs("since"), untilMs: query.timeMs("until") };
   const records = container.logs({ ...streams, ...range, follow: query.boolean("follow") }, signal);
   const details = query.boolean("details") ? `${detailsOf(view)} ` : "";
-  const prefix = query.boolean("timestamps") ? (atUs: number) => `${timestamp(atUs)} ${details}` : () => details;
+  const prefix = query.boolean("timestamps") ? (atUs: number) => `${nanoTime(atUs)} ${details}` : () => details;
   return outputStream(request, logOutput(records, prefix), view.config.container.tty);
 };
 
@@ -42,11 +43,6 @@ export async function* logOutput(
     isInLine[stream] = record.partial;
     yield { stream, data: Buffer.concat(record.partial ? [before, record.data] : [before, record.data, NEWLINE]) };
   }
-}
-
-/** With nine digits after the point. */
-function timestamp(atUs: number): string {
-  return `${new Date(Math.floor(atUs / 1_000)).toISOString().slice(0, -1)}${String(atUs % 1_000).padStart(3, "0")}000Z`;
 }
 
 /** The labels and variables that the log options name. */

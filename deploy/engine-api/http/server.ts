@@ -112,9 +112,9 @@ export class ApiServer {
   }
 
   /** The query is not logged: it may hold the body, and with it secrets. */
-  #note(error: unknown, { method = "", url = "" }: IncomingMessage, signal: AbortSignal): void {
+  #note(error: unknown, { method = "", url = "", socket }: IncomingMessage, signal: AbortSignal): void {
     if (error instanceof AssertionError) throw error;
-    const isExpected = signal.aborted || isSwarmError(error) || error instanceof HttpError;
+    const isExpected = signal.aborted || socket.destroyed || isSwarmError(error) || error instanceof HttpError;
     this.#options.logger[isExpected ? "debug" : "warn"]("a request failed", {
       request: `${method} ${url.slice(0, 200).replace(/\?.*/s, "")}`,
       error: !isExpected && error instanceof Error ? (error.stack ?? "") : errorText(error),

@@ -3,12 +3,14 @@
 
 import type { EngineEvent } from "../../../agent/index.ts";
 import { AssertionError } from "../../../proto/base/assert.ts";
-import { errorText } from "../../../proto/base/errors.ts";
+import { errorText, isSwarmError } from "../../../proto/base/errors.ts";
 import { StoreChange_Action } from "../../../proto/gen/control.ts";
 import { type Outline, differences, outlineOf } from "../../docker/outline.ts";
 import type { Backend } from "../route.ts";
 
-const WATCH = { kinds: ["service", "node", "network", "secret", "config"], serviceId: "", includePresent: true };
+/** A leader of version 0.1 refuses to be asked for more. */
+const FIRST_KINDS = ["service", "node", "network"];
+const KINDS = [...FIRST_KINDS, "secret", "config"];
 const RETRY_MS = 500;
 
 export class SwarmEvents {
@@ -24,11 +26,13 @@ export class SwarmEvents {
 
   async run(signal: AbortSignal): Promise<void> {
     const { clock, logger, role } = this.#backend;
+    let kinds = KINDS;
     while (!signal.aborted) {
       try {
-        if (role() === "manager") await this.#watch(signal);
+        if (role() === "manager") await this.#watch(kinds, signal);
       } catch (error) {
         if (error instanceof AssertionError) throw error;
+        kinds = isSwarmError(error, "InvalidArgument") ? FIRST_KINDS : KINDS;
         logger.debug("the cluster's events are interrupted", { error: errorText(error) });
       }
       if (role() !== "manager") {
@@ -40,9 +44,10 @@ export class SwarmEvents {
     }
   }
 
-  async #watch(signal: AbortSignal): Promise<void> {
+  async #watch(kinds: readonly string[], signal: AbortSignal): Promise<void> {
+    const request = { kinds, serviceId: "", includePresent: true };
     let missing: Map<string, Outline> | undefined = new Map(this.#known);
-    for await (const { changes } of this.#backend.control.watch(WATCH, { caller: { kind: "local" }, signal })) {
+    for await (const { changes } of this.#backend.control.watch(request, { caller: { kind: "local" }, signal })) {
       for (const { action, object } of changes) {
         const outline = outlineOf(object);
         if (outline === undefined) continue;

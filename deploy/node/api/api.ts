@@ -1,12 +1,10 @@
-// Docker's Engine API as a part of the daemon. It listens before the machine is opened, because containers that are started again then may
+// Docker's Engine API as a part of the daemon. It listens before the machine is opened, because tasks that start then may
 // bind its socket; requests wait until the daemon is ready.
 
 import { linkSockets } from "../../../proto/base/socket-links.ts";
 import { ApiServer } from "../../engine-api/http/server.ts";
 import type { Backend } from "../../engine-api/route.ts";
 import { ROUTES } from "../../engine-api/routes.ts";
-import { CONTAINER_ROUTES } from "../../engine-api/containers/routes.ts";
-import { SYSTEM_ROUTES } from "../../engine-api/system/routes.ts";
 import { SwarmEvents } from "../../engine-api/system/swarm-events.ts";
 import type { Surroundings } from "../machine.ts";
 import { takeHanded } from "./handed.ts";
@@ -20,12 +18,7 @@ export interface EngineApi {
 export async function openEngineApi({ options, clock, logger: parent }: Surroundings): Promise<EngineApi> {
   const logger = parent.child("api");
   const ready = Promise.withResolvers<Backend>();
-  const server = new ApiServer({
-    routes: { ...SYSTEM_ROUTES, ...CONTAINER_ROUTES, ...ROUTES },
-    backend: ready.promise,
-    clock,
-    logger,
-  });
+  const server = new ApiServer({ routes: ROUTES, backend: ready.promise, clock, logger });
   const handed = takeHanded(process.env, process.pid);
   const listeners = await ApiListeners.open({
     ...options.api,

@@ -1,10 +1,9 @@
 // A lab of one machine that is in no cluster, with the demo's images and a client of its Docker API.
 
 import { DEMO_IMAGE } from "../../../deploy/demo-image/shipped.ts";
-import { loadImage, untilUp } from "../../../deploy/lab/cluster.ts";
-import { nodeOf, placesOf, saveLab } from "../../../deploy/lab/lab.ts";
-import { makeSwitch, plugNode } from "../../../deploy/lab/network.ts";
-import { startDaemon } from "../../../deploy/lab/process.ts";
+import { loadImage } from "../../../deploy/lab/cluster.ts";
+import { nodeOf, placesOf } from "../../../deploy/lab/lab.ts";
+import { startNodes } from "../../../deploy/lab/up-down.ts";
 import { ApiClient } from "../../support/api-client.ts";
 import { bound } from "./bound.ts";
 import { type TestLab, openTestLab } from "./test-lab.ts";
@@ -20,13 +19,8 @@ export async function openLoneMachine(name: string): Promise<LoneMachine> {
     name,
     workers: 0,
     up: async (plan) => {
-      const node = nodeOf(plan, "m1");
-      await saveLab(plan);
-      await makeSwitch(plan, bound());
-      await plugNode(plan, node, bound());
-      await startDaemon(plan, node);
-      await untilUp(plan, node, bound());
-      await loadImage(plan, node, DEMO_IMAGE, bound());
+      await startNodes(plan, bound());
+      await loadImage(plan, nodeOf(plan, "m1"), DEMO_IMAGE, bound());
     },
   });
   return { lab, api: new ApiClient(placesOf(lab.lab.name, "m1").socket) };
