@@ -69,7 +69,7 @@ async function portsOf({ asked, config }: Creation, { images }: Machine): Promis
   if (!asked.publishAll) return config.ports;
   const image = await images.resolve(config.container.image);
   const bound = new Set(config.ports.map(portKey));
-  const exposed = exposedPorts([...asked.exposed, ...Object.keys(image.config.config?.ExposedPorts ?? {})]);
+  const exposed = exposedPorts([...asked.exposed, ...Object.keys(image.config.config.ExposedPorts ?? {})]);
   return [...config.ports, ...exposed.filter((key) => !bound.has(key)).map((key) => publishedAt(key, 0))];
 }
 

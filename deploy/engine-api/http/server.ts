@@ -1,7 +1,7 @@
 // The HTTP server of Docker's Engine API: from a request to its route and back. It is handed connections, and listens nowhere by itself.
 
 import { type IncomingMessage, type Server, type ServerResponse, createServer } from "node:http";
-import type { Socket } from "node:net";
+import { Socket } from "node:net";
 import { abortable, withDeadline } from "../../../proto/base/abort.ts";
 import { AssertionError } from "../../../proto/base/assert.ts";
 import { errorText, isSwarmError } from "../../../proto/base/errors.ts";
@@ -52,7 +52,9 @@ export class ApiServer {
     this.#http = Object.assign(http, { httpAllowHalfOpen: true });
     http.on("request", (message, response) => void this.#plain(message, response));
     http.on("upgrade", (message, _socket, head) => void this.#takeOver(message, head));
-    http.on("clientError", (error, socket) => this.#refuse(socket as Socket, error));
+    http.on("clientError", (error, socket) => {
+      if (socket instanceof Socket) this.#refuse(socket, error);
+    });
   }
 
   accept(socket: Socket): void {
@@ -64,7 +66,9 @@ export class ApiServer {
   }
 
   async #plain(message: IncomingMessage, response: ServerResponse): Promise<void> {
-    const body = message.iterator({ destroyOnReturn: false }) as AsyncIterable<Uint8Array>;
+    const pieces = message[Symbol.asyncIterator]() as AsyncIterator<Uint8Array>;
+    // A reader that gives up must not take the connection with it.
+    const body = { [Symbol.asyncIterator]: () => ({ next: () => pieces.next() }) };
     await this.#serve({ message, body, send: (answer, signal) => send(answer, response, signal) });
     // Many clients read the answer only when they have sent all.
     message.removeAllListeners("readable").resume();
@@ -85,11 +89,11 @@ export class ApiServer {
     const { socket } = message;
     return this.#connections.during(socket, async (signal) => {
       const answer = await this.#answer(exchange, signal).catch((error: unknown) => {
-        this.#note(error, message, signal);
+        this.#note(error, message, signal.aborted || socket.destroyed);
         return json({ message: errorText(error) }, statusOf(error));
       });
       await exchange.send(answer, signal).catch((error: unknown) => {
-        this.#note(error, message, signal);
+        this.#note(error, message, signal.aborted || socket.destroyed);
         socket.destroy();
       });
     });
@@ -112,9 +116,9 @@ export class ApiServer {
   }
 
   /** The query is not logged: it may hold the body, and with it secrets. */
-  #note(error: unknown, { method = "", url = "", socket }: IncomingMessage, signal: AbortSignal): void {
+  #note(error: unknown, { method = "", url = "" }: IncomingMessage, hasGone: boolean): void {
     if (error instanceof AssertionError) throw error;
-    const isExpected = signal.aborted || socket.destroyed || isSwarmError(error) || error instanceof HttpError;
+    const isExpected = hasGone || isSwarmError(error) || error instanceof HttpError;
     this.#options.logger[isExpected ? "debug" : "warn"]("a request failed", {
       request: `${method} ${url.slice(0, 200).replace(/\?.*/s, "")}`,
       error: !isExpected && error instanceof Error ? (error.stack ?? "") : errorText(error),

@@ -2,6 +2,9 @@
 
 import assert from "node:assert/strict";
 import { once } from "node:events";
+import { Readable, Writable } from "node:stream";
+import { buffer } from "node:stream/consumers";
+import { pipeline } from "node:stream/promises";
 import { test } from "node:test";
 import { json, stream } from "../../../deploy/engine-api/http/answer.ts";
 import { IDLE_MAX, IDLE_MS } from "../../../deploy/engine-api/http/connections.ts";
@@ -144,6 +147,29 @@ test("a stream that fails half way does not look whole", async (t) => {
   }
   const { api } = await served(t, { "GET /failing": () => stream(failing(), {}) });
   await assert.rejects(api.call("GET /failing"), { code: "ECONNRESET" });
+});
+
+test("an upload that its route gives up is answered, and one that its client gives up ends", async (t) => {
+  let outcome = "";
+  const { api } = await served(t, {
+    "PUT /refused": async ({ body }) => {
+      await pipeline(Readable.from(body), new Writable({ write: (_piece, _form, done) => done(new Error("no tar")) }));
+      return json("taken");
+    },
+    "PUT /taken": async ({ body }) => {
+      outcome = await buffer(body).then(
+        () => "whole",
+        () => "broken",
+      );
+      return json(outcome);
+    },
+  });
+  const [refused, broken] = [new RawConnection(api.socketPath), new RawConnection(api.socketPath)];
+  const rest = `HTTP/1.1\r\nContent-Length: 3000000\r\n\r\n${"x".repeat(3_000_000)}`;
+  refused.socket.write(`PUT /refused ${rest}GET /next HTTP/1.1\r\n\r\n`);
+  await refused.until(/no tar[^]*page not found/);
+  broken.socket.end(`PUT /taken ${rest.slice(0, 1_000)}`);
+  await eventually(() => outcome === "broken");
 });
 
 test("idle connections keep nobody out: the oldest gives way, and all go in time", async (t) => {
