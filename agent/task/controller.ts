@@ -309,6 +309,7 @@ export class ContainerController implements Controller {
       if (this.#unit.existing.kind !== "running") return;
       if (signal.aborted || !isSwarmError(error, "DeadlineExceeded")) throw error;
     }
+    await this.#shown?.live.thaw();
     await container.kill(SIGKILL, signal);
     const what = "the end of a killed container";
     await withDeadline({ clock, ms: CLEANUP_MS_MAX, what, parent: signal }, (soon) => this.#unit.ended(soon));

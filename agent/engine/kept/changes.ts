@@ -9,6 +9,7 @@ import type { Reservation } from "../../network/request.ts";
 import { peerOf } from "../config.ts";
 import { checkName } from "../directory.ts";
 import { conflict, invalid } from "../errors.ts";
+import { unlessEnded } from "../live/freezer.ts";
 import type { WholeConfig } from "../types.ts";
 import type { Kept } from "./kept.ts";
 import { withPlaces } from "./places.ts";
@@ -33,7 +34,8 @@ export async function update(kept: Kept, { description, limits, options, restart
   if (after.config.autoRemove && hasRestartRule(after))
     throw conflict("Restart policy cannot be updated because AutoRemove is enabled for the container");
   const resources = changedResources({ before: kept.stored.config, after: after.config });
-  kept.live.running?.update(resources);
+  const { running } = kept.live;
+  if (running !== undefined) await unlessEnded(running, () => running.update(resources));
   await kept.store(after);
   // A new rule asks for the state after a power cut.
   await kept.save();

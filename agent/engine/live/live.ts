@@ -23,6 +23,7 @@ import type {
 } from "../types.ts";
 import { Attached } from "./attachment.ts";
 import { Exec } from "./exec.ts";
+import { Freezer } from "./freezer.ts";
 import { logsUntil } from "./logs.ts";
 import { Waiters } from "./waiters.ts";
 
@@ -43,7 +44,8 @@ export class Live {
   /** They wait for the next run. */
   readonly #early = new Set<Attached>();
   #running: Container | undefined;
-  #isPaused = false;
+  /** Invariant: there while it runs. */
+  #freezer: Freezer | undefined;
   #isRemoved = false;
 
   constructor(parts: EngineParts, view: () => ContainerView) {
@@ -89,11 +91,12 @@ export class Live {
   /** An earlier daemon started it. */
   adopted(container: Container): void {
     this.#running = container;
-    this.#isPaused = container.isPaused();
+    this.#freezer = new Freezer(container, { isPaused: container.isPaused() });
   }
 
   started(container: Container): void {
     this.#running = container;
+    this.#freezer = new Freezer(container, { isPaused: false });
     // Who came during the start.
     void this.connect(container);
     this.#publishUses({ network: "connect", volume: "mount" });
@@ -104,7 +107,7 @@ export class Live {
   ended(): void {
     const hasRun = this.#running !== undefined;
     this.#running = undefined;
-    this.#isPaused = false;
+    this.#freezer = undefined;
     const { state } = this.#view();
     this.#ends.tell(state);
     if (!hasRun) return;
@@ -169,16 +172,15 @@ export class Live {
 
   async kill(number: number): Promise<void> {
     const container = this.need();
-    if (number === SIGKILL || number === this.stopSignal) await this.thaw();
+    if (number === SIGKILL || number === this.stopSignal)
+      await this.#freezer?.thaw({ forKill: number === SIGKILL }, this.#parts.signal);
     await this.#send(container, number);
     if (number === SIGKILL) await this.#untilEnded(container, CLEANUP_MS_MAX);
   }
 
   async pause(): Promise<void> {
-    const container = this.need();
-    if (this.#isPaused) throw conflict(`container ${container.id} is already paused`);
-    await container.pause(this.#parts.signal);
-    this.#isPaused = this.#running === container;
+    this.need();
+    await this.#freezer?.pause(this.#parts.signal);
     this.publish("pause");
   }
 
@@ -190,9 +192,7 @@ export class Live {
 
   /** One that is paused takes no signal. */
   async thaw(): Promise<void> {
-    if (!this.#isPaused) return;
-    await this.#running?.unpause(this.#parts.signal);
-    this.#isPaused = false;
+    await this.#freezer?.thaw({ forKill: false }, this.#parts.signal);
   }
 
   async attach(wanted: { readonly stdin: boolean }): Promise<Attachment> {
@@ -247,6 +247,10 @@ export class Live {
     if (state.status === "restarting")
       throw conflict(`Container ${id} is restarting, wait until the container is running`);
     throw conflict(`container ${id} is not running`);
+  }
+
+  get #isPaused(): boolean {
+    return this.#freezer?.isPaused === true;
   }
 
   #send(container: Container, number: number): Promise<void> {
