@@ -82,6 +82,7 @@ export const PARTS: readonly Part[] = [
       only: {
         "container/shim.test.ts": "the kernel's side of a container: streams, exit, mounts",
         "container/controller.test.ts": "a task's life: limits, exec, logs, health, an agent that starts again",
+        "container/engine.test.ts": "a container without a task: attach, restarts, volumes, removal",
         "container/image-store.test.ts": "images come in and go",
       },
     },

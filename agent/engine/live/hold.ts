@@ -4,6 +4,7 @@
 import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
 import { ROOT_PARTS } from "../../container/files.ts";
+import { bindsDockerSocket } from "../../container/node-names.ts";
 import { withVolumes } from "../../container/volumes.ts";
 import { type EngineParts, longId } from "../parts.ts";
 import type { ContainerView, HeldContainer } from "../types.ts";
@@ -20,7 +21,9 @@ export async function holdFiles(
   const release = (): Promise<void> => volumes.forget(id, parts.signal);
   volumes.keep({ containerId: id, task: title, volumes: [], hasEnded: true });
   // What somebody has emptied is not filled again by a look at it.
-  const mounts = config.container.mounts.map((mount) => ({ ...mount, volumeNoCopy: true }));
+  const mounts = config.container.mounts
+    .filter((mount) => !bindsDockerSocket(mount))
+    .map((mount) => ({ ...mount, volumeNoCopy: true }));
   try {
     const { spec } = await withVolumes(
       { id, title, spec: { ...config.container, mounts } },
