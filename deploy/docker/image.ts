@@ -28,6 +28,13 @@ const UNSAID: JsonObject = {
   WorkingDir: "",
 };
 
+/** Before 1.50 an image's configuration had the shape of a container's. */
+const UNSAID_OLD: JsonObject = {
+  ...UNSAID,
+  ...{ Hostname: "", Domainname: "", Image: "", Tty: false, OpenStdin: false, StdinOnce: false },
+  ...{ AttachStdin: false, AttachStdout: false, AttachStderr: false },
+};
+
 /** As `image inspect` prints it. */
 export function imageJson(image: Image): JsonObject {
   const { author, config } = configurationOf(image);
@@ -54,12 +61,12 @@ export function imageDetailsJson(image: Image, version: number): JsonObject {
     Parent: "",
     Comment: comment ?? history?.[history.length - 1]?.comment ?? "",
     DockerVersion: builder ?? "",
-    Config: { ...UNSAID, ...config },
+    Config: { ...(version < 50 ? UNSAID_OLD : UNSAID), ...config },
     ...(variant === undefined ? {} : { Variant: variant }),
-    GraphDriver: { Name: "overlay2", Data: null },
+    GraphDriver: { Name: "overlay2", Data: {} },
     Metadata: { LastTagTime: "0001-01-01T00:00:00Z" },
     ...(version < 44 ? { VirtualSize: image.sizeBytes } : {}),
-    ...(version < 45 ? { Container: "", ContainerConfig: UNSAID } : {}),
+    ...(version < 45 ? { Container: "", ContainerConfig: UNSAID_OLD } : {}),
   };
 }
 

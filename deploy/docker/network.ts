@@ -11,7 +11,7 @@ import { networkScope } from "../../proto/model/network-driver.ts";
 import { type WholeNetwork, wholeNetwork, wholeService } from "../../proto/model/objects.ts";
 import { type Json, endpointSpecJson, isoTime, portJson } from "./spec.ts";
 
-const VNI_OPTION = "com.docker.network.driver.overlay.vxlanid_list";
+export const VNI_OPTION = "com.docker.network.driver.overlay.vxlanid_list";
 
 /** What lists show of Docker's JSON. */
 export interface ListedNetwork {

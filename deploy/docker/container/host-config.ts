@@ -45,7 +45,7 @@ export function hostConfigJson(config: Creation["config"], asked: Asked): JsonOb
     Dns: container.dnsServers,
     DnsOptions: container.dnsOptions,
     DnsSearch: container.dnsSearch,
-    ExtraHosts: listOrNull(asked.extraHosts),
+    ExtraHosts: asked.extraHosts,
     Links: listOrNull(asked.links),
     PublishAllPorts: asked.publishAll,
     SecurityOpt: listOrNull(asked.securityOptions),

@@ -21,6 +21,7 @@ import type {
 } from "../../../proto/model/objects.ts";
 import { isJob } from "../../../proto/model/service-mode.ts";
 import { VOLUME_DRIVER } from "../../../proto/model/volume.ts";
+import { VNI_OPTION } from "../network.ts";
 import { metaFields, nodeJson, serviceJson, taskJson } from "../objects.ts";
 import { type Json, compact, serviceSpecJson } from "../spec.ts";
 
@@ -97,7 +98,7 @@ export function apiTaskJson(task: WholeTask, networks: ReadonlyMap<string, Whole
   });
 }
 
-function attachedJson({ id, ipam, meta, spec }: WholeNetwork): Json {
+function attachedJson({ id, ipam, meta, spec, vni }: WholeNetwork): Json {
   const driver = { Name: spec.driver, Options: spec.options };
   return {
     ID: id,
@@ -112,7 +113,7 @@ function attachedJson({ id, ipam, meta, spec }: WholeNetwork): Json {
       },
       compact({ IPv6Enabled: spec.ipv6, Internal: spec.internal, Attachable: spec.attachable, Ingress: spec.ingress }),
     ),
-    DriverState: driver,
+    DriverState: extended(driver, vni === 0 ? {} : { Options: { [VNI_OPTION]: String(vni) } }),
     IPAMOptions: ipamJson(ipam),
   };
 }

@@ -9,6 +9,9 @@ import type { Fields } from "../fields.ts";
 import { readReferences } from "../file-references.ts";
 import { saidMs } from "./read-values.ts";
 
+/** Common in stack files, and without effect on what a task does. */
+const IGNORED_LOG_OPTION = /^(compress|tag|mode|max-buffer-size|(labels|env)(-regex)?)$/;
+
 export function readTaskContainer(task: Fields): ContainerSpec {
   const container = task.object("ContainerSpec");
   refuseUnsupported(container);
@@ -46,8 +49,23 @@ export function readTaskContainer(task: Fields): ContainerSpec {
     sysctls: container.stringMap("Sysctls"),
     noNewPrivileges: container.object("Privileges").boolean("NoNewPrivileges"),
     logDriver: log.string("Name"),
-    logOptions: log.stringMap("Options"),
+    logOptions: Object.fromEntries(
+      Object.entries(log.stringMap("Options")).filter(([key]) => !IGNORED_LOG_OPTION.test(key)),
+    ),
   });
+}
+
+/** What a service asks for in vain, and can run without. */
+export function serviceWarnings(service: Fields): readonly string[] {
+  const task = service.object("TaskTemplate");
+  const options = Object.keys(task.object("LogDriver").stringMap("Options")).filter((key) =>
+    IGNORED_LOG_OPTION.test(key),
+  );
+  const isOpen = task.object("ContainerSpec").boolean("OpenStdin");
+  return [
+    ...options.map((key) => `log option ${key} is ignored: the logs of tasks have max-size and max-file`),
+    ...(isOpen ? ["OpenStdin (stdin_open) is ignored: a task reads nothing from its standard input"] : []),
+  ];
 }
 
 /** Clients pin an image by writing its digest behind its tag; here the two are kept apart. */

@@ -33,12 +33,6 @@ export function readServiceSpec(service: Fields): WholeServiceSpec {
   );
 }
 
-/** What it asks for in vain, and can run without. */
-export function serviceWarnings(service: Fields): readonly string[] {
-  const isOpen = service.object("TaskTemplate").object("ContainerSpec").boolean("OpenStdin");
-  return isOpen ? ["OpenStdin (stdin_open) is ignored: a task reads nothing from its standard input"] : [];
-}
-
 function readMode(service: Fields): WholeServiceSpec["mode"] {
   const mode = service.object("Mode");
   const [name = "Replicated", second] = ["Replicated", "Global", "ReplicatedJob", "GlobalJob"].filter((key) =>

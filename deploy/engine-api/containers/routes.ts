@@ -47,7 +47,7 @@ function remove(container: EngineContainer, query: Query): Promise<void> {
 }
 
 /** Clients start the container only when they have this answer's header. */
-const wait: Route = ({ query, ref, signal }, { machine }) => {
+const wait: Route = ({ query, ref, signal, version }, { machine }) => {
   const condition = Fields.of({ condition: query.string("condition") }).choice("condition", CONDITIONS);
   const container = machine.engine.find(ref);
   // The body begins in the turn in which the header is written, so no end is missed.
@@ -55,7 +55,8 @@ const wait: Route = ({ query, ref, signal }, { machine }) => {
     const { exitCode, error } = await container.wait(condition, signal);
     // Why it could not be started is the answer to the start: the docker command would print it twice.
     const isTold = container.view().state.startedAtMs === 0 && error === container.view().state.error;
-    yield { StatusCode: exitCode, ...(error === "" || isTold ? {} : { Error: { Message: error } }) };
+    const none = version < 42 ? null : undefined;
+    yield { StatusCode: exitCode, Error: error === "" || isTold ? none : { Message: error } };
   }
   return jsonStream(result());
 };

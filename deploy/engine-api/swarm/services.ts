@@ -9,7 +9,8 @@ import { type WholeServiceSpec, wholeService } from "../../../proto/model/object
 import { randomName } from "../../../proto/model/random-name.ts";
 import type { Json } from "../../docker/spec.ts";
 import { apiServiceJson, extended } from "../../docker/swarm/api-json.ts";
-import { readServiceSpec, serviceWarnings } from "../../docker/swarm/read-service.ts";
+import { serviceWarnings } from "../../docker/swarm/read-container.ts";
+import { readServiceSpec } from "../../docker/swarm/read-service.ts";
 import { type Answer, empty, json } from "../http/answer.ts";
 import { jsonList } from "../http/json-list.ts";
 import type { ApiRequest } from "../http/request.ts";
