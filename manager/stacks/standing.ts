@@ -2,7 +2,7 @@
 // A task with a health check is RUNNING only once it is healthy: nothing here asks for health by itself.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
-import { ContainerStatus_Health, NodeStatus_State } from "../../proto/gen/objects.ts";
+import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import { NodeSpec_Availability } from "../../proto/gen/specs.ts";
 import type { WholeService, WholeTask } from "../../proto/model/objects.ts";
 import { hasRegistered } from "../../proto/model/registered.ts";
@@ -96,9 +96,14 @@ function stageOf(tx: ReadTx, slot: Slot, service: WholeService): "running" | "co
   if (current.status.state === TaskState.COMPLETE && hasHadItsRun(current, service)) return "completed";
   if (isJob(service.spec)) return "waiting";
   const isPeriodic = (service.spec.task.restart.delayMs ?? 0) >= PERIODIC_MIN_MS;
-  if (isPeriodic && lastEnded(slot, service)?.status.state === TaskState.COMPLETE) return "completed";
+  if (isPeriodic && followsSuccess(current)) return "completed";
   const isUp = current.status.state === TaskState.RUNNING && wantsToRun(current.desiredState);
   return isUp && tx.nodes.get(current.nodeId)?.status.state !== NodeStatus_State.DOWN ? "running" : "waiting";
+}
+
+/** Did the task before it exit with 0? That one may be forgotten already. */
+function followsSuccess({ restarts, quickFailures }: WholeTask): boolean {
+  return restarts > 0 && quickFailures === 0;
 }
 
 function lastEnded({ tasks }: Slot, service: WholeService): WholeTask | undefined {
@@ -107,7 +112,10 @@ function lastEnded({ tasks }: Slot, service: WholeService): WholeTask | undefine
 
 function troubleOf(slot: Slot, service: WholeService): Failure | undefined {
   const task = slot.current.status.error === "" ? lastEnded(slot, service) : slot.current;
-  if (task === undefined) return undefined;
+  if (task === undefined) {
+    const hasEnded = slot.current.restarts + slot.current.quickFailures > 0;
+    return hasEnded ? { reason: `task ${taskName(slot.current)} has ended: "capsule ls" says why` } : undefined;
+  }
   const { error, state } = task.status;
   const why = state === TaskState.COMPLETE ? "it exits by itself; for work that ends use mode: replicated-job" : error;
   return { reason: `task ${taskName(task)}: ${why || "it failed"}`, taskId: task.id };
@@ -116,10 +124,10 @@ function troubleOf(slot: Slot, service: WholeService): Failure | undefined {
 function isHopeless(slot: Slot, service: WholeService): boolean {
   const { current } = slot;
   if (hasHadItsRun(current, service)) return true;
-  const { state, container } = lastEnded(slot, service)?.status ?? {};
-  if (state === TaskState.REJECTED) return current.quickFailures >= FAILURES_MAX;
+  const last = lastEnded(slot, service);
+  if (last?.status.state === TaskState.REJECTED) return current.quickFailures >= FAILURES_MAX;
   // Who says how many attempts there are gets them all.
   if (service.spec.task.restart.maxAttempts > 0) return false;
-  if (isJob(service.spec) || state === TaskState.COMPLETE) return current.restarts >= FAILURES_MAX;
-  return current.quickFailures >= (container?.health === ContainerStatus_Health.UNHEALTHY ? FAILURES_MAX : EXITS_MAX);
+  if (isJob(service.spec) || followsSuccess(current)) return current.restarts >= FAILURES_MAX;
+  return current.quickFailures >= (last?.runningAtMs === 0 ? FAILURES_MAX : EXITS_MAX);
 }

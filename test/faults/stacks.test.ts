@@ -96,6 +96,18 @@ test("the leader is killed in the midst of a rollback: the stack is old", async 
   });
 });
 
+test("more configs than one message holds reach the leader through another manager", async () => {
+  const file = `${lab.scratch}/large`;
+  await writeFile(file, Buffer.alloc(1_024_000, "x"));
+  const names = ["a", "b", "c", "d", "e", "f"];
+  const configs = Object.fromEntries(names.map((name) => [name, { file }]));
+  const input = JSON.stringify({ configs, services: { web: { image: "tsswarm/demo:1", configs: names } } });
+  const ran = await lab.tsswarm(await faults.follower(), ["stack", "deploy", "-c", "-", "large"], { input });
+  assert.equal(ran.code, 0, ran.stderr);
+  assert.equal(await lab.run("exec", "large_web.1", "sh", "-c", "cat /[a-f] | wc -c"), "6144000\n");
+  await lab.run("stack", "rm", "large");
+});
+
 test("a node is lost: the stack is new, and its network goes with it once the node is back", async () => {
   await deploy("", () => untilHas("cache", releases.last).then(() => lab.powerOff("w1")));
   await lab.run("stack", "rm", "shop");

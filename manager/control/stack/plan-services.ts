@@ -66,17 +66,23 @@ function addChange(
   const { runningTasks, desiredTasks } = serviceWithCounts(draft.real, before);
   if (runningTasks < desiredTasks && !isJob(spec))
     draft.warnings.push(`service ${spec.name} is unchanged, and runs ${runningTasks} of ${desiredTasks} tasks`);
+  if (runsOnce(spec) && !hasCompleted(draft, before))
+    draft.warnings.push(
+      `job ${spec.name} is unchanged, and has not completed: "service update --force ${spec.name}" runs it again`,
+    );
   return draft.add(facts);
 }
 
+function hasCompleted({ real }: Draft, job: WholeService): boolean {
+  return serviceWithCounts(real, job).completedTasks >= (completionsOf(job.spec) ?? 1);
+}
+
 /** An unchanged job that a changing service waits for runs again if it is a pre-deploy job, or has not completed. */
-function withReruns({ real }: Draft, changes: readonly ServiceChange[]): readonly ServiceChange[] {
+function withReruns(draft: Draft, changes: readonly ServiceChange[]): readonly ServiceChange[] {
   const awaited = new Set<string>();
   const isDue = ({ action, before, preDeploy, spec }: ServiceChange): boolean => {
     if (before === undefined || !runsOnce(spec) || !awaited.has(spec.name)) return false;
-    return (
-      preDeploy || action !== Action.KEEP || serviceWithCounts(real, before).completedTasks < (completionsOf(spec) ?? 1)
-    );
+    return preDeploy || action !== Action.KEEP || !hasCompleted(draft, before);
   };
   const judged = changes.toReversed().map((asked) => {
     const spec = withForceUpdate(asked.spec, asked.spec.task.forceUpdate + 1);

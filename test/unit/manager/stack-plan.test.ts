@@ -6,6 +6,7 @@ import { RestartPolicy_Condition, ServiceSpec, UpdateConfig_FailureAction } from
 import { StackDependency_Condition, StackService, StackSpec } from "../../../proto/gen/stacks.ts";
 import { Action, DeploymentState, STACK_LABEL } from "../../../proto/model/stack.ts";
 import { isEnded } from "../../../proto/model/task-state.ts";
+import { addCluster } from "../../support/cluster-state.ts";
 import { LOCAL, make, spec as networkSpec } from "../../support/network-control.ts";
 import { StackCluster } from "../../support/stack-cluster.ts";
 
@@ -182,6 +183,12 @@ test("whatever a service does when its update fails, the stack goes back", async
     for (const name of ["a", "b"])
       assert.equal(cluster.fake.running(cluster.service(name).id)[0]?.spec.container.image, "good:1");
   }
+});
+
+test("a service that keeps failing is noticed where the cluster keeps no ended tasks", async () => {
+  const cluster = new StackCluster();
+  await addCluster(cluster.fake.store, { taskHistoryLimit: 1 });
+  assert.match((await cluster.deploy(stack(service("a", { image: "crash:1" })))).reason, /^service a: task a.1/);
 });
 
 test("without rollback what failed stays, holds up no other service, and can be mended", async () => {
