@@ -74,6 +74,12 @@ export const PARTS: readonly Part[] = [
     isQuick: false,
   },
   {
+    kind: "tool",
+    name: "sim-stacks",
+    command: ["node", "test/sim/main.ts", "--stacks", "--seeds", "8"],
+    isQuick: false,
+  },
+  {
     kind: "files",
     name: "container",
     patterns: ["test/container/**/*.test.ts"],

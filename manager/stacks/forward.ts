@@ -28,7 +28,10 @@ export function goForward(turn: Turn): void {
     const isPassedOver = step.action === Action.KEEP && !awaited.has(step.position);
     const verdict: Verdict = isPassedOver ? { kind: "steady" } : advance(turn, current(turn, step));
     isSteady &&= verdict.kind === "steady";
-    if (verdict.kind === "failed") return fail(turn, named(step, verdict));
+    if (verdict.kind === "failed") {
+      fail(turn, named(step, verdict));
+      return;
+    }
     if (verdict.kind === "waiting") late ??= named(step, verdict);
     else passed.add(step.position);
   }

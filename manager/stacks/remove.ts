@@ -63,7 +63,10 @@ function isComingFree(tx: ReadTx, { objectId }: Step): boolean {
 export function finish(turn: Turn, state: DeploymentState): void {
   const { deployment } = turn;
   const failed = turn.steps().filter((step) => step.state === StepState.FAILED);
-  if (failed.length === 0) return conclude(turn, { ...deployment, state });
+  if (failed.length === 0) {
+    conclude(turn, { ...deployment, state });
+    return;
+  }
   const verb = state === DeploymentState.COMPLETE ? "remove" : "roll back";
   const lines = failed
     .slice(0, FAILURES_NAMED_MAX)

@@ -9,6 +9,7 @@ import { portionsOf } from "./pages.ts";
 const OBJECTS_MAX = 2_000;
 const MIB_MAX = 64;
 
+// eslint-disable-next-line @typescript-eslint/require-await -- all of it is at hand
 export async function* stackMessages(
   stack: StackSpec,
   options: Partial<DeployOptions>,
