@@ -18,9 +18,10 @@ import type { Resolver } from "./names/resolvers.ts";
 import type { NodeAddress } from "./path/data-path.ts";
 import { isMacvlan } from "./device/macvlan.ts";
 import type { NodeNetwork } from "./bridge/node-network.ts";
-import { type NetworkPart, type TableChanges, type Wiring, isEnclosed } from "./part.ts";
+import { type NetworkPart, type Wiring, isEnclosed } from "./part.ts";
 import { Survey, type SurveyedNode } from "./path/survey.ts";
 import type { ContainerWires, NetworkRequest, Reservation, TaskWires } from "./request.ts";
+import { Parts } from "./parts.ts";
 import { watchRules } from "./rules-watch.ts";
 import { TableFile } from "./table/table-file.ts";
 import { NetworkTableCopy } from "./table/table.ts";
@@ -33,6 +34,12 @@ export interface NodeNetworksOptions {
   readonly parts: (self: NodeEntry) => readonly NetworkPart[];
   readonly clock: Clock;
   readonly logger: Logger;
+}
+
+export interface ClusterListener {
+  /** A whole table has come, as at the beginning of a session. */
+  onTable(): void;
+  onLeave(signal: AbortSignal): Promise<void>;
 }
 
 /** How to tell the leader that a task is to be led around. */
@@ -51,21 +58,18 @@ export class NodeNetworks {
   #table: NetworkTableCopy = new NetworkTableCopy();
   /** One change at a time. */
   readonly #turn: Slots = new Slots(1);
-  readonly #wired: Map<string, Wiring> = new Map();
   /** Of tasks, by container. */
   readonly #running: Map<string, Pick<TaskWires, "namespace" | "pid">> = new Map();
   /** Ids of containers that something leads to: their own ports, or networks. */
   readonly #reachable: Set<string> = new Set();
   /** Raised for each who waits for a newer table. */
   readonly #newer: Set<Notice> = new Set();
-  /** This node as the parts were made for; undefined: not yet. */
-  #self: NodeEntry | undefined;
-  #parts: readonly NetworkPart[] = [];
+  readonly #parts: Parts;
   #uplink: Uplink | undefined;
   /** Has the leader told of `programPorts`. */
   #tellPorts: (() => Promise<void>) | undefined;
   #leader: GuestLink | undefined;
-  #onLeave: ((signal: AbortSignal) => Promise<void>) | undefined;
+  #listener: ClusterListener | undefined;
   #nodeId: string | undefined;
   #listenAddr = "";
   #address: NodeAddress = { advertised: "", dataPathAddr: "" };
@@ -79,11 +83,12 @@ export class NodeNetworks {
     const node = (): SurveyedNode => ({
       id: this.#nodeId,
       address: this.#address,
-      self: this.#self,
+      self: this.#parts.self,
       table: this.#table,
-      parts: this.#parts,
+      parts: this.#parts.all,
     });
     this.#survey = new Survey({ worker: bridge.worker, clock, logger, node });
+    this.#parts = new Parts({ make: options.parts, table: () => this.#table, logger });
     this.#file = new TableFile(options);
   }
 
@@ -137,7 +142,7 @@ export class NodeNetworks {
 
   /** Published ports that programs of this node have, "22/tcp". */
   programPorts(): readonly string[] {
-    return this.#parts.flatMap((part) => part.programPorts?.() ?? []);
+    return this.#parts.all.flatMap((part) => part.programPorts?.() ?? []);
   }
 
   /**
@@ -150,7 +155,9 @@ export class NodeNetworks {
       if (changes === undefined) return undefined;
       if (message.resultsIn > 0) this.#file.note(() => this.#table.encode());
       if (changes.nodes.size > 0) this.#survey.measureSoon();
-      const followed = await this.#follow(changes, signal);
+      const self = this.#table.nodes.get(this.#nodeId ?? "");
+      const followed = await this.#parts.follow(self, changes, signal);
+      if (message.complete) this.#listener?.onTable();
       for (const notice of this.#newer) notice.raise();
       return followed ? this.#table.sequence : undefined;
     }, signal);
@@ -191,7 +198,7 @@ export class NodeNetworks {
   /** Settles when no node leads new connections to the container. Never rejects for want of managers: what is known is said. */
   async withdraw(containerId: string, signal: AbortSignal): Promise<void> {
     if (!this.#reachable.has(containerId)) return;
-    const wiring = this.#wired.get(containerId);
+    const wiring = this.#parts.wired.get(containerId);
     if (wiring !== undefined && this.#uplink !== undefined)
       await abortable(this.#uplink(wiring.taskId, signal), signal);
     await this.#options.clock.sleep(DRAIN_MS, signal);
@@ -204,10 +211,7 @@ export class NodeNetworks {
   async detach(containerId: string, signal: AbortSignal): Promise<void> {
     this.#reachable.delete(containerId);
     this.#running.delete(containerId);
-    await this.#turn.run(async () => {
-      if (!this.#wired.delete(containerId)) return;
-      for (const part of [...this.#parts].reverse()) await part.detach(containerId, signal);
-    }, signal);
+    await this.#turn.run(() => this.#parts.detach(containerId, signal), signal);
     await this.#options.bridge.detach(containerId, signal);
   }
 
@@ -222,11 +226,7 @@ export class NodeNetworks {
     this.#stopRepairs();
     this.#stopWatch();
     this.#survey.stop();
-    await this.#turn.run(async () => {
-      for (const part of [...this.#parts].reverse()) await part.stop(options, signal);
-      this.#parts = [];
-      this.#self = undefined;
-    }, signal);
+    await this.#turn.run(() => this.#parts.stop(options, signal), signal);
     if (options.remove) await this.#forget(signal);
     await this.#file.flush();
     await this.#options.bridge.stop(options, signal);
@@ -245,11 +245,11 @@ export class NodeNetworks {
   /** Those that its cluster needs. */
   ownPorts(imagePort: number): readonly OwnPort[] {
     if (!this.isInCluster()) return [];
-    return ownPorts({ listeners: [this.#listenAddr], dataPathPort: this.#self?.dataPathPort ?? 0, imagePort });
+    return ownPorts({ listeners: [this.#listenAddr], dataPathPort: this.#parts.self?.dataPathPort ?? 0, imagePort });
   }
 
-  onLeave(listener: (signal: AbortSignal) => Promise<void>): void {
-    this.#onLeave = listener;
+  listen(listener: ClusterListener): void {
+    this.#listener = listener;
   }
 
   hasLeader(): boolean {
@@ -278,19 +278,19 @@ export class NodeNetworks {
 
   /** Waits for no table: parts that are made later take it up. */
   resumeGuest(wiring: Wiring, signal: AbortSignal): Promise<void> {
-    return this.#turn.run(() => this.#attachParts(wiring, signal), signal);
+    return this.#turn.run(() => this.#parts.attach(wiring, signal), signal);
   }
 
   resolverOf(containerId: string): Resolver | undefined {
-    const wiring = this.#wired.get(containerId);
-    return wiring && this.#parts.flatMap((part) => part.resolver?.(wiring) ?? [])[0];
+    const wiring = this.#parts.wired.get(containerId);
+    return wiring && this.#parts.all.flatMap((part) => part.resolver?.(wiring) ?? [])[0];
   }
 
   taskWires(containerId: string): TaskWires | undefined {
     const running = this.#running.get(containerId);
     if (running === undefined) return undefined;
     const bridged = this.#options.bridge.reservedFor(containerId) ?? { addresses: [], ports: [], gateway: "" };
-    const attachments = this.#wired.get(containerId)?.attachments ?? [];
+    const attachments = this.#parts.wired.get(containerId)?.attachments ?? [];
     const addresses = [bridged, ...attachments].flatMap((each) => each.addresses);
     return {
       ...running,
@@ -302,12 +302,12 @@ export class NodeNetworks {
   }
 
   async #forget(signal: AbortSignal): Promise<void> {
-    this.#wired.clear();
+    this.#parts.wired.clear();
     this.#running.clear();
     this.#nodeId = undefined;
     this.#table = new NetworkTableCopy();
     await this.#file.remove();
-    await this.#onLeave?.(signal);
+    await this.#listener?.onLeave(signal);
   }
 
   /** Whether the container has a namespace to be wired. */
@@ -315,11 +315,6 @@ export class NodeNetworks {
     const namespace = await this.#namespaceOf(network, signal);
     this.#running.set(containerId, { namespace, pid });
     return namespace === "own";
-  }
-
-  async #attachParts(wiring: Wiring, signal: AbortSignal): Promise<void> {
-    this.#wired.set(wiring.containerId, wiring);
-    for (const part of this.#parts) await part.attach(wiring, this.#table, signal);
   }
 
   #note(containerId: string, { networks, ports }: NetworkRequest): void {
@@ -361,14 +356,14 @@ export class NodeNetworks {
         if (entry === undefined) throw unknown(networkId);
         return { network: entry, addresses };
       });
-      await this.#attachParts({ containerId, taskId, pid, attachments, dnsServers }, signal);
+      await this.#parts.attach({ containerId, taskId, pid, attachments, dnsServers }, signal);
     }, signal);
   }
 
   /** A task may be told of before its networks are. */
   async #untilKnown(networkIds: readonly string[], signal: AbortSignal): Promise<void> {
     const missing = (): string | undefined => networkIds.find((id) => !this.#table.networks.has(id));
-    const isKnown = (): true | undefined => (missing() === undefined && this.#self !== undefined) || undefined;
+    const isKnown = (): true | undefined => (missing() === undefined && this.#parts.self !== undefined) || undefined;
     await this.#until(isKnown, "hearing of the task's networks from a manager", signal);
   }
 
@@ -389,45 +384,6 @@ export class NodeNetworks {
     } finally {
       this.#newer.delete(notice);
     }
-  }
-
-  async #follow(changes: TableChanges, signal: AbortSignal): Promise<boolean> {
-    const self = this.#nodeId === undefined ? undefined : this.#table.nodes.get(this.#nodeId);
-    if (self === undefined || self.dataPathAddr === "") return false;
-    const isNew = this.#self === undefined || !sameNode(this.#self, self);
-    if (isNew) await this.#unmake(signal);
-    let followed = true;
-    for (const part of isNew ? this.#make(self) : this.#parts) {
-      try {
-        if (isNew) await this.#begin(part, signal);
-        else await part.apply(this.#table, changes, signal);
-      } catch (error) {
-        signal.throwIfAborted();
-        followed = false;
-        this.#options.logger.error("part of the networks cannot follow the cluster; trying again soon", {
-          part: part.name,
-          error: errorText(error),
-        });
-      }
-    }
-    return followed;
-  }
-
-  /** What was made for what this node was until now. */
-  async #unmake(signal: AbortSignal): Promise<void> {
-    for (const part of [...this.#parts].reverse()) await part.stop({ remove: true }, signal);
-    this.#parts = [];
-  }
-
-  #make(self: NodeEntry): readonly NetworkPart[] {
-    this.#self = self;
-    this.#parts = this.#options.parts(self);
-    return this.#parts;
-  }
-
-  async #begin(part: NetworkPart, signal: AbortSignal): Promise<void> {
-    await part.start(this.#table, signal);
-    for (const wiring of this.#wired.values()) await part.attach(wiring, this.#table, signal);
   }
 
   #repairLater(): void {
@@ -451,9 +407,9 @@ export class NodeNetworks {
   /** Changes of the table have their turn between the parts. */
   async #repair(signal: AbortSignal): Promise<void> {
     const before = this.programPorts().join();
-    for (const part of this.#parts) {
+    for (const part of this.#parts.all) {
       const found = await this.#turn.run(
-        async () => (this.#parts.includes(part) ? part.repair(this.#table, signal) : []),
+        async () => (this.#parts.all.includes(part) ? part.repair(this.#table, signal) : []),
         signal,
       );
       this.#survey.noteRepairs(found);
@@ -465,14 +421,6 @@ export class NodeNetworks {
     }
     if (this.programPorts().join() !== before) await this.#tellPorts?.();
   }
-}
-
-function sameNode(a: NodeEntry, b: NodeEntry): boolean {
-  return (
-    a.dataPathAddr === b.dataPathAddr &&
-    a.dataPathPort === b.dataPathPort &&
-    a.ingressAddresses.join() === b.ingressAddresses.join()
-  );
 }
 
 function isHostPort(port: PortConfig): boolean {

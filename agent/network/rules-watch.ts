@@ -14,21 +14,21 @@ const WATCHED = [TABLES.v4, TABLES.v6, HOST_TABLE];
 export interface RulesWatchOptions {
   readonly worker: NetworkWorker;
   readonly clock: Clock;
-  /** Absent: those of the bridge and the mesh. */
+  /** That are there now. Absent: those of the bridge and the mesh, once they are seen. */
   readonly tables?: readonly TableName[];
   /** Puts them back. */
   readonly mend: () => Promise<void>;
 }
 
 /** Looks each second until the answer is called. What fails is found by the next round that compares everything. */
-export function watchRules({ clock, mend, tables = WATCHED, worker }: RulesWatchOptions): () => void {
-  let there = new Set<string>();
+export function watchRules({ clock, mend, tables, worker }: RulesWatchOptions): () => void {
+  let there = new Set(tables);
   let cancel = (): void => undefined;
   let ended = false;
   const look = async (): Promise<void> => {
-    const found = new Set<string>();
-    for (const table of tables) if (await isThere(worker, table)) found.add(`${table.family} ${table.table}`);
-    const isGone = [...there].some((name) => !found.has(name));
+    const found = new Set<TableName>();
+    for (const table of tables ?? WATCHED) if (await isThere(worker, table)) found.add(table);
+    const isGone = [...there].some((table) => !found.has(table));
     there = found;
     if (isGone && !ended) await mend();
   };

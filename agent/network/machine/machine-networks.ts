@@ -86,7 +86,10 @@ export class MachineNetworks implements EngineNetworks {
     }
     if (hadContainers || this.#catalog.list().length > 0)
       await this.#start().catch((error: unknown) => this.#warn(error));
-    this.#options.node.onLeave((until) => this.#holdings.leaveCluster(until));
+    this.#options.node.listen({
+      onTable: () => void this.#cluster.compare(signal).catch((error: unknown) => this.#warn(error)),
+      onLeave: (until) => this.#holdings.leaveCluster(until),
+    });
     void this.#keepChecking(signal);
   }
 

@@ -1,0 +1,91 @@
+// The parts of a node's networks together, and the containers that they have wired. They are made for what the table says of this node, and
+// anew when that changes. Who calls sees to it that one change is made at a time.
+
+import { errorText } from "../../proto/base/errors.ts";
+import type { Logger } from "../../proto/base/log.ts";
+import type { NodeEntry } from "../../proto/gen/networks.ts";
+import type { NetworkPart, NetworkTable, TableChanges, Wiring } from "./part.ts";
+
+export interface PartsOptions {
+  readonly make: (self: NodeEntry) => readonly NetworkPart[];
+  readonly table: () => NetworkTable;
+  readonly logger: Logger;
+}
+
+export class Parts {
+  /** By container. */
+  readonly wired: Map<string, Wiring> = new Map();
+  readonly #options: PartsOptions;
+  #self: NodeEntry | undefined;
+  #parts: readonly NetworkPart[] = [];
+
+  constructor(options: PartsOptions) {
+    this.#options = options;
+  }
+
+  get all(): readonly NetworkPart[] {
+    return this.#parts;
+  }
+
+  /** This node as the parts were made for; undefined: not yet. */
+  get self(): NodeEntry | undefined {
+    return this.#self;
+  }
+
+  async attach(wiring: Wiring, signal: AbortSignal): Promise<void> {
+    this.wired.set(wiring.containerId, wiring);
+    for (const part of this.#parts) await part.attach(wiring, this.#options.table(), signal);
+  }
+
+  async detach(containerId: string, signal: AbortSignal): Promise<void> {
+    if (!this.wired.delete(containerId)) return;
+    for (const part of this.#parts.toReversed()) await part.detach(containerId, signal);
+  }
+
+  async stop(options: { readonly remove: boolean }, signal: AbortSignal): Promise<void> {
+    for (const part of this.#parts.toReversed()) await part.stop(options, signal);
+    this.#parts = [];
+    this.#self = undefined;
+  }
+
+  /** The answer: whether kernel and names are as the table says now. */
+  async follow(self: NodeEntry | undefined, changes: TableChanges, signal: AbortSignal): Promise<boolean> {
+    if (self === undefined || self.dataPathAddr === "") return false;
+    const isNew = this.#self === undefined || !sameNode(this.#self, self);
+    if (isNew) await this.stop({ remove: true }, signal);
+    let followed = true;
+    for (const part of isNew ? this.#make(self) : this.#parts) {
+      try {
+        if (isNew) await this.#begin(part, signal);
+        else await part.apply(this.#options.table(), changes, signal);
+      } catch (error) {
+        signal.throwIfAborted();
+        followed = false;
+        this.#options.logger.error("part of the networks cannot follow the cluster; trying again soon", {
+          part: part.name,
+          error: errorText(error),
+        });
+      }
+    }
+    return followed;
+  }
+
+  #make(self: NodeEntry): readonly NetworkPart[] {
+    this.#self = self;
+    this.#parts = this.#options.make(self);
+    return this.#parts;
+  }
+
+  async #begin(part: NetworkPart, signal: AbortSignal): Promise<void> {
+    await part.start(this.#options.table(), signal);
+    for (const wiring of this.wired.values()) await part.attach(wiring, this.#options.table(), signal);
+  }
+}
+
+function sameNode(a: NodeEntry, b: NodeEntry): boolean {
+  return (
+    a.dataPathAddr === b.dataPathAddr &&
+    a.dataPathPort === b.dataPathPort &&
+    a.ingressAddresses.join() === b.ingressAddresses.join()
+  );
+}

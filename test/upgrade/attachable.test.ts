@@ -1,0 +1,28 @@
+// People's containers on an attachable network, beside managers and nodes of a release that knows none.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { DEMO } from "../cluster/support/eyes.ts";
+import { Wired, hostnameIn } from "../cluster/support/wired.ts";
+import { MixedLab } from "./support/mixed-lab.ts";
+
+const mixed = await MixedLab.open({ name: "attach", release: "74fe8e6", managers: 1, workers: 1 });
+const { lab } = mixed;
+
+test("its manager serves this command's network verbs, and refuses a container with the reason", async () => {
+  await lab.run("network", "create", "--attachable", "app");
+  assert.equal(await lab.run("network", "ls", "-f", "type=custom", "--format", "{{.Name}}"), "app\n");
+  await mixed.replace("w1", "current");
+  await assert.rejects(new Wired(lab, "w1").run("early", { on: { app: {} } }), /does not know this call/);
+  await mixed.replace("w1", "earlier");
+});
+
+test("a task on its worker and a container on a newer node find each other", async () => {
+  await mixed.upgrade("m1");
+  await lab.create("web", "--network", "app", "--hostname", "web", "--constraint", "node.role==worker", DEMO);
+  await lab.untilRunning("web", 1);
+  const manager = new Wired(lab, "m1");
+  await manager.run("tool", { on: { app: {} } });
+  await manager.reaches("tool", { web: "web" });
+  assert.equal(hostnameIn(await lab.run("exec", "web.1", "wget", "-qO-", "http://tool/")), "tool");
+});
