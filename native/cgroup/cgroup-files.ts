@@ -32,6 +32,15 @@ export function writeControl(dir: string, file: string, value: string): void {
     // "r+": the file is the kernel's and must be there; opening it to create would hide a missing controller.
     writeFileSync(join(dir, file), value, { flag: "r+" });
   } catch (error) {
+    if (file.startsWith("cpuset.") && ["ERANGE", "EINVAL", "EACCES"].includes(errnoOf(error) ?? "")) {
+      const what = file === "cpuset.cpus" ? "CPUs" : "memory nodes";
+      const available = readControl(dir, `../${file}.effective`) ?? readControl(dir, `../${file}`);
+      throw new SwarmError(
+        "InvalidArgument",
+        `Requested ${what} are not available - requested ${value}, available: ${available}`,
+        { cause: error },
+      );
+    }
     throw refused(dir, `writing ${JSON.stringify(value)} to ${file}`, error);
   }
 }

@@ -1,6 +1,6 @@
 /* tsswarm-shim PLAN: makes the container the plan describes, holds it, records how it ended. Says on standard output
  * "R PID SHIM_PID" once it is made, or "E sentence". The first process only forks: the shim is nobody's child.
- * tsswarm-shim view-running NAMESPACE, view-stopped PLAN: see view.h. Says "ok" and waits to be killed, or a sentence. */
+ * tsswarm-shim view-running NAMESPACE, view-stopped PLAN: see view.h. Says "ok" and waits, or says a sentence. */
 #define _GNU_SOURCE
 #include <errno.h>
 #include <fcntl.h>
@@ -110,7 +110,8 @@ static int show_files(bool running, const char *path) {
     prctl(PR_SET_DUMPABLE, 0);
     prctl(PR_SET_NAME, "tsswarm-view");
     umask(022);
-    bool failed = running ? view_running(path, &err) < 0 : load_plan(&plan, path, &err) < 0 || view_stopped(&plan, &err) < 0;
+    bool failed =
+        running ? view_running(path, &err) < 0 : load_plan(&plan, path, &err) < 0 || view_stopped(&plan, &err) < 0;
     /* Nobody hears it when the daemon died before its death could be asked for. */
     if (dprintf(1, "%s\n", failed ? err.text : "ok") < 0 || failed)
         return 1;

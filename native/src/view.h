@@ -1,5 +1,5 @@
 /* A container's files for the daemon to read and write, whether or not it runs. The process that shows them does
- * nothing else: its root is the container's with volumes and binds, its working directory the same without any mount. */
+ * nothing else: its root is the container's with volumes and binds, its working directory the same without mounts. */
 #ifndef TSSWARM_VIEW_H
 #define TSSWARM_VIEW_H
 

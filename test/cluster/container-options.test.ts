@@ -81,6 +81,7 @@ test("limits change while it runs, and stats and top tell of it", async () => {
     PidsLimit: -1,
     CpuQuota: 70_000,
   });
+  assert.match(await api.refusal(`POST /containers/${id}/update`, { CpusetCpus: "8000" }), /CPUs are not available/);
   const quota = existsSync("/sys/fs/cgroup/cgroup.controllers") ? "cpu.max" : "cpu*/cpu.cfs_quota_us";
   assert.match(
     await scripts.exec(id, `grep Cpus_allowed_list /proc/1/status; cat /sys/fs/cgroup/${quota}`),

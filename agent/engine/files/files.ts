@@ -12,6 +12,7 @@ import { whileRead, whileSent } from "./patience.ts";
 import { Roots } from "./roots.ts";
 
 const PATH_BYTES_MAX = 4095;
+const STEP_BYTES = 512 * 1024;
 
 export interface PutOptions {
   /** Of a directory that exists. */
@@ -75,7 +76,7 @@ export class ContainerFiles {
     await using root = await this.#roots.open(container, signal);
     await using job = this.#workers.run("unpack", { root: root.whole, path, user, keepsKinds });
     await job.next().catch(failed);
-    for await (const piece of decompress(whileSent(tar, this.#clock, signal))) {
+    for await (const piece of joined(decompress(whileSent(tar, this.#clock, signal)))) {
       signal.throwIfAborted();
       await job.next(piece).catch(failed);
     }
@@ -122,6 +123,20 @@ export class ContainerFiles {
       if (isPaused) await ifItRuns(container.unpause());
     }
   }
+}
+
+/** Each piece costs a way to the Worker and back, and sockets give short ones. */
+async function* joined(pieces: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+  const waiting: Uint8Array[] = [];
+  let bytes = 0;
+  for await (const piece of pieces) {
+    waiting.push(piece);
+    bytes += piece.length;
+    if (bytes < STEP_BYTES) continue;
+    bytes = 0;
+    yield Buffer.concat(waiting.splice(0));
+  }
+  if (bytes > 0) yield Buffer.concat(waiting);
 }
 
 async function* ofLayer<T>(

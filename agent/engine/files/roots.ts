@@ -43,7 +43,14 @@ export class Roots {
         await shared.view.close();
       };
       const { bare, whole } = shared.view;
-      return { bare, whole, [Symbol.asyncDispose]: () => this.#lock.run(id, leave).finally(() => held.release()) };
+      const close = async (): Promise<void> => {
+        try {
+          await this.#lock.run(id, leave);
+        } finally {
+          await held.release();
+        }
+      };
+      return { bare, whole, [Symbol.asyncDispose]: close };
     } catch (error) {
       await held.release();
       throw error;

@@ -5,6 +5,7 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "nod
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
+import { usageV1 } from "../../../native/cgroup/cgroup-usage.ts";
 import { openCgroups } from "../../../native/cgroup/cgroup.ts";
 import { parseCgroupMounts } from "../../../native/cgroup/cgroup-layout.ts";
 import type { CgroupLayout } from "../../../native/cgroup/cgroup-types.ts";
@@ -195,6 +196,16 @@ test("usage is read from the files of v2", (t) => {
     disks: [{ major: 8, minor: 16, readBytes: 10, writtenBytes: 20, reads: 1, writes: 2 }],
     pids: { current: 3, limit: 0 },
   });
+});
+
+test("reads and writes of disks are read from the files of v1", (t) => {
+  const fake = fakeV2(t);
+  fake.group("/disks", {
+    "blkio.throttle.io_service_bytes_recursive": "8:16 Read 10\n8:16 Write 20\n8:16 Total 30\nTotal 30",
+    "blkio.throttle.io_serviced_recursive": "8:16 Read 1\n8:16 Write 2\nTotal 3",
+  });
+  const { disks } = usageV1(new Map([["blkio", `${fake.layout.v2}/disks`]]));
+  assert.deepEqual(disks, [{ major: 8, minor: 16, readBytes: 10, writtenBytes: 20, reads: 1, writes: 2 }]);
 });
 
 test("a group that cannot be frozen within the bound is thawed and the caller told", async (t) => {
