@@ -143,7 +143,7 @@ test("a v1 group that is refused a limit is gone from every hierarchy", { skip: 
   const { driver, path } = parent(t);
   assert.throws(
     () => driver.create(`${path}/a`, { cpu: { cpus: "4000" } }),
-    (error) => isSwarmError(error, "FailedPrecondition") && error.message.includes("cpuset.cpus"),
+    (error) => isSwarmError(error, "InvalidArgument") && error.message.includes("requested 4000"),
   );
   assert.equal(driver.find(`${path}/a`), undefined);
 });
