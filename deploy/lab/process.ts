@@ -88,7 +88,8 @@ export async function powerOff(lab: Lab, node: string): Promise<void> {
     return [...own, ...(group?.procs() ?? []).filter((pid) => isRunning(pid))];
   }, node);
   await letGoPins(runDir);
-  await letGoVolumes(join(stateDir, "volumes"));
+  await letGoMounts(runDir);
+  await letGoMounts(join(stateDir, "volumes"));
 }
 
 /** Lets go of the network namespaces that a daemon has pinned below its folder: they would outlive its machine's power. */
@@ -104,7 +105,7 @@ async function letGoPins(folder: string): Promise<void> {
 }
 
 /** A machine without power has nothing mounted, and what its volumes were mounted from is not the lab's to remove. */
-async function letGoVolumes(folder: string): Promise<void> {
+async function letGoMounts(folder: string): Promise<void> {
   const tool = new VolumeTool({ clock: systemClock });
   for (const path of mountPoints(folder, "")) await tool.unmount(path, AbortSignal.timeout(UNMOUNT_MS_MAX));
 }

@@ -3,9 +3,10 @@
 
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
-import { readFileSync, statSync, writeFileSync } from "node:fs";
+import { mkdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { labDir, placesOf } from "../../deploy/lab/lab.ts";
+import { mountMemory } from "../../native/index.ts";
 import type { WholeTask } from "../../proto/model/objects.ts";
 import { TaskState } from "../../proto/model/task-state.ts";
 import { ApiClient } from "../support/api-client.ts";
@@ -177,4 +178,15 @@ test("a sealed backup brings its secrets back with its passphrase; a plain one n
   await lab.run(...restore, file("phrase", "\uFEFFopen sesame\r\n"));
   await lab.create("again", "--constraint", "node.role==manager", ...QUICK, "--secret", "db", DEMO);
   assert.equal(password(await running("again")), "hush-2");
+});
+
+test("what a daemon left mounted that was killed while it made a container goes with the next one, or with the power", async () => {
+  const left = `${placesOf(lab.lab.name, "w1").runDir}/s/files-left`;
+  for (const next of [() => lab.start("w1"), () => lab.powerOff("w1")]) {
+    await lab.kill("w1");
+    mkdirSync(left, { recursive: true });
+    mountMemory(left);
+    await next();
+    await eventually(() => (readFileSync("/proc/self/mountinfo", "utf8").includes(left) ? undefined : true));
+  }
 });
