@@ -1,0 +1,95 @@
+// The verbs of containers as a person types them, on a real daemon: streams, terminals, signals, exit statuses, files.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { BIN_DIR } from "../../deploy/lab/process.ts";
+import { openTestLab } from "./support/test-lab.ts";
+
+const lab = await openTestLab({ name: "verbs", workers: 0 });
+const env = {
+  PATH: `${BIN_DIR}:${process.env["PATH"] ?? ""}`,
+  DEMO: "tsswarm/demo:1",
+  DOCKER_HOST: "unix:///dev/null",
+};
+
+/** The lines that a script prints; it must succeed. */
+async function typed(script: string): Promise<readonly string[]> {
+  const ran = await lab.on("m1", ["bash", "-ec", `cd ${lab.scratch}\n${script}`], { env });
+  assert.equal(ran.code, 0, ran.stdout + ran.stderr);
+  return ran.stdout.trimEnd().split(/\r?\n/);
+}
+
+test("run ends as its program does, or says by 125, 126 and 127 why none ran", async () => {
+  const said = await typed(`
+    tsswarm run --rm $DEMO sh -c 'echo out; echo err >&2; exit 7' || echo $?
+    tsswarm run --rm --pull never absent || echo $?
+    tsswarm run --rm $DEMO /etc || echo $?
+    tsswarm run --rm $DEMO nope || echo $?
+    tsswarm run --rm --init $DEMO sh -c 'kill -9 $$' || echo $?
+    tsswarm ps -aq`);
+  assert.deepEqual(said, ["out", "7", "125", "126", "127", "137"]);
+});
+
+test("input and output go through whole, also to a slow reader and from a writer that is not heard out", async () => {
+  const said = await typed(`
+    head -c 20000000 /dev/zero | tsswarm run --rm -i $DEMO cat | (sleep 1; wc -c)
+    yes | tsswarm run --rm -i $DEMO head -n 1`);
+  assert.deepEqual(said, ["20000000", "y"]);
+});
+
+test("a signal to the command is the container's", async () => {
+  const said = await typed(`
+    mkfifo ready
+    tsswarm run --rm $DEMO sh -c 'trap "exit 9" TERM; echo; sleep 100 & wait' > ready &
+    read < ready; kill $!; wait $! || echo $?`);
+  assert.deepEqual(said, ["9"]);
+});
+
+test("a terminal has our size, and ctrl-p ctrl-q leaves the container running", async () => {
+  const said = await typed(`
+    touch screen
+    (for _ in $(seq 300); do grep -q 111 screen && break; sleep 0.1; done; printf '\\020\\021') |
+      script -qec 'stty rows 33 cols 111; tsswarm run -it --name tty $DEMO sh -c "stty size; sleep 100"' /dev/null > screen
+    head -n 1 screen
+    tsswarm inspect -f '{{.State.Status}}' tty
+    tsswarm rm -f tty`);
+  assert.deepEqual(said, ["33 111", "running", "tty"]);
+});
+
+test("files go in and out, outlive a stop, and become an image", async () => {
+  const said = await typed(`
+    mkdir in; echo hello > in/a
+    tsswarm create --name box --cidfile id $DEMO sh -c 'cat /in/a >> /in/b' > /dev/null
+    tsswarm cp in box:/
+    tsswarm start -a box; tsswarm start -a $(cat id)
+    tsswarm cp box:/in out; cat out/b
+    tsswarm cp box:/ root; cat root/in/a
+    tsswarm diff box
+    tsswarm export box | tar -xO in/a
+    tsswarm commit -c 'CMD ["cat", "/in/a"]' box kept:1 > /dev/null
+    tsswarm run --rm kept:1`);
+  assert.deepEqual(said, ["hello", "hello", "hello", "A /in", "A /in/a", "A /in/b", "hello", "hello"]);
+});
+
+test("a running container is looked at, changed and stopped", async () => {
+  const said = await typed(`
+    tsswarm run -d --name a -p 127.0.0.1:8080:80 $DEMO sh -c 'echo up; exec sleep 100' > /dev/null
+    tsswarm rename a web; tsswarm port web; tsswarm update -m 64m --memory-swap 64m web
+    tsswarm stats --no-stream --format '{{.MemUsage}}' | cut -d' ' -f3
+    tsswarm top web | grep -o 'sleep 100'
+    echo in | tsswarm exec -i web sh -c 'cat; exit 3' || echo $?
+    tsswarm stop -t 0 web; tsswarm wait web; tsswarm logs web
+    tsswarm events --since 1h --until 0s -f container=web -f event=die --format '{{.Actor.Attributes.exitCode}}'`);
+  assert.deepEqual(said, [
+    "80/tcp -> 127.0.0.1:8080",
+    "web",
+    "64MiB",
+    "sleep 100",
+    "in",
+    "3",
+    "web",
+    "137",
+    "up",
+    "137",
+  ]);
+});
