@@ -140,6 +140,13 @@ const LAYERS: readonly Layer[] = [
     forbidden: [CLOCK, RANDOM],
   },
   {
+    name: "agent/build",
+    files: /^agent\/build\//,
+    may: /^(agent\/(container|engine|image|network|volume)\/|native\/index\.ts$|proto\/)/,
+    packages: /^node:/,
+    forbidden: [CLOCK, RANDOM],
+  },
+  {
     name: "agent/engine",
     files: /^agent\/engine\//,
     may: /^(agent\/(container|image|network|volume)\/|native\/index\.ts$|proto\/)/,
