@@ -15,7 +15,7 @@ import { compareText } from "../text.ts";
 import type { Draft } from "./draft.ts";
 import { belongsTo } from "./members.ts";
 import { type Ordered, inOrder, runsOnce } from "./order.ts";
-import { type ServiceChange, changeOf, differencesOf, withForceUpdate } from "./service-change.ts";
+import { type ServiceChange, changeOf, differencesOf } from "./service-change.ts";
 import { resolved } from "./write-service.ts";
 
 const kind = StepKind.SERVICE;
@@ -85,7 +85,8 @@ function withReruns(draft: Draft, changes: readonly ServiceChange[]): readonly S
     return preDeploy || action !== Action.KEEP || !hasCompleted(draft, before);
   };
   const judged = changes.toReversed().map((asked) => {
-    const spec = withForceUpdate(asked.spec, asked.spec.task.forceUpdate + 1);
+    const { task } = asked.spec;
+    const spec = { ...asked.spec, task: { ...task, forceUpdate: task.forceUpdate + 1 } };
     const differences = [...asked.differences, "the job runs again"];
     const change = isDue(asked) ? { ...asked, spec, action: Action.UPDATE, differences } : asked;
     if (change.action !== Action.KEEP) for (const name of change.after) awaited.add(name);

@@ -1,6 +1,7 @@
 // What a deploy means for one service of its file: whether it is new, another, or the same as the one that runs.
 
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
+import { DEFAULTS } from "../../../proto/model/defaults.ts";
 import { FILE_NOUNS } from "../../../proto/model/files.ts";
 import type { WholeService, WholeServiceSpec } from "../../../proto/model/objects.ts";
 import { modeOf } from "../../../proto/model/service-mode.ts";
@@ -36,7 +37,7 @@ export function changeOf(draft: Draft, asked: Ordered): ServiceChange {
   checkExternal(view, meant);
   if (before !== undefined) checkSuccessor(before.spec, { spec: meant, stack });
   const pinned = withKeptDigest(meant, { before: before?.spec, isResolved: true });
-  const spec = withForceUpdate(pinned, before?.spec.task.forceUpdate ?? 0);
+  const spec = before === undefined ? pinned : inTheWordsOf(pinned, before);
   const stored = resolved(view, spec);
   draft.warnings.push(...warningsOf(view, stored).map((warning) => `service ${spec.name}: ${warning}`));
   const change = { ...asked, spec, before, differences: [] };
@@ -47,6 +48,30 @@ export function changeOf(draft: Draft, asked: Ordered): ServiceChange {
   return { ...change, action: Action.UPDATE, differences: ["its unfinished update goes on"] };
 }
 
+/** A default that one spells out and the other leaves unsaid is no difference, nor is an earlier `update --force`. */
+function inTheWordsOf(spec: WholeServiceSpec, { spec: before }: WholeService): WholeServiceSpec {
+  const alike = <T extends object>(
+    asked: T,
+    { had, defaults }: { readonly had: T; readonly defaults: Partial<T> },
+  ): T =>
+    (Object.keys(defaults) as (keyof T)[])
+      .filter((key) => (asked[key] ?? defaults[key]) === (had[key] ?? defaults[key]))
+      .reduce((part, key) => ({ ...part, [key]: had[key] }), asked);
+  const defaults = { parallelism: DEFAULTS.updateParallelism, monitorMs: DEFAULTS.updateMonitorMs };
+  const { container, restart, forceUpdate } = before.task;
+  return {
+    ...spec,
+    update: alike(spec.update, { had: before.update, defaults }),
+    rollback: alike(spec.rollback, { had: before.rollback, defaults }),
+    task: {
+      ...spec.task,
+      forceUpdate,
+      container: alike(spec.task.container, { had: container, defaults: { stopGraceMs: DEFAULTS.stopGraceMs } }),
+      restart: alike(spec.task.restart, { had: restart, defaults: { delayMs: DEFAULTS.restartDelayMs } }),
+    },
+  };
+}
+
 function isHalfUpdated(view: ReadTx, { id, specVersion, updateStatus }: WholeService): boolean {
   if (!isUnderWay(updateStatus)) return isPaused(updateStatus);
   return view.tasks.byService(id).some((task) => wantsToRun(task.desiredState) && task.specVersion !== specVersion);
@@ -54,10 +79,6 @@ function isHalfUpdated(view: ReadTx, { id, specVersion, updateStatus }: WholeSer
 
 export function differencesOf(view: ReadTx, before: WholeService, spec: WholeServiceSpec): readonly string[] {
   return specDifferences(withNetworkNames(view, before.spec), withNetworkNames(view, spec));
-}
-
-export function withForceUpdate(spec: WholeServiceSpec, forceUpdate: number): WholeServiceSpec {
-  return { ...spec, task: { ...spec.task, forceUpdate } };
 }
 
 function checkSuccessor(

@@ -12,6 +12,7 @@ import { StackCluster } from "../../support/stack-cluster.ts";
 
 interface Asked {
   readonly image?: string;
+  readonly delayMs?: number;
   readonly port?: number;
   readonly after?: string;
   readonly condition?: StackDependency_Condition;
@@ -34,7 +35,7 @@ function service(name: string, asked: Asked = {}): StackService {
       update: { failureAction },
       endpoint: { ports: some(asked.port, (publishedPort) => ({ publishedPort, targetPort: 80 })) },
       task: {
-        restart: { condition: restart },
+        restart: { condition: restart, delayMs: asked.delayMs },
         networks: some(asked.network, (target) => ({ target })),
         container: {
           image,
@@ -102,7 +103,7 @@ test("services that only bear the stack's label are taken over, and pruned only 
     );
   cluster.fake.settle();
   const before = cluster.running();
-  const { steps } = await cluster.send(stack(service("a")), { dryRun: true, prune: true });
+  const { steps } = await cluster.send(stack(service("a", { delayMs: 5_000 })), { dryRun: true, prune: true });
   assert.deepEqual(
     steps.map(({ action }) => action),
     [Action.KEEP, Action.REMOVE],
