@@ -204,7 +204,9 @@ async function followNetworks(
   const guests: GuestLink = {
     find: async (ref, until) => (await client.findAttachable({ sessionId, ref }, bounded(until))).network,
     attach: async (asked, until) => (await client.attachContainer({ sessionId, ...asked }, bounded(until))).addresses,
-    detach: async (id, until) => void (await client.detachContainer({ sessionId, id }, bounded(until))),
+    detach: async (id, until) => {
+      await client.detachContainer({ sessionId, id }, bounded(until));
+    },
   };
   // Nothing new is followed: what was confirmed stays so.
   follower.connect(withdraw, () => acknowledge(0), guests);
