@@ -64,6 +64,7 @@ test("the command makes a network with addresses of one's own, of both families"
   assert.equal(await here.sh("fixed", "cat /sys/class/net/eth0/address"), fixed.MacAddress);
   await assert.rejects(here.run("same", { on: { own: fixed } }), /Address already in use: container fixed/);
   await assert.rejects(here.run("more", { on: { own: {} } }), /no available IPv4 addresses/);
+  await assert.rejects(here.run("lost", { on: { nowhere: {} } }), /400 .*network nowhere not found/);
   const uplink = { Config: [{ Subnet: lab.address("w1").replace(/\d+$/, "0/25") }] };
   assert.match(await api.refusal("POST /networks/create", { Name: "lan", IPAM: uplink }), /^403 .*Pool overlaps/);
   assert.match(await api.refusal("POST /networks/create", { Name: "own" }), /^409 /);

@@ -42,6 +42,7 @@ export class Catalog {
   readonly #networks = new Map<string, MachineNetwork>();
   /** One change at a time. */
   readonly #turn = new Slots(1);
+  #hasStaleRules = false;
 
   constructor(options: CatalogOptions) {
     this.#options = options;
@@ -148,6 +149,8 @@ export class Catalog {
     const { firewall, logger, members, veths } = this.#options;
     return this.#turn.run(async () => {
       const networks = this.custom();
+      if (this.#hasStaleRules) await firewall.write(networks);
+      this.#hasStaleRules = false;
       if (!(await firewall.isIntact())) {
         logger.warn("somebody else changed the rules of this machine's networks; they are made again");
         await firewall.write(networks);
@@ -189,8 +192,9 @@ export class Catalog {
     return { ...wish, id: Buffer.from(random.bytes(32)).toString("hex"), createdAtMs: clock.now(), ipam };
   }
 
+  /** Its rules lead nowhere, and go with the next check: removing many networks writes the table once. */
   async #unmake(network: MachineNetwork): Promise<void> {
     await this.#bridges.remove(entryOf(network));
-    await this.#options.firewall.write(this.custom());
+    this.#hasStaleRules = true;
   }
 }

@@ -3,7 +3,7 @@
 
 import { expressions, ipv4, nftables, statements, u16be } from "../../../native/index.ts";
 import { PROTOCOL_NUMBER } from "../../../proto/model/port.ts";
-import { type Message, PRIORITY, SOURCE, type TableRule } from "../rule-parts.ts";
+import { type Message, PRIORITY, SOURCE, type TableRule, dropTable } from "../rule-parts.ts";
 
 export const NAMES_TABLE: Parameters<typeof nftables.addTable>[0] = {
   family: nftables.FAMILY.IPV4,
@@ -61,13 +61,12 @@ export function udpPortOf(comments: readonly (string | undefined)[]): number | u
   return ports[0] === undefined ? undefined : Number(ports[0]);
 }
 
-/** The whole table, made anew whatever there was; for one transaction. */
-export function nameMessages(ports: DnsPorts): readonly Message[] {
+/** The whole table, for one transaction. `isNew`: there are no rules to take away, for which the kernel would make the caller wait. */
+export function nameMessages(ports: DnsPorts, isNew: boolean): readonly Message[] {
   const chain = (name: Chain): Parameters<typeof nftables.addRule>[0] => ({ ...NAMES_TABLE, chain: name });
   const { OUTPUT } = nftables.HOOK;
   return [
-    nftables.addTable(NAMES_TABLE),
-    nftables.deleteTable(NAMES_TABLE),
+    ...(isNew ? [] : dropTable(NAMES_TABLE)),
     nftables.addTable(NAMES_TABLE),
     nftables.addBaseChain(chain("output"), { type: "nat", hook: OUTPUT, priority: PRIORITY.DSTNAT }),
     nftables.addBaseChain(chain("errors"), { type: "filter", hook: OUTPUT, priority: PRIORITY.FILTER }),

@@ -75,7 +75,8 @@ export class Resolvers {
       return;
     }
     // What was asked while no daemon ran is asked again, and the kernel leads it to where it did before.
-    const udpPort = udpPortOf(await this.#comments(pid));
+    const comments = await this.#comments(pid);
+    const udpPort = udpPortOf(comments);
     const opened = await this.#options.worker.openSockets({ pid, address: DNS_ADDRESS, udpPort });
     const turns = new Turns(this.#options.random);
     const server = new DnsServer({
@@ -87,7 +88,7 @@ export class Resolvers {
     });
     const served: Served = { resolver, server, ports: { udp: opened.udpPort, tcp: opened.tcpPort } };
     this.#served.set(containerId, served);
-    await this.#redirect(served);
+    await this.#redirect(served, comments.length === 0);
   }
 
   close(containerId: string): void {
@@ -161,8 +162,8 @@ export class Resolvers {
     }
   }
 
-  async #redirect({ ports, resolver }: Served): Promise<void> {
-    const messages = nftables.batch(nameMessages(ports));
+  async #redirect({ ports, resolver }: Served, isNew = false): Promise<void> {
+    const messages = nftables.batch(nameMessages(ports, isNew));
     await this.#options.worker.run([{ protocol: "nftables", pid: resolver.pid, messages }]);
   }
 

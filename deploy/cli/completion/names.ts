@@ -47,8 +47,8 @@ const KINDS: Readonly<Record<string, Ask>> = {
     return nodes.map(({ description }) => description?.hostname);
   },
   network: async (context, signal) => {
-    const { networks } = await gather((await context.control()).listNetworks(ALL, { signal }));
-    return networks.map(({ spec }) => spec?.name);
+    const listing = (await context.engine()).call<readonly { readonly Name: string }[]>("GET /networks");
+    return (await abortable(listing, signal)).map(({ Name }) => Name);
   },
   secret: fileNames(FileKind.SECRET),
   config: fileNames(FileKind.CONFIG),

@@ -19,7 +19,9 @@ export function networkPath(ref: string): `/networks/${string}` {
 /** Undefined: the daemon is of a version that has no such API, and so no networks or containers of its own. */
 export async function engineIfAny(context: Context): Promise<EngineClient | undefined> {
   try {
-    return await context.engine();
+    const engine = await context.engine();
+    await engine.call("HEAD /_ping");
+    return engine;
   } catch (error) {
     if (!isSwarmError(error)) throw error;
     return undefined;

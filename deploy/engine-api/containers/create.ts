@@ -1,7 +1,7 @@
 // POST /containers/create: completes what the body says with what the machine knows, and hands it to the engine.
 
 import { MASKED_PATHS, READ_ONLY_PATHS } from "../../../agent/index.ts";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import { type ContainerConfig, NetworkPlace, type PublishedPort } from "../../../proto/gen/containers.ts";
 import { architectureOf } from "../../../proto/model/architecture.ts";
 import { portKey } from "../../docker/container/host-config.ts";
@@ -20,7 +20,11 @@ export const create: Route = async (request, { machine }) => {
   const { container } = creation.config;
   const warnings = [...creation.warnings, ...pathWarnings(body.object("HostConfig"))];
   await checkPlatform(machine, { image: container.image, platform: query.string("platform") });
-  const network = await networkOf(creation, machine, signal);
+  const network = await networkOf(creation, machine, signal).catch((error: unknown) => {
+    // Clients take 404 for a missing image, and would pull it.
+    const isMissing = isSwarmError(error, "NotFound") && error.message.startsWith("network ");
+    throw isMissing ? new SwarmError("InvalidArgument", error.message, { cause: error }) : error;
+  });
   if (network.ports.length < creation.config.ports.length)
     warnings.push(`Published ports are discarded when using ${network.networkMode} network mode`);
   const hosts = await withGateway(container.hosts, machine);
