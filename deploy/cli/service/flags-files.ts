@@ -3,7 +3,7 @@
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { FileReference } from "../../../proto/gen/specs.ts";
 import { type FileNoun, targetPath } from "../../../proto/model/files.ts";
-import { csvFields } from "./csv.ts";
+import { csvFields } from "../../../proto/base/csv.ts";
 import type { ListFlag } from "./list-flags.ts";
 
 export function fileFlag(noun: FileNoun): ListFlag<FileReference> {

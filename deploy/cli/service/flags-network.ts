@@ -5,7 +5,7 @@ import { EndpointSpec_Mode, NetworkAttachmentConfig } from "../../../proto/gen/s
 import type { WholeServiceSpec } from "../../../proto/model/objects.ts";
 import { gather } from "../../../proto/rpc/pages.ts";
 import type { Context } from "../context.ts";
-import { csvFields } from "./csv.ts";
+import { csvFields } from "../../../proto/base/csv.ts";
 import type { Flag, Given } from "./flags.ts";
 import type { ListFlag } from "./list-flags.ts";
 

@@ -3,7 +3,7 @@
 import { parseBytes } from "../../../proto/base/units.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { Mount, Mount_Type } from "../../../proto/gen/specs.ts";
-import { csvFields } from "./csv.ts";
+import { csvFields } from "../../../proto/base/csv.ts";
 
 type Draft = { -readonly [K in keyof Mount]: Mount[K] };
 

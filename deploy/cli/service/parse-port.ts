@@ -3,7 +3,7 @@
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { PortConfig, PortConfig_Protocol, PortConfig_PublishMode } from "../../../proto/gen/specs.ts";
 import { protocolName } from "../../../proto/model/port.ts";
-import { csvFields } from "./csv.ts";
+import { csvFields } from "../../../proto/base/csv.ts";
 
 /**
  * One flag can name ranges, so there may be several ports: `8000-8003:80-83` in pairs, `8000-8003:80` all to the same. Throws

@@ -4,6 +4,7 @@
 import { closeSync, openSync, readSync } from "node:fs";
 import type { Readable } from "node:stream";
 import { SwarmError, errorText } from "../../../proto/base/errors.ts";
+import { asUtf8 } from "../../../proto/base/saved-text.ts";
 import { printBytes } from "../../../proto/base/units.ts";
 import type { Files } from "../../compose/reading.ts";
 import { linesOf } from "../text.ts";
@@ -53,9 +54,4 @@ function readStart(path: string): Buffer {
   } finally {
     if (descriptor !== undefined) closeSync(descriptor);
   }
-}
-
-function asUtf8(bytes: Buffer): Buffer {
-  const encoding = { fffe: "utf-16le", feff: "utf-16be" }[bytes.toString("hex", 0, 2)];
-  return encoding === undefined ? bytes : Buffer.from(new TextDecoder(encoding).decode(bytes));
 }

@@ -2,7 +2,7 @@
 
 import { isIP } from "node:net";
 import { labelsOf } from "../../options.ts";
-import { csvFields } from "../../service/csv.ts";
+import { csvFields } from "../../../../proto/base/csv.ts";
 import { integer, invalid } from "./field.ts";
 
 export interface NetworkFlags {

@@ -1,7 +1,7 @@
 // Comma-separated KEY=VALUE fields of --mount and --publish; a field with a comma in it stands in double quotes, and a quote within
 // those is written twice.
 
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError } from "./errors.ts";
 
 export interface CsvField {
   readonly key: string;

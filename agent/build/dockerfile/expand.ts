@@ -1,0 +1,156 @@
+// Fills in variables and takes quotes and escapes away, as BuildKit does. A value is never read a second time.
+
+import { isSwarmError } from "../../../proto/base/errors.ts";
+import { quoted, refusal, shortened } from "./refusal.ts";
+import { aroundMatches, trimmed } from "./trim.ts";
+import type { Scope } from "./types.ts";
+
+/** Characters that variables may add to one text: twice what Linux passes to a program as one variable. */
+const ADDED_MAX = 262_144;
+/** So many comparisons of a pattern count as one character added. */
+const COMPARISONS_PER_CHARACTER = 8;
+const DEPTH_MAX = 50;
+const NAME = /\p{Nd}+|[@*#?$!-]|[\p{L}\p{Nd}_]+/uy;
+const SIGN = /##?|%%?|\/\/?|:?./suy;
+const ORDINARY = /.[^$"'\\`/}]*/sy;
+
+/** `isQuoted`: its spaces divide no words. */
+type Take = (text: string, isQuoted: boolean) => void;
+
+/** Throws InvalidArgument, as the two below do. */
+export function expandWord(text: string, scope: Scope): string {
+  return gathered((take) => new Expansion(text, scope, true).run(take));
+}
+
+/** Divided at the spaces outside quotes, those in values too. No word is empty. */
+export function expandWords(text: string, scope: Scope): string[] {
+  const words: string[] = [];
+  new Expansion(text, scope, true).run((piece, isQuoted) => {
+    for (const [at, part] of (isQuoted ? [piece] : piece.split(/\s+/)).entries())
+      words.push(at === 0 ? (words.pop() ?? "") + part : part);
+  });
+  return words.filter((word) => word !== "");
+}
+
+/** Quotes are ordinary characters there. */
+export function expandHeredoc(text: string, scope: Scope): string {
+  return gathered((take) => new Expansion(text, { ...scope, escape: "\\" }, false).run(take));
+}
+
+function gathered(read: (take: Take) => void): string {
+  let all = "";
+  read((text) => {
+    all += text;
+  });
+  return all;
+}
+
+class Expansion {
+  readonly #text: string;
+  readonly #scope: Scope;
+  readonly #hasQuotes: boolean;
+  #at = 0;
+  #added = 0;
+  #depth = 0;
+
+  constructor(text: string, scope: Scope, hasQuotes: boolean) {
+    this.#text = text;
+    this.#scope = scope;
+    this.#hasQuotes = hasQuotes;
+  }
+
+  run(take: Take): void {
+    try {
+      this.#until("", take, false);
+    } catch (error) {
+      throw isSwarmError(error) ? refusal(`failed to process ${quoted(this.#text)}: ${error.message}`) : error;
+    }
+  }
+
+  /** An empty `stop` is the end of the text. */
+  #until(stop: string, take: Take, keepsEscapes: boolean): void {
+    while (!this.#skips(stop)) {
+      if (this.#skips("")) throw refusal(`syntax error: missing '${stop}'`);
+      if (this.#skips("$")) take(this.#variable(), false);
+      else if (this.#skips(this.#scope.escape)) take((keepsEscapes ? "\\" : "") + this.#read(/./suy), true);
+      else if (this.#hasQuotes && this.#skips("'")) take(this.#singleQuoted(), true);
+      else if (this.#hasQuotes && this.#skips('"')) take(this.#doubleQuoted(), true);
+      else take(this.#read(ORDINARY), false);
+    }
+  }
+
+  #singleQuoted(): string {
+    const text = this.#read(/[^']*/y);
+    if (!this.#skips("'")) throw refusal("unexpected end of statement while looking for matching single-quote");
+    return text;
+  }
+
+  #doubleQuoted(): string {
+    const { escape } = this.#scope;
+    let text = "";
+    while (!this.#skips('"')) {
+      if (this.#skips("")) throw refusal("unexpected end of statement while looking for matching double-quote");
+      if (this.#skips("$")) text += this.#variable();
+      else if (this.#skips(escape)) text += ['"', "$", escape].find((char) => this.#skips(char)) ?? escape;
+      else text += this.#read(ORDINARY);
+    }
+    return text;
+  }
+
+  #variable(): string {
+    const isBraced = this.#skips("{");
+    const name = this.#read(NAME);
+    if (isBraced && this.#skips("")) throw refusal("syntax error: missing '}'");
+    if (isBraced && name === "") throw refusal("syntax error: bad substitution");
+    if (name === "") return "$";
+    const value = this.#scope.variables.get(name);
+    this.#add(value?.length ?? 0);
+    if (!isBraced || this.#skips("}")) return value ?? "";
+    const sign = this.#read(SIGN);
+    if (/^[#%/]/.test(sign)) return this.#matched({ sign, value: value ?? "" });
+    if (!/[-+?]$/.test(sign)) throw refusal(`unsupported modifier (${sign}) in substitution`);
+    const word = this.#operand("}", false);
+    const isMissing = value === undefined || (value === "" && sign.startsWith(":"));
+    if (sign.endsWith("+")) return isMissing ? "" : word;
+    if (!isMissing) return value;
+    if (sign.endsWith("-")) return word;
+    throw refusal(shortened(`${name}: ${word || `is not allowed to be ${value === undefined ? "unset" : "empty"}`}`));
+  }
+
+  #matched({ sign, value }: { readonly sign: string; readonly value: string }): string {
+    const replaces = sign.startsWith("/");
+    const pattern = this.#operand(replaces ? "/" : "}", true);
+    this.#add((pattern.length * value.length) / COMPARISONS_PER_CHARACTER);
+    if (!replaces) return trimmed({ value, pattern }, sign);
+    const replacement = this.#operand("}", true);
+    const parts = aroundMatches({ value, pattern }, sign === "//");
+    this.#add((parts.length - 1) * replacement.length);
+    return parts.join(replacement);
+  }
+
+  #operand(stop: string, keepsEscapes: boolean): string {
+    if (++this.#depth > DEPTH_MAX) throw refusal(`variables are nested more than ${DEPTH_MAX} deep`);
+    const word = gathered((take) => this.#until(stop, take, keepsEscapes));
+    this.#depth--;
+    return word;
+  }
+
+  #add(characters: number): void {
+    this.#added += characters;
+    if (this.#added > ADDED_MAX)
+      throw refusal(`it is too long with its variables filled in (${ADDED_MAX} characters at most)`);
+  }
+
+  #skips(char: string): boolean {
+    if (this.#text.charAt(this.#at) !== char) return false;
+    this.#at += char.length;
+    return true;
+  }
+
+  #read(sticky: RegExp): string {
+    sticky.lastIndex = this.#at;
+    const text = sticky.exec(this.#text)?.[0] ?? "";
+    this.#at += text.length;
+    return text;
+  }
+}

@@ -1,0 +1,39 @@
+// HEALTHCHECK as an image keeps it.
+
+import { parseDuration } from "../../../proto/base/units.ts";
+import type { ImageHealthcheck } from "../../image/image-config.ts";
+import { readFlags } from "./flags.ts";
+import { quoted, refusal } from "./refusal.ts";
+import type { Statement } from "./statement.ts";
+
+const FIELDS = {
+  interval: "Interval",
+  timeout: "Timeout",
+  "start-period": "StartPeriod",
+  "start-interval": "StartInterval",
+  retries: "Retries",
+};
+
+export function healthcheckOf({ args: [written = "", ...command], flags, isJson }: Statement): ImageHealthcheck {
+  const type = written.toUpperCase();
+  if (type === "") throw refusal("HEALTHCHECK requires at least one argument");
+  if (type === "NONE") {
+    if (command.length > 0) throw refusal("HEALTHCHECK NONE takes no arguments");
+    return { Test: ["NONE"] };
+  }
+  const given = readFlags(flags, Object.keys(FIELDS));
+  const options = Object.entries(FIELDS).flatMap(([flag, field]) => {
+    const text = given.text(flag) || "0";
+    const value = flag === "retries" ? retries(text) : parseDuration(text) * 1_000_000;
+    return value === 0 ? [] : [[field, value] as const];
+  });
+  if (type !== "CMD") throw refusal(`Unknown type ${quoted(type)} in HEALTHCHECK (try CMD)`);
+  if (command.length === 0) throw refusal("Missing command after HEALTHCHECK CMD");
+  return { Test: [isJson ? "CMD" : "CMD-SHELL", ...command], ...Object.fromEntries(options) };
+}
+
+function retries(text: string): number {
+  if (!/^\d{1,9}$/.test(text))
+    throw refusal(`--retries must be a whole number that is not negative, not ${quoted(text)}`);
+  return Number(text);
+}

@@ -1,0 +1,43 @@
+// Here-documents: which ones an instruction opens, and their lines.
+
+import { quoted, refusal } from "./refusal.ts";
+import type { Statement } from "./statement.ts";
+import type { Heredoc } from "./types.ts";
+import { quotedWords } from "./words.ts";
+
+export interface Opening {
+  readonly name: string;
+  readonly expands: boolean;
+  readonly dropsTabs: boolean;
+  /** Where it stands in the statement's `rest`. */
+  readonly start: number;
+  readonly end: number;
+}
+
+export function openingsOf({ keyword, isJson, rest }: Statement): readonly Opening[] {
+  if (isJson || !["RUN", "COPY", "ADD"].includes(keyword) || !rest.includes("<<")) return [];
+  const words = [...quotedWords(rest, "\\")];
+  // There `<<` shifts bits.
+  let isInArithmetic = false;
+  return words.flatMap((word, index) => {
+    const opens = word.written.lastIndexOf("((") - word.written.lastIndexOf("))");
+    const sign = isInArithmetic ? undefined : /^\d*<<-?/.exec(word.written)?.[0];
+    if (opens !== 0 && !/["']/.test(word.written)) isInArithmetic = opens > 0;
+    const last = word.written === sign ? words[index + 1] : word;
+    if (sign === undefined || last === undefined) return [];
+    const name = last === word ? word.bare.slice(sign.length) : last.bare;
+    if (name === "" || name.includes("<")) return [];
+    const end = last.start + last.written.length;
+    return [{ name, expands: last.bare === last.written, dropsTabs: sign.endsWith("-"), start: word.start, end }];
+  });
+}
+
+export function readHeredoc({ name, expands, dropsTabs }: Opening, nextLine: () => string | undefined): Heredoc {
+  let content = "";
+  for (let written = nextLine(); written !== undefined; written = nextLine()) {
+    const line = dropsTabs ? written.replace(/^\t+/, "") : written;
+    if (line === name) return { name, content, expands };
+    content += `${line}\n`;
+  }
+  throw refusal(`unterminated heredoc: no line has ${quoted(name)} and nothing else`);
+}

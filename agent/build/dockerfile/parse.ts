@@ -1,0 +1,57 @@
+// Reads a Dockerfile into stages, by BuildKit's rules. Fills in no variables and knows no images.
+
+import { BuildError } from "../error.ts";
+import { readFlags } from "./flags.ts";
+import { instructionOf } from "./instruction.ts";
+import { LinesError, atLines, quoted, refusal } from "./refusal.ts";
+import { type PlacedStatement, type Syntax, readSyntax } from "./syntax.ts";
+import type { Dockerfile, Instruction, InstructionOf, Stage } from "./types.ts";
+
+type OpenStage = Stage & { readonly instructions: Instruction[] };
+
+/** Throws InvalidArgument; a BuildError where lines are to blame. */
+export function parseDockerfile(bytes: Uint8Array, name: string): Dockerfile {
+  try {
+    return inStages(readSyntax(bytes));
+  } catch (error) {
+    if (!(error instanceof LinesError)) throw error;
+    const { lines, message } = error;
+    throw new BuildError(refusal(`dockerfile parse error on line ${lines.first}: ${message}`), { name, bytes, lines });
+  }
+}
+
+/** One that stands alone, such as a trigger of ONBUILD. Throws InvalidArgument. */
+export function parseInstruction(text: string): Instruction {
+  const [statement, ...more] = readSyntax(Buffer.from(text)).statements;
+  if (statement === undefined || more.length > 0) throw refusal(`${quoted(text)} is not a single instruction`);
+  return instructionOf(statement);
+}
+
+function inStages({ escape, warnings, statements }: Syntax): Dockerfile {
+  const args: InstructionOf<"ARG">[] = [];
+  const stages: OpenStage[] = [];
+  const add = (instruction: Instruction): void => {
+    const stage = stages.at(-1);
+    if (stage !== undefined) stage.instructions.push(instruction);
+    else if (instruction.kind === "ARG") args.push(instruction);
+    else throw refusal(`no build stage in current context: ${instruction.kind} needs a FROM before it`);
+  };
+  for (const statement of statements) {
+    atLines(statement.lines, () => {
+      if (statement.keyword === "FROM") stages.push(stageOf(statement));
+      else add(instructionOf(statement));
+    });
+  }
+  if (stages.length === 0) throw refusal("dockerfile contains no stages to build: it has no FROM");
+  return { escape, args, stages, warnings };
+}
+
+function stageOf({ args, flags, text, lines }: PlacedStatement): OpenStage {
+  const platform = readFlags(flags, ["platform"]).text("platform");
+  const [base = "", as = "", name = ""] = args;
+  if (args.length !== 1 && (args.length !== 3 || as.toUpperCase() !== "AS"))
+    throw refusal("FROM requires either one or three arguments");
+  if (name !== "" && !/^[a-z][\w.-]*$/i.test(name))
+    throw refusal(`invalid name for build stage: ${quoted(name)}, name can't start with a number or contain symbols`);
+  return { text, lines, base, name: name.toLowerCase(), platform, instructions: [] };
+}

@@ -1,0 +1,56 @@
+// Matches wildcards without backtracking: the time is at most that of the pattern's length times the text's. Knows no notation.
+
+import { never } from "../base/assert.ts";
+
+export type Piece =
+  | { readonly kind: "text"; readonly text: string }
+  | { readonly kind: "one"; readonly takes: (codePoint: number) => boolean }
+  /** Each may be empty: any text; text without a slash; text that ends in a slash. */
+  | { readonly kind: "any" | "name" | "folders" };
+
+/** All places, rising, at which a match that begins at `from` can end. */
+export function matchEnds(pieces: readonly Piece[], text: string, from = 0): readonly number[] {
+  let places: readonly number[] = [from];
+  for (const piece of pieces) {
+    places = after(piece, text, places);
+    if (places.length === 0) break;
+  }
+  return places;
+}
+
+/** In UTF-16 units, of the character at a place. */
+export function widthAt(text: string, at: number): number {
+  return (text.codePointAt(at) ?? 0) > 0xffff ? 2 : 1;
+}
+
+function after(piece: Piece, text: string, places: readonly number[]): readonly number[] {
+  switch (piece.kind) {
+    case "text":
+      return places.filter((at) => text.startsWith(piece.text, at)).map((at) => at + piece.text.length);
+    case "one":
+      return places
+        .filter((at) => at < text.length && piece.takes(text.codePointAt(at) ?? 0))
+        .map((at) => at + widthAt(text, at));
+    case "any":
+    case "name":
+    case "folders":
+      return afterStar(piece.kind, text, places);
+    default:
+      return never(piece);
+  }
+}
+
+function afterStar(kind: "any" | "name" | "folders", text: string, places: readonly number[]): readonly number[] {
+  const ends: number[] = [];
+  let next = 0;
+  let isReached = false;
+  for (let at = places[0] ?? 0; at <= text.length; at += widthAt(text, at)) {
+    if (at === places[next]) {
+      next++;
+      isReached = true;
+    } else if (kind === "folders") isReached = text[at - 1] === "/";
+    else if (kind === "name" && text[at - 1] === "/") isReached = false;
+    if (isReached) ends.push(at);
+  }
+  return ends;
+}
