@@ -50,6 +50,13 @@ const LAYERS: readonly Layer[] = [
     packages: /^(@grpc\/grpc-js|node:)/,
     forbidden: [CLOCK, RANDOM],
   },
+  {
+    name: "proto/buildkit",
+    files: /^proto\/buildkit\//,
+    may: /^proto\/(gen|base)\//,
+    packages: /^node:/,
+    forbidden: [CLOCK, RANDOM],
+  },
   { name: "native", files: /^native\//, may: /^proto\/base\//, packages: /^(koffi|node:)/, forbidden: [RANDOM] },
   { name: "manager/raft (raft-ts)", files: /^manager\/raft\//, may: NONE, packages: NONE, forbidden: PURE },
   {

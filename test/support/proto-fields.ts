@@ -14,7 +14,7 @@ export interface ProtoField {
 
 /** By message. */
 export function protoFields(): ReadonlyMap<string, readonly ProtoField[]> {
-  const files = readdirSync(DIR).filter((name) => name.endsWith(".proto"));
+  const files = readdirSync(DIR).filter((name) => name.endsWith(".proto") && name !== "buildkit.proto");
   const messages = new Map<string, ProtoField[]>();
   for (const file of files) readMessages(readFileSync(new URL(file, DIR), "utf8"), messages);
   return messages;

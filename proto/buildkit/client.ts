@@ -1,0 +1,85 @@
+// The calling end of gRPC on a connection that is open already.
+
+import { type ClientHttp2Session, type IncomingHttpHeaders, connect } from "node:http2";
+import type { Duplex } from "node:stream";
+import { errorText } from "../base/errors.ts";
+import { HTTP2_OPTIONS, type Messages, WINDOW_BYTES, decoded, messagesOn, only } from "./messages.ts";
+import { type Metadata, headersOf } from "./metadata.ts";
+import type { Method } from "./methods.ts";
+import { GrpcError, STATUS, failureOf } from "./status.ts";
+
+export interface CallOptions {
+  readonly signal: AbortSignal;
+  readonly metadata?: Metadata;
+}
+
+/** Reading throws a GrpcError, or the signal's reason. Disposing cancels it where it has not ended. */
+export interface ClientCall<Request, Response> extends Messages<Response, Request>, Disposable {
+  /** No more requests. */
+  end(): void;
+}
+
+export class GrpcClient {
+  readonly #session: ClientHttp2Session;
+  readonly closed: Promise<void>;
+
+  constructor(socket: Duplex) {
+    const session = connect("http://localhost", { ...HTTP2_OPTIONS, createConnection: () => socket });
+    // Each call learns of it.
+    session.on("error", () => undefined);
+    session.once("connect", () => session.destroyed || session.setLocalWindowSize(WINDOW_BYTES));
+    this.closed = new Promise((resolve) => session.once("close", resolve));
+    this.#session = session;
+  }
+
+  close(): void {
+    this.#session.destroy();
+  }
+
+  unary<A, B>(method: Method<A, B>, request: NoInfer<A>, options: CallOptions): Promise<B> {
+    return only(this.stream(method, request, options));
+  }
+
+  /** One request, many responses. */
+  async *stream<A, B>(method: Method<A, B>, request: NoInfer<A>, options: CallOptions): AsyncGenerator<B> {
+    using call = this.open(method, options);
+    await call.send(request);
+    call.end();
+    yield* call;
+  }
+
+  open<A, B>(method: Method<A, B>, { signal, metadata = {} }: CallOptions): ClientCall<A, B> {
+    signal.throwIfAborted();
+    if (this.#session.closed || this.#session.destroyed) throw broken("it was closed");
+    const headers = { ":method": "POST", ":path": method.path, "content-type": "application/grpc", te: "trailers" };
+    // Closing a stream would first end its requests in good order, as if they were complete.
+    const cancel = new AbortController();
+    const stream = this.#session.request(
+      { ...headers, ...headersOf(metadata) },
+      { signal: AbortSignal.any([signal, cancel.signal]) },
+    );
+    let trailers: IncomingHttpHeaders = {};
+    // A call that fails at once has its status in the only header.
+    for (const event of ["response", "trailers"]) stream.once(event, (last: IncomingHttpHeaders) => (trailers = last));
+    async function* responses(): AsyncGenerator<B> {
+      try {
+        yield* decoded(stream, method.response);
+      } catch (error) {
+        signal.throwIfAborted();
+        if (error instanceof GrpcError) throw error;
+        if ((trailers["grpc-status"] ?? "0") === "0") throw broken(errorText(error));
+      }
+      const failure = failureOf(trailers);
+      if (failure !== undefined) throw failure;
+    }
+    return {
+      ...messagesOn(stream, responses(), method.request),
+      end: () => stream.end(),
+      [Symbol.dispose]: () => cancel.abort(),
+    };
+  }
+}
+
+function broken(why: string): GrpcError {
+  return new GrpcError(STATUS.unavailable, `the build's connection failed: ${why}`);
+}

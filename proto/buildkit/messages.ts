@@ -1,0 +1,95 @@
+// gRPC's messages on one HTTP/2 stream, for both its ends. The gRPC library is of no use for builds: it cannot be the client on a
+// connection that the other side has opened.
+
+import type { Http2Stream, SessionOptions } from "node:http2";
+import { GrpcError, STATUS } from "./status.ts";
+
+const MESSAGE_BYTES_MAX = 16 * 1024 * 1024;
+const PREFIX_BYTES = 5;
+
+/** What may be under way unread, on a stream and on a connection. */
+export const WINDOW_BYTES = 1_048_576;
+
+/** Each line of a .dockerignore is a header of its own. */
+export const HTTP2_OPTIONS: SessionOptions = {
+  maxHeaderListPairs: 65_536,
+  maxSendHeaderBlockLength: 4 * 1024 * 1024,
+  maxSessionMemory: 128,
+  settings: { initialWindowSize: WINDOW_BYTES, maxConcurrentStreams: 1_024, maxHeaderListSize: 4 * 1024 * 1024 },
+};
+
+export interface Codec<T> {
+  encode(message: NoInfer<T>): { finish(): Uint8Array };
+  decode(bytes: Uint8Array): T;
+}
+
+/** A loop over it that is left early leaves the rest for the next. */
+export interface Messages<In, Out> extends AsyncIterable<In> {
+  /** Settles when there is room for more. What is sent after the call has ended is dropped. */
+  send(message: Out): Promise<void>;
+}
+
+export function messagesOn<In, Out>(
+  stream: Http2Stream,
+  incoming: AsyncIterator<In>,
+  codec: Codec<Out>,
+): Messages<In, Out> {
+  let room: PromiseWithResolvers<void> | undefined;
+  const wake = (): void => {
+    room?.resolve();
+    room = undefined;
+  };
+  // The reader learns of errors.
+  for (const event of ["drain", "close", "aborted", "error"]) stream.on(event, wake);
+  return {
+    [Symbol.asyncIterator]: () => ({ next: () => incoming.next() }),
+    async send(message) {
+      if (!stream.writable || stream.write(framed(codec.encode(message).finish()))) return;
+      room ??= Promise.withResolvers();
+      await room.promise;
+    },
+  };
+}
+
+function framed(message: Uint8Array): Buffer {
+  const bytes = Buffer.allocUnsafe(PREFIX_BYTES + message.length);
+  bytes[0] = 0;
+  bytes.writeUInt32BE(message.length, 1);
+  bytes.set(message, PREFIX_BYTES);
+  return bytes;
+}
+
+export async function* decoded<T>(pieces: AsyncIterable<Buffer>, codec: Codec<T>): AsyncGenerator<T> {
+  let held: Buffer[] = [];
+  let heldBytes = 0;
+  let wantedBytes = PREFIX_BYTES;
+  for await (const piece of pieces) {
+    held.push(piece);
+    heldBytes += piece.length;
+    if (heldBytes < wantedBytes) continue;
+    let bytes = heldBytes === piece.length ? piece : Buffer.concat(held);
+    for (wantedBytes = sizeOf(bytes); wantedBytes <= bytes.length; wantedBytes = sizeOf(bytes)) {
+      yield codec.decode(bytes.subarray(PREFIX_BYTES, wantedBytes));
+      bytes = bytes.subarray(wantedBytes);
+    }
+    held = [bytes];
+    heldBytes = bytes.length;
+  }
+  if (heldBytes > 0) throw new GrpcError(STATUS.unavailable, "the connection ended in the middle of a message");
+}
+
+function sizeOf(bytes: Buffer): number {
+  if (bytes.length < PREFIX_BYTES) return PREFIX_BYTES;
+  if (bytes[0] !== 0) throw new GrpcError(STATUS.unimplemented, "compressed messages are not supported");
+  const sizeBytes = bytes.readUInt32BE(1);
+  if (sizeBytes > MESSAGE_BYTES_MAX) throw new GrpcError(STATUS.exhausted, "a message is larger than 16 MiB");
+  return PREFIX_BYTES + sizeBytes;
+}
+
+/** Reads to the end, where one message is due. */
+export async function only<T>(messages: AsyncIterable<T>): Promise<T> {
+  let last: T | undefined;
+  for await (const message of messages) last = message;
+  if (last === undefined) throw new GrpcError(STATUS.unknown, "a call ended without its message");
+  return last;
+}

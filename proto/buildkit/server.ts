@@ -1,0 +1,75 @@
+// The answering end of gRPC on a connection that is open already.
+
+import { type OutgoingHttpHeaders, type ServerHttp2Stream, performServerHandshake } from "node:http2";
+import type { Duplex } from "node:stream";
+import { AssertionError } from "../base/assert.ts";
+import { SwarmError } from "../base/errors.ts";
+import { HTTP2_OPTIONS, type Messages, WINDOW_BYTES, decoded, messagesOn, only } from "./messages.ts";
+import { valuesIn } from "./metadata.ts";
+import type { Method } from "./methods.ts";
+import { GrpcError, STATUS, trailersOf } from "./status.ts";
+
+export interface Asked {
+  /** Aborts when the caller cancels or goes, and when the call is over. */
+  readonly signal: AbortSignal;
+  metadata(key: string): string[];
+}
+
+export interface ServerCall<Request, Response> extends Messages<Request, Response>, Asked {}
+
+export interface Handler {
+  readonly path: string;
+  run(stream: ServerHttp2Stream, asked: Asked): Promise<void>;
+}
+
+/** The call ends when `run` does, with what it throws as its status. */
+export function streaming<A, B>(method: Method<A, B>, run: (call: ServerCall<A, B>) => Promise<void>): Handler {
+  return {
+    path: method.path,
+    run(stream, asked) {
+      const requests = decoded(stream.iterator({ destroyOnReturn: false }), method.request);
+      return run({ ...asked, ...messagesOn(stream, requests, method.response) });
+    },
+  };
+}
+
+export function unary<A, B>(
+  method: Method<A, B>,
+  answer: (request: A, asked: Asked) => NoInfer<B> | Promise<NoInfer<B>>,
+): Handler {
+  return streaming(method, async (call) => call.send(await answer(await only(call), call)));
+}
+
+/** Settles when the connection has closed. */
+export function serveGrpc(socket: Duplex, handlers: readonly Handler[]): Promise<void> {
+  const session = performServerHandshake(socket, HTTP2_OPTIONS);
+  // It closes, and with it its calls.
+  session.on("error", () => undefined);
+  session.once("connect", () => session.destroyed || session.setLocalWindowSize(WINDOW_BYTES));
+  session.on("stream", (stream: ServerHttp2Stream, _headers: unknown, _flags: number, raw: string[]) => {
+    stream.on("error", () => undefined);
+    void serveCall(stream, raw, handlers);
+  });
+  return new Promise((resolve) => session.once("close", resolve));
+}
+
+/** Rejects only for a failed assertion. */
+async function serveCall(stream: ServerHttp2Stream, raw: string[], handlers: readonly Handler[]): Promise<void> {
+  const over = new AbortController();
+  for (const event of ["aborted", "close"])
+    stream.once(event, () => over.abort(new SwarmError("Cancelled", "context canceled")));
+  let trailers: OutgoingHttpHeaders = { "grpc-status": 0 };
+  stream.once("wantTrailers", () => stream.sendTrailers(trailers));
+  try {
+    stream.respond({ "content-type": "application/grpc" }, { waitForTrailers: true });
+    const [path = ""] = valuesIn(raw, ":path");
+    const handler = handlers.find((one) => one.path === path);
+    if (handler === undefined) throw new GrpcError(STATUS.unimplemented, `tsswarm does not serve the call ${path}`);
+    await handler.run(stream, { signal: over.signal, metadata: (key) => valuesIn(raw, key) });
+  } catch (error) {
+    if (error instanceof AssertionError) throw error;
+    trailers = trailersOf(error);
+  }
+  // A stream stays until all that came on it is read.
+  stream.end().removeAllListeners("readable").resume();
+}

@@ -1,0 +1,88 @@
+// How a call ends: gRPC's status in the trailers, with the lines of the Dockerfile that are to blame.
+
+import type { IncomingHttpHeaders, OutgoingHttpHeaders } from "node:http2";
+import { unescape } from "node:querystring";
+import { SwarmError, errorText } from "../base/errors.ts";
+import { Failure } from "../gen/buildkit.ts";
+
+export const STATUS = { cancelled: 1, unknown: 2, notFound: 5, exhausted: 8, unimplemented: 12, unavailable: 14 };
+
+const SOURCE_TYPE = "github.com/moby/buildkit/errdefs.Source+json";
+/** Node takes no header above 64 KiB. */
+const DETAILS_LENGTH_MAX = 60_000;
+const MESSAGE_LENGTH_MAX = 4_000;
+/** Clients show no more around the lines to blame. */
+const NEAR_LINES = 5;
+
+/** Lines count from 1. Of `text`, only the lines near them cross the wire; those before are empty. */
+export interface Excerpt {
+  readonly name: string;
+  readonly text: string;
+  readonly firstLine: number;
+  readonly lastLine: number;
+}
+
+interface SourceJson {
+  readonly info: { readonly filename: string; readonly data: string };
+  readonly ranges: readonly Readonly<Record<"start" | "end", { readonly line: number }>>[];
+}
+
+export class GrpcError extends SwarmError {
+  readonly status: number;
+  readonly excerpt: Excerpt | undefined;
+
+  constructor(status: number, message: string, excerpt?: Excerpt) {
+    super(status === STATUS.unavailable ? "Unavailable" : "FailedPrecondition", message);
+    this.status = status;
+    this.excerpt = excerpt;
+  }
+}
+
+/** Other errors are "unknown", the one status whose name clients do not put before the message. */
+export function trailersOf(error: unknown): OutgoingHttpHeaders {
+  const { status: code, excerpt } = error instanceof GrpcError ? error : { status: STATUS.unknown };
+  const message = shortened(errorText(error)).toWellFormed();
+  const trailers = { "grpc-status": code, "grpc-message": encodeURIComponent(message) };
+  if (excerpt === undefined) return trailers;
+  const details = [{ typeUrl: SOURCE_TYPE, value: Buffer.from(JSON.stringify(sourceJson(excerpt))) }];
+  const packed = Buffer.from(Failure.encode({ code, message, details }).finish()).toString("base64");
+  return packed.length > DETAILS_LENGTH_MAX ? trailers : { ...trailers, "grpc-status-details-bin": packed };
+}
+
+/** The exit code stands at the end, after a command of any length. */
+function shortened(text: string): string {
+  const half = MESSAGE_LENGTH_MAX / 2;
+  return text.length <= MESSAGE_LENGTH_MAX ? text : `${text.slice(0, half)} ... ${text.slice(-half)}`;
+}
+
+export function nearLines({ text, firstLine, lastLine }: Excerpt): Buffer {
+  const lines = text.split("\n", lastLine + NEAR_LINES);
+  return Buffer.from(lines.fill("", 0, Math.max(0, firstLine - 1 - NEAR_LINES)).join("\n"));
+}
+
+function sourceJson(excerpt: Excerpt): SourceJson {
+  return {
+    info: { filename: excerpt.name, data: nearLines(excerpt).toString("base64") },
+    ranges: [{ start: { line: excerpt.firstLine }, end: { line: excerpt.lastLine } }],
+  };
+}
+
+/** Undefined where the call went well. */
+export function failureOf(trailers: IncomingHttpHeaders): GrpcError | undefined {
+  const { "grpc-status": status, "grpc-message": message = "", "grpc-status-details-bin": packed = "" } = trailers;
+  if (status === "0") return undefined;
+  if (status === undefined) return new GrpcError(STATUS.unavailable, "the build's connection was closed");
+  return new GrpcError(Number(status), unescape(String(message)), excerptIn(String(packed)));
+}
+
+function excerptIn(packed: string): Excerpt | undefined {
+  const detail = Failure.decode(Buffer.from(packed, "base64")).details.find(({ typeUrl }) => typeUrl === SOURCE_TYPE);
+  if (detail === undefined) return undefined;
+  const { info, ranges } = JSON.parse(Buffer.from(detail.value).toString()) as SourceJson;
+  return {
+    name: info.filename,
+    text: Buffer.from(info.data, "base64").toString(),
+    firstLine: ranges[0]?.start.line ?? 1,
+    lastLine: ranges.at(-1)?.end.line ?? 1,
+  };
+}
