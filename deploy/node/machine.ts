@@ -166,7 +166,7 @@ export async function openMachine(surroundings: Surroundings, signal: AbortSigna
     cgroupParent,
     compose: createCompose({
       defaultUlimits: options.defaultUlimits,
-      names: { dockerSocket: join(options.socket, "../docker.sock"), hostGateway: () => networks.hostGateway() },
+      names: { dockerSocket: options.api.sockets[0], hostGateway: () => networks.hostGateway() },
     }),
     hostname: nodeHostname,
     clock,
