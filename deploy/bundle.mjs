@@ -1,6 +1,8 @@
-// Makes dist/: what ships. Two programs and their Workers as ES modules that share chunks, the native binaries, koffi, the image of the
-// demo, and the terms of what others have written of it. What is bundled here is a devDependency: an installed package has no need of it.
+// Makes dist/: what ships. The daemon and the Workers as ES modules that share chunks, the command as one script with its compiled code,
+// the native binaries, koffi, the image of the demo, and the terms of what others have written of it. What is bundled here is a
+// devDependency: an installed package has no need of it.
 
+import { execFileSync } from "node:child_process";
 import { cpSync, mkdirSync, rmSync, renameSync, existsSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -24,31 +26,77 @@ function isRun(path) {
     : /\.(node|js|cjs)$|package\.json$|LICENSE/.test(path) && !path.endsWith("cnoke.cjs");
 }
 
+const COMMON = {
+  absWorkingDir: ROOT,
+  outdir: MADE,
+  bundle: true,
+  platform: "node",
+  target: "node24",
+  external: ["koffi"],
+  sourcemap: "linked",
+  sourcesContent: false,
+  legalComments: "none",
+  logLevel: "warning",
+};
+
+const SAMPLE = `version: "3.8"
+services:
+  web: # Some of what most files have.
+    image: web:\${TAG:-1}
+    command: serve --all
+    environment:
+      - A=1
+    ports: ["80:80"]
+    volumes: [data:/data]
+    deploy: { replicas: 2, update_config: { delay: 5s } }
+volumes:
+  data:
+`;
+
+/** Runs the command once, with a verb that needs no daemon, and keeps what V8 has compiled by then. */
+function compileCommand() {
+  const program = `
+    import { writeFileSync } from "node:fs";
+    import { runBundled } from ${JSON.stringify(import.meta.resolve("./cli/bundled.ts"))};
+    const compiled = await runBundled({ dirname: process.cwd(), url: import.meta.url });
+    writeFileSync("command.cache", compiled());`;
+  const words = ["tsswarm", "stack", "config", "-c", "-"];
+  execFileSync(process.execPath, ["--input-type=module", "--eval", program, "--", ...words], {
+    cwd: MADE,
+    env: {},
+    input: SAMPLE,
+  });
+}
+
 for (const left of [MADE, OLD]) rmSync(left, { recursive: true, force: true });
 await build({
-  absWorkingDir: ROOT,
+  ...COMMON,
   entryPoints: {
-    tsswarm: "deploy/cli/start.ts",
     tsswarmd: "deploy/node/main.ts",
     "files-worker": "native/files/files-worker.ts",
     "layer-worker": "native/archive/layer-worker.ts",
     "network-worker": "native/network/network-worker.ts",
   },
-  outdir: MADE,
-  bundle: true,
   splitting: true,
   format: "esm",
-  platform: "node",
-  target: "node24",
-  external: ["koffi"],
-  // Its build for Node loads more slowly, and prints what it reads when the user has LOG_STREAM or LOG_TOKENS set.
-  alias: { yaml: "./node_modules/yaml/browser/index.js" },
   banner: { js: REQUIRE },
-  sourcemap: "linked",
-  sourcesContent: false,
-  legalComments: "none",
-  logLevel: "warning",
 });
+await build({ ...COMMON, entryPoints: { tsswarm: "deploy/cli/start.ts" }, format: "esm" });
+await build({
+  ...COMMON,
+  entryPoints: { command: "deploy/cli/main.ts" },
+  format: "cjs",
+  // Its build for Node prints what it reads when the user has LOG_STREAM or LOG_TOKENS set.
+  alias: { yaml: "./node_modules/yaml/browser/index.js" },
+  banner: { js: '(function (require, tsswarmMeta) { "use strict"; const module = {};' },
+  footer: { js: "return module.exports; })" },
+  define: { "import.meta": "tsswarmMeta" },
+  supported: { "dynamic-import": false },
+  // All of it is read at every start.
+  minifyWhitespace: true,
+  lineLimit: 200,
+});
+compileCommand();
 mkdirSync(join(MADE, "node_modules"));
 for (const name of ["koffi", `@koromix/koffi-linux-${process.arch}`]) {
   cpSync(join(ROOT, "node_modules", name), join(MADE, "node_modules", name), { recursive: true, filter: isRun });

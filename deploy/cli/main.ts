@@ -108,11 +108,12 @@ process.stdout.on("error", (error: NodeJS.ErrnoException) => {
   process.exit(1);
 });
 
-try {
-  await run(withoutHelpWord(process.argv.slice(2)), interrupt.signal);
-} catch (error) {
-  process.exitCode = report(error);
-} finally {
-  process.removeListener("SIGINT", stop);
-  process.removeListener("SIGTERM", stop);
-}
+/** Not awaited here: the bundle is a script, which cannot wait at its top level. */
+export const ended: Promise<void> = run(withoutHelpWord(process.argv.slice(2)), interrupt.signal)
+  .catch((error: unknown) => {
+    process.exitCode = report(error);
+  })
+  .finally(() => {
+    process.removeListener("SIGINT", stop);
+    process.removeListener("SIGTERM", stop);
+  });

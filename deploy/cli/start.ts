@@ -1,8 +1,8 @@
-// Where the bundled command begins. Node keeps what it has compiled beside the bundle, from the first run of a verb on, and
-// later runs answer sooner; where that folder cannot be written they compile as before. It goes with the bundle.
+// Where the bundled command begins: with the code that V8 compiled of it when the bundle was made, so that it answers sooner.
+// Nothing is written at run time.
 
-import { enableCompileCache } from "node:module";
-import { join } from "node:path";
+import { runBundled } from "./bundled.ts";
 
-enableCompileCache(join(import.meta.dirname, "compile-cache"));
-await import("./main.ts");
+const { readFileSync } = process.getBuiltinModule("node:fs");
+
+await runBundled(import.meta, readFileSync(`${import.meta.dirname}/command.cache`));

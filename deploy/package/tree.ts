@@ -12,8 +12,8 @@ export const ROOT: string = fileURLToPath(new URL("../..", import.meta.url));
 const NODE = `node-linux-${process.arch}`;
 /** Where the unit in the sources expects the programs. */
 const UNIT_PROGRAMS = "/opt/tsswarm";
-/** For those who look for a mistake in the sources; what a run has left; and the terms, which have Node's with them here. */
-const NOT_SHIPPED = new RegExp(`\\.map$|/compile-cache$|/${TERMS_NAME}$`);
+/** For those who look for a mistake in the sources; and the terms, which have Node's with them here. */
+const NOT_SHIPPED = new RegExp(`\\.map$|/${TERMS_NAME}$`);
 
 /** Folders of the machine. */
 export interface Places {

@@ -52,8 +52,8 @@ const DURATION_UNITS_NS: Readonly<Record<string, number>> = {
   m: 60e9,
   h: 3600e9,
 };
-const DURATION_PART = /(\d+(?:\.\d*)?|\.\d+)(ns|us|µs|ms|s|m|h)/g;
-const DURATION = /^(?:(?:\d+(?:\.\d*)?|\.\d+)(?:ns|us|µs|ms|s|m|h))+$/;
+const DURATION_PART = /(\d+(?:\.\d*)?|\.\d+)(ns|us|\u00B5s|ms|s|m|h)/g;
+const DURATION = /^(?:(?:\d+(?:\.\d*)?|\.\d+)(?:ns|us|\u00B5s|ms|s|m|h))+$/;
 const DURATION_FORMS = "numbers with units h, m, s or ms, such as 10s, 1m30s or 500ms";
 
 /**

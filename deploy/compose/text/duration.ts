@@ -4,7 +4,7 @@
 import { printDuration } from "../../../proto/base/units.ts";
 
 const NS = { ns: 1, us: 1e3, µs: 1e3, μs: 1e3, ms: 1e6, s: 1e9, m: 60e9, h: 3_600e9, d: 86_400e9, w: 604_800e9 };
-const PART = /(\d+\.?\d*|\.\d+)([nuµμm]?s|[mhdw])/g;
+const PART = /(\d+\.?\d*|\.\d+)([nu\u00B5\u03BCm]?s|[mhdw])/g;
 
 /** Undefined for what is no duration. */
 export function durationNs(text: string): number | undefined {
