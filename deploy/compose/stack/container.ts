@@ -4,7 +4,7 @@
 import { capabilityName } from "../../../proto/base/capabilities.ts";
 import { ContainerSpec, HealthConfig } from "../../../proto/gen/specs.ts";
 import { DEFAULTS } from "../../../proto/model/defaults.ts";
-import { parseImageReference } from "../../../proto/model/image-reference.ts";
+import { familiarReference, parseImageReference } from "../../../proto/model/image-reference.ts";
 import { LOG_DRIVERS, LOG_OPTIONS } from "../../../proto/model/log-driver.ts";
 import { mapNamed, placeOf, refusal, sortedBy, within } from "../place.ts";
 import { durationMs } from "../text/duration.ts";
@@ -49,13 +49,13 @@ export function containerOf(key: string, service: Service, scope: Scope): Contai
   });
 }
 
+/** As the docker command sends it: "nginx:latest" for "docker.io/library/nginx". */
 function imageOf(key: string, service: Service): string {
   const { image = "" } = service;
-  within(placeOf(service, "image"), `invalid image reference for service ${key}`, () => {
+  return within(placeOf(service, "image"), `invalid image reference for service ${key}`, () => {
     if (image === "") throw refusal(undefined, "no image specified");
-    parseImageReference(image);
+    return familiarReference(parseImageReference(image));
   });
-  return image;
 }
 
 /** An empty entrypoint takes the image's away, so that the command is the program. `docker stack` knows that of [""] alone. */

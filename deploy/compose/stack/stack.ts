@@ -53,7 +53,7 @@ function serviceSpec(
   if (isJob) ignore(scope, deploy, { update_config: runsAgain, rollback_config: runsAgain });
   return make(ServiceSpec, {
     name: fullName(scope, key),
-    labels: { ...stackLabels(scope, deploy.labels), [IMAGE_LABEL]: container.image },
+    labels: { ...stackLabels(scope, deploy.labels), [IMAGE_LABEL]: service.image },
     mode,
     task: {
       container,

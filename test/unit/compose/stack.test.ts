@@ -12,7 +12,7 @@ const OURS = { "com.docker.stack.namespace": "shop" };
 test("a bare service has Docker's name, labels, network and alias", () => {
   const { labels, mode, task } = specOf(web());
   assert.deepEqual(labels, { ...OURS, "com.docker.stack.image": "nginx" });
-  assert.deepEqual(task.container.labels, OURS);
+  assert.deepEqual([task.container.image, task.container.labels], ["nginx:latest", OURS]);
   assert.deepEqual(mode, { $case: "replicated", value: { replicas: 1 } });
   assert.deepEqual(task.networks, [{ target: "shop_default", aliases: ["web"], addresses: [], driverOptions: {} }]);
   const networks = shop(web()).spec.networks.map((each) => [each.name, each.driver, each.labels]);
