@@ -143,7 +143,7 @@ export class Live {
   }
 
   publishNetwork(action: string, { name, networkId }: { readonly name: string; readonly networkId: string }): void {
-    const attributes = { container: this.#view().id, name };
+    const attributes = { container: this.#view().id, name, type: this.#parts.network.driverOf(networkId) ?? "" };
     this.#parts.events.publish({ type: "network", action, id: networkId, attributes });
   }
 

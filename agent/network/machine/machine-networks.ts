@@ -109,8 +109,16 @@ export class MachineNetworks implements EngineNetworks {
   }
 
   nameOf(networkId: string): string | undefined {
+    return this.#known(networkId)?.name;
+  }
+
+  driverOf(networkId: string): string | undefined {
+    return this.#known(networkId)?.driver;
+  }
+
+  #known(networkId: string): { readonly name: string; readonly driver: string } | undefined {
     const own = [BRIDGE, HOST, NONE].find(({ id }) => id === networkId) ?? this.#catalog.get(networkId);
-    return own?.spec.name ?? this.#options.node.networks.get(networkId)?.name;
+    return own?.spec ?? this.#options.node.networks.get(networkId);
   }
 
   async reserve({ containerId, network }: Omit<ContainerWires, "pid">, signal: AbortSignal): Promise<Reservation> {

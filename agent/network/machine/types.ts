@@ -42,6 +42,7 @@ export interface EngineNetworks {
   check(places: readonly NetworkPlace[], signal: AbortSignal): Promise<readonly NetworkPlace[]>;
   /** Undefined: this machine knows no such network now. */
   nameOf(networkId: string): string | undefined;
+  driverOf(networkId: string): string | undefined;
   reserve(
     request: { readonly containerId: string; readonly network: NetworkRequest },
     signal: AbortSignal,

@@ -26,6 +26,7 @@ const network: EngineOptions["network"] = {
   resolve: (name) => Promise.resolve({ id: name, name, driver: "bridge" }),
   check: (places) => Promise.resolve(places),
   nameOf: (id) => id,
+  driverOf: () => undefined,
   change: (wires, signal) => noNetwork.reserve(wires, signal),
   connectionsOf: () => ({ endpoints: [], ports: [] }),
 };

@@ -1,0 +1,68 @@
+// Docker's command, as it was recorded with real Docker daemons, against two of ours: the same calls get the same statuses, fields and
+// types, but for the differences that replay/wanted.ts has reasons for.
+
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { test } from "node:test";
+import { placesOf } from "../../deploy/lab/lab.ts";
+import { startNodes } from "../../deploy/lab/up-down.ts";
+import { testEachFile } from "../raft/support/conformance.ts";
+import { ApiClient } from "../support/api-client.ts";
+import { playCompose, playContainers, playOldContainers, playOldObjects } from "./replay/machine-script.ts";
+import { Player } from "./replay/player.ts";
+import { type Exchange, readExchanges } from "./replay/recordings.ts";
+import { playEvents, playRegistry, playSecondNode, playServices, playSwarm } from "./replay/swarm-script.ts";
+import { WANTED, isLeftOut } from "./replay/wanted.ts";
+import { bound } from "./support/bound.ts";
+import { startLabRegistry } from "./support/lab-registry.ts";
+import { openTestLab } from "./support/test-lab.ts";
+
+/** Those of builds and of unlocking. */
+const LEFT_OUT = 35;
+
+const lab = await openTestLab({ name: "replay", workers: 1, up: (plan) => startNodes(plan, bound()) });
+
+testEachFile("docker-api", replay, { ending: "recordings.jsonl" });
+
+test("each wanted difference has its reason in the list of limits", () => {
+  const page = readFileSync(new URL("../../docs/LIMITS.md", import.meta.url), "utf8");
+  assert.deepEqual(
+    Object.keys(WANTED).filter((reason) => !page.includes(reason)),
+    [],
+  );
+});
+
+async function replay(file: string): Promise<void> {
+  const exchanges = readExchanges(file);
+  const playerOn = (node: string): Player => new Player(new ApiClient(placesOf(lab.lab.name, node).socket), exchanges);
+  const [manager, worker] = [playerOn("m1"), playerOn("w1")];
+  const ends = await Promise.allSettled([playManager(manager), playMachine(worker)]);
+  ends.push(...(await Promise.allSettled([playSecondNode({ manager, worker }, lab)])));
+  const failures = ends.flatMap((end) => (end.status === "rejected" ? [String(end.reason)] : []));
+  const found = [...new Set([...manager.differences, ...worker.differences, ...failures])];
+  assert.ok(found.length === 0, found.join("\n"));
+
+  const labels = (some: readonly Exchange[]): readonly string[] => some.map(({ n, rec }) => `${rec} ${n}`).sort();
+  const played = [...manager.played, ...worker.played];
+  assert.deepEqual(labels(played), labels(exchanges.filter((exchange) => !isLeftOut(exchange))));
+  assert.equal(played.length, exchanges.length - LEFT_OUT);
+}
+
+async function playMachine(player: Player): Promise<void> {
+  await playOldContainers(player);
+  await playOldObjects(player);
+  await playContainers(player);
+}
+
+async function playManager(player: Player): Promise<void> {
+  const registry = await startLabRegistry(lab);
+  try {
+    await playRegistry(player, registry.host);
+    await playSwarm(player, lab);
+    await playServices(player);
+    await playEvents(player, lab);
+    await playCompose(player);
+  } finally {
+    await registry.close();
+  }
+}

@@ -1,0 +1,61 @@
+// What is not replayed, and where our answers are meant to differ from the recorded ones. docs/LIMITS.md has each reason.
+
+import { type Exchange, callOf } from "./recordings.ts";
+
+const BUILDS = /^(build|build_legacy|s28_buildx_build)$/;
+const UNLOCKING = /^s28_(swarm_unlock_key|locked_|unlock_)/;
+
+export function isLeftOut({ rec, req }: Exchange): boolean {
+  return BUILDS.test(rec) || UNLOCKING.test(rec) || req.endsWith("/swarm/unlockkey");
+}
+
+/** By their reasons. A pattern is held against "LABEL METHOD /path DIFFERENCE". */
+export const WANTED: Readonly<Record<string, readonly RegExp[]>> = {
+  "the root certificate cannot be rotated": [
+    /^s28_swarm_ca_rot(_d)? (POST \S+ status 501|GET \/swarm \S+ForceRotate: absent)/,
+  ],
+  "an image that was loaded or tagged here has a digest without a registry": [
+    / GET \/distribution\/(busybox|nginx)\S+ status 200, not 500/,
+  ],
+  "nothing is pushed before the image is found": [/^push .* \[\]\.status: absent/],
+  "the routing mesh needs no virtual address": [
+    /^s28_(service_(?!logs)|svc_|task_logs2).*\.Endpoint\.VirtualIPs: absent/,
+  ],
+  "an update that changes nothing is not stored": [/^s28_(stack_\w+|service_logs|task_logs) .*\.PreviousSpec: absent/],
+  "a network is made and removed in one step": [
+    /^s28_stack_rm_wait (GET \/networks \S+ no item|DELETE \S+ status 404, not 500)/,
+    /^s28_events .*\.Action: "(create|remove)", not "update"/,
+  ],
+  "networks have no IPAM drivers, and one `host` serves containers and services": [
+    /\.IPAM\.Options: null/,
+    /\.Labels\.com\.docker\.swarm\.predefined: absent/,
+  ],
+  "there is no runc, containerd or storage plug-in": [
+    / \[\]\.(Runtimes\.\S+|DriverStatus\[\]|GraphDriver\.Data\.\w+Dir): /,
+  ],
+  "Docker has dropped them too": [
+    /^(?!s28_(?!join )).*\.(KernelMemory(TCP)?|BridgeNfIp6?tables|AllowNondistributable\w+|BuilderSize): absent/,
+  ],
+  "the managers stop a task through its node's agent": [
+    /^s28_events .*(\.Action: "\w+", not "kill"|\.Attributes\.signal: absent)/,
+  ],
+  "a terminal always has a size": [/^(run_it|exec_t) .* no line "terminal stty: /],
+};
+
+/** What differs between two runs of Docker as well. */
+const CIRCUMSTANCES: readonly RegExp[] = [
+  // The recorded daemon was started with --experimental, and could not attach containers to overlay networks.
+  /^version .*\.Experimental: absent/,
+  /^s28_run_ov .*(status 204, not 500|StatusCode: 0, not 128)/,
+  // These figures depend on the kernel's version of control groups, and on what was read from a disk.
+  /^stats.*\.(percpu_usage|blkio_stats\.\S+|memory_stats\.(max_usage|failcnt|stats\.\w+)): /,
+  // Whether the update before the scaling has ended by then.
+  /^s28_service_(scale|rollback) .*\.UpdateStatus(\.CompletedAt)?: absent/,
+  // Whether cat answers before the end of the client's input ends the attachment.
+  /^s28_attach_i .* no line "stdout hello"/,
+];
+
+export function isWanted(exchange: Exchange, difference: string): boolean {
+  const line = `${exchange.rec} ${callOf(exchange)} ${difference}`;
+  return [...Object.values(WANTED).flat(), ...CIRCUMSTANCES].some((pattern) => pattern.test(line));
+}
