@@ -35,7 +35,10 @@ function openContext(
     takeSignals: (hear) => {
       for (const name of PASSED_ON) process.on(name, () => hear(name)).removeListener(name, stop);
     },
-    stdin: process.stdin,
+    // Opening it takes milliseconds, and few verbs read.
+    get stdin() {
+      return process.stdin;
+    },
     stdout: process.stdout,
     stderr: process.stderr,
     env: process.env,

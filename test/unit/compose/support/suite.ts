@@ -38,7 +38,7 @@ export function testEachCase(
 }
 
 /** Of the path of its file `cmd`. */
-export function caseOf(cmd: string): Case {
+function caseOf(cmd: string): Case {
   const cwd = dirname(cmd);
   const read = (name: string): string =>
     readFileSync(join(cwd, name), "utf8").replaceAll("@DIR@", cwd).replaceAll("@HOME@", HOME);
