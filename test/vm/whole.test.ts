@@ -114,8 +114,27 @@ test("a daemon that hangs is started anew", async () => {
   await second.must(`rm ${override} && systemctl daemon-reload && systemctl restart tsswarmd`);
 });
 
+test("a machine runs containers without a cluster, and they keep Docker's socket over a restart", async () => {
+  await both(async (machine) => {
+    await machine.must("tsswarm image load --demo");
+    await machine.must(
+      `tsswarm run -d --name own -m 64m --cpuset-cpus 0 --device /dev/kmsg:r -v /var/run/docker.sock:/api ${DEMO}`,
+    );
+  });
+  await first.must("tsswarm update -m 32m own && tsswarm pause own && systemctl restart tsswarmd");
+  assert.equal(
+    await first.must(`cd ${CONTAINERS}/*/ && cat memory.max cpuset.cpus cgroup.freeze`),
+    `${32 * 2 ** 20}\n0\n1\n`,
+  );
+  assert.match(await first.must("tsswarm unpause own && tsswarm stats --no-stream"), / own .* \/ 32MiB /);
+  const socket = await first.must("stat -c %i /run/tsswarm/docker.sock");
+  assert.equal(await first.must("tsswarm exec own stat -c %i /api"), socket);
+  assert.match((await second.run("tsswarm exec own sh -c 'echo > /dev/kmsg'")).stdout, /not permitted/);
+  assert.match((await second.run(REMOVE)).stdout, /containers run on this machine/);
+  await both((machine) => machine.must("tsswarm rm -f own"));
+});
+
 test("a token brings the second machine into the cluster of the first", async () => {
-  await both((machine) => machine.must("tsswarm image load --demo"));
   traces = await both((machine) => machine.must(TRACES));
   // A machine played in software may take longer than the command waits; nodes of its pace are heard of less often.
   const inSwarm = "tsswarm info | grep -q 'Swarm: *active'";
