@@ -8,6 +8,8 @@ import { deviceNumbers } from "../device-numbers.ts";
 import { type HeldEntry, hidesLower, holdEntry, namesIn } from "./held-entry.ts";
 import { type DirFd, OPAQUE_ATTRIBUTE, readLink, xattrsOf } from "./layer-files.ts";
 import { padded, shownName } from "./tar-entry.ts";
+import type { SparsePiece } from "./tar-sparse.ts";
+import { sparseMapOf } from "./sparse-map.ts";
 
 const READ_BYTES = 256 * 1024;
 const SECOND_NS = 1_000_000_000n;
@@ -17,6 +19,8 @@ const BORROWING = ["trusted.overlay.metacopy", "trusted.overlay.redirect"];
 export interface PackOptions {
   /** Whiteouts and opaque directories leave overlayfs' form, and times keep their fractions. */
   readonly isLayer: boolean;
+  /** Later times become this one. */
+  readonly latestS?: number | undefined;
   /** Paths in the archive. */
   readonly without?: ReadonlySet<string>;
 }
@@ -45,6 +49,12 @@ export class TreePacker {
 
   *pack(dir: DirFd, at: Place): Pieces {
     yield* this.#entry(dir, at, 0);
+    yield TAR_END;
+  }
+
+  /** Without an entry for the directory itself. */
+  *packContent(dir: DirFd): Pieces {
+    for (const name of namesIn(dir, 0)) yield* this.#entry(dir, { name, path: name }, 1);
     yield TAR_END;
   }
 
@@ -94,29 +104,41 @@ export class TreePacker {
   }
 
   *#file(held: HeldEntry, member: Member): Pieces {
-    yield memberHeader(member);
-    if (member.size === 0) return;
+    if (member.size === 0) {
+      yield memberHeader(member);
+      return;
+    }
     this.fileBytes += member.size;
     const fd = openSync(held.path, "r");
     try {
-      for (let done = 0; done < member.size;) {
-        const room = this.#buffer.subarray(0, Math.min(READ_BYTES, member.size - done));
-        const read = readSync(fd, room, 0, room.length, done);
-        const piece = read === 0 ? room.fill(0) : room.subarray(0, read);
-        done += piece.length;
-        yield piece;
-      }
+      const map = this.#options.isLayer ? sparseMapOf(fd, held.stat) : undefined;
+      const pieces = map?.pieces ?? [{ position: 0, length: member.size }];
+      const size = pieces.reduce((sum, { length }) => sum + length, map?.text.length ?? 0);
+      yield memberHeader({ ...member, size, pax: { ...member.pax, ...map?.pax } });
+      if (map !== undefined) yield map.text;
+      for (const piece of pieces) yield* this.#data(fd, piece);
+      yield Buffer.alloc(padded(size) - size);
     } finally {
       closeSync(fd);
     }
-    yield Buffer.alloc(padded(member.size) - member.size);
+  }
+
+  *#data(fd: number, { length, position }: SparsePiece): Pieces {
+    for (let done = 0; done < length;) {
+      const room = this.#buffer.subarray(0, Math.min(READ_BYTES, length - done));
+      const read = readSync(fd, room, 0, room.length, position + done);
+      const piece = read === 0 ? room.fill(0) : room.subarray(0, read);
+      done += piece.length;
+      yield piece;
+    }
   }
 
   #facts(stat: BigIntStats, xattrs: ReadonlyMap<string, Buffer>): Omit<TarMember, "data" | "path"> {
     const pax: Record<string, string | Uint8Array> = {};
-    const rest = ((stat.mtimeNs % SECOND_NS) + SECOND_NS) % SECOND_NS;
-    const { isLayer } = this.#options;
-    if (isLayer && rest > 0n) pax["mtime"] = timeText(stat.mtimeNs);
+    const { isLayer, latestS = Infinity } = this.#options;
+    const mtimeNs = stat.mtimeNs / SECOND_NS >= latestS ? BigInt(latestS) * SECOND_NS : stat.mtimeNs;
+    const rest = ((mtimeNs % SECOND_NS) + SECOND_NS) % SECOND_NS;
+    if (isLayer && rest > 0n) pax["mtime"] = timeText(mtimeNs);
     for (const [attribute, value] of xattrs) {
       // Docker's client fails where it cannot set one, so that copies have only the one that its daemon sends.
       const isKept = isLayer
@@ -124,7 +146,7 @@ export class TreePacker {
         : attribute === "security.capability";
       if (isKept) pax[`SCHILY.xattr.${attribute}`] = value;
     }
-    const mtimeS = Number((stat.mtimeNs - rest) / SECOND_NS);
+    const mtimeS = Number((mtimeNs - rest) / SECOND_NS);
     return { mode: Number(stat.mode) & 0o7777, uid: Number(stat.uid), gid: Number(stat.gid), mtimeS, pax };
   }
 }

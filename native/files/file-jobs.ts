@@ -8,6 +8,7 @@ import { TreePacker } from "../archive/tree-packer.ts";
 import { overlayFolders } from "../container/overlay-folders.ts";
 import { Extractor } from "./extractor.ts";
 import { type FileChange, changesOf, scaffolding } from "./layer-changes.ts";
+import { mountStubs } from "./mount-stubs.ts";
 import { ownerOf } from "./root-owner.ts";
 import { type PathFacts, factsOf, needFolder, placeOf, rootAt, toBytes } from "./root-paths.ts";
 
@@ -40,6 +41,10 @@ export interface FileJobs {
   changes(asked: WritableLayer): Generator<readonly FileChange[]>;
   /** The tar of an image layer that makes those changes. */
   packLayer(asked: WritableLayer): Generator<Uint8Array>;
+  /** The same for a step of a build: without the root's own entry, and without what was made for its mounts. */
+  packStep(
+    asked: WritableLayer & { readonly mountPoints: readonly string[]; readonly latestS: number | undefined },
+  ): Generator<Uint8Array>;
 }
 
 export const FILE_JOBS: FileJobs = {
@@ -78,6 +83,12 @@ export const FILE_JOBS: FileJobs = {
     for (const change of changesOf(upper.fd, layers))
       if (changes.push(change) === STEP_CHANGES) yield changes.splice(0);
     if (changes.length > 0) yield changes;
+  },
+
+  *packStep({ dir, latestS, layers, mountPoints }) {
+    using upper = upperOf(dir);
+    const packer = new TreePacker({ isLayer: true, latestS, without: mountStubs(upper.fd, layers, mountPoints) });
+    yield* gathered(packer.packContent(upper.fd));
   },
 
   *packLayer({ dir, layers }) {

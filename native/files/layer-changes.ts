@@ -57,7 +57,7 @@ function* walk(dir: DirFd, level: Level): Generator<FileChange> {
 }
 
 /** As overlayfs would: the folders of a directory, none for a file, undefined where the image has nothing of that name. */
-function lookUp(folders: readonly string[], name: string): readonly string[] | undefined {
+export function lookUp(folders: readonly string[], name: string): readonly string[] | undefined {
   const found: string[] = [];
   for (const path of folders.map((folder) => `${folder}/${name}`)) {
     const stat = lstatSync(Buffer.from(path, "latin1"), { bigint: true, throwIfNoEntry: false });

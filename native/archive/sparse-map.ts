@@ -1,0 +1,40 @@
+// Where a file with holes has data, and how a tar says so (PAX, GNU's form 1.0). Blocking: for a Worker.
+
+import type { BigIntStats } from "node:fs";
+import { padded } from "../../proto/base/tar-blocks.ts";
+import { check, errnoName, lastErrno, libc } from "../ffi.ts";
+import { TAR_LIMITS } from "./tar-entry.ts";
+import type { SparsePiece } from "./tar-sparse.ts";
+
+const SEEK_DATA = 3;
+const SEEK_HOLE = 4;
+/** Smaller holes are written out: not every tool passes such a layer on. A lastlog with a large user id has hundreds of times this. */
+const HOLES_BYTES_MIN = 1024n ** 3n;
+
+const lseek = libc<(fd: number, offset: number, whence: number) => number>(
+  "int64_t lseek64(int fd, int64_t offset, int whence)",
+);
+
+export interface SparseMap {
+  readonly pieces: readonly SparsePiece[];
+  /** Whole blocks, before the data. */
+  readonly text: Uint8Array;
+  readonly pax: Readonly<Record<string, string>>;
+}
+
+/** Undefined for a file that is better written whole. */
+export function sparseMapOf(fd: number, stat: BigIntStats): SparseMap | undefined {
+  if (stat.size - stat.blocks * 512n < HOLES_BYTES_MIN) return undefined;
+  const size = Number(stat.size);
+  const pieces: SparsePiece[] = [];
+  for (let end = 0; end < size;) {
+    const position = lseek(fd, end, SEEK_DATA);
+    if (position >= size || (position < 0 && errnoName(lastErrno()) === "ENXIO")) break;
+    end = Math.min(size, check(lseek(fd, position, SEEK_HOLE), "cannot find the holes of a file"));
+    if (pieces.push({ position, length: end - position }) >= TAR_LIMITS.sparsePiecesMax) return undefined;
+  }
+  pieces.push({ position: size, length: 0 });
+  const lines = [pieces.length, ...pieces.flatMap(({ length, position }) => [position, length]), ""];
+  const pax = { "GNU.sparse.major": "1", "GNU.sparse.minor": "0", "GNU.sparse.realsize": String(size) };
+  return { pieces, pax, text: padded(Buffer.from(lines.join("\n"))) };
+}
