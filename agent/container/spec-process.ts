@@ -25,7 +25,7 @@ export interface ImageConfig {
   readonly Shell?: readonly string[] | null | undefined;
 }
 
-const PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
+export const DEFAULT_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 
 export interface ProcessRequest {
   readonly container: ContainerSpec;
@@ -78,7 +78,11 @@ function commandLine(container: ContainerSpec, image: ImageConfig): readonly str
 /** Later entries win; one without "=" takes the variable away. Order: defaults, image, service. */
 function environment(options: Pick<ProcessRequest, "container" | "image" | "hostname">): readonly string[] {
   const variables = new Map<string, string>();
-  const defaults = [`PATH=${PATH}`, `HOSTNAME=${options.hostname}`, ...(options.container.tty ? ["TERM=xterm"] : [])];
+  const defaults = [
+    `PATH=${DEFAULT_PATH}`,
+    `HOSTNAME=${options.hostname}`,
+    ...(options.container.tty ? ["TERM=xterm"] : []),
+  ];
   for (const entry of [...defaults, ...(options.image.Env ?? []), ...options.container.env]) {
     const equals = entry.indexOf("=");
     if (equals < 0) variables.delete(entry);

@@ -2,6 +2,7 @@
 // owner and only shown here (guest.ts). What can be done with either while it runs is in live/.
 
 import { Slots } from "../../proto/base/slots.ts";
+import type { ContainerImage } from "../container/parts.ts";
 import { MAKING_MAX } from "../container/unit.ts";
 import { Directory } from "./directory.ts";
 import type { EventBus } from "./events.ts";
@@ -15,12 +16,14 @@ import type { CreateRequest, Engine, EngineContainer, EngineExec } from "./types
 export class ContainerEngine implements Engine {
   readonly events: EventBus;
   readonly #parts: EngineParts;
+  readonly #lent = new Map<string, ContainerImage>();
   readonly #ready = Promise.withResolvers<undefined>();
 
   constructor(options: EngineOptions) {
     this.events = options.events;
     this.#parts = {
       ...options,
+      image: async (ref) => this.#lent.get(ref) ?? options.image(ref),
       directory: new Directory(),
       execs: new Execs(),
       ready: this.#ready.promise,
@@ -41,6 +44,12 @@ export class ContainerEngine implements Engine {
 
   create(request: CreateRequest, signal: AbortSignal): Promise<EngineContainer> {
     return createContainer(this.#parts, request, signal);
+  }
+
+  /** For builds: containers can be made of an image that no store has, by its id. Its variables stay out of their records. */
+  lend(image: ContainerImage): Disposable {
+    this.#lent.set(image.id, image);
+    return { [Symbol.dispose]: () => void this.#lent.delete(image.id) };
   }
 
   find(ref: string): EngineContainer {

@@ -15,7 +15,7 @@ import { localOrigin } from "./local-origin.ts";
 import { needImage, tagToGive } from "./naming.ts";
 import { ProgressFeed } from "./progress-feed.ts";
 
-const PLAIN = "application/vnd.docker.image.rootfs.diff.tar";
+export const PLAIN = "application/vnd.docker.image.rootfs.diff.tar";
 
 export interface Derivation {
   readonly baseId: string;
@@ -77,7 +77,7 @@ function documentOf(
 }
 
 /** As they came, so that who has the base needs the new layer alone. Those that are gone are packed when the image leaves (sendable.ts). */
-function layersOf(base: StoredImage, { content }: ImageParts): readonly Descriptor[] {
+export function layersOf(base: StoredImage, { content }: ImageParts): readonly Descriptor[] {
   const forms = base.roots.filter(({ config }) => config.digest === base.id).map(({ layers }) => layers);
   const layers = forms.findLast((form) => form.every(({ digest }) => content.has(digest))) ?? forms[0];
   if (layers === undefined)

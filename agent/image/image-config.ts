@@ -18,6 +18,7 @@ export interface ImageRunConfig {
   readonly Labels?: Readonly<Record<string, string>> | null;
   readonly StopSignal?: string | null;
   readonly Healthcheck?: ImageHealthcheck | null;
+  readonly Shell?: readonly string[] | null;
   readonly OnBuild?: readonly string[] | null;
 }
 
@@ -45,7 +46,7 @@ export interface ImageDocument {
 /** Longest configuration or manifest that is read. */
 export const DOCUMENT_BYTES_MAX: number = 4 * 1024 * 1024;
 /** Docker's limit; the overlay of the container core takes 500. */
-const LAYERS_MAX = 125;
+export const LAYERS_MAX = 125;
 
 const SHA256 = /^sha256:[0-9a-f]{64}$/;
 

@@ -28,7 +28,14 @@ export interface Pins {
   readonly layers: (chainIds: readonly string[]) => void;
 }
 
+export interface KeptLayer {
+  readonly chainId: string;
+  readonly blob: Descriptor;
+}
+
 export interface ImagePartsOptions {
+  /** Layers that stay although no image has them; the same list for as long as they are the same. */
+  readonly keptLayers?: () => readonly KeptLayer[];
   /** `<state>/images` */
   readonly dir: string;
   readonly clock: Clock;
@@ -36,6 +43,14 @@ export interface ImagePartsOptions {
   readonly logger: Logger;
   /** Images came or went, or parts of them did. */
   readonly onChange?: () => void;
+}
+
+/** What is referred to, by the images and kept layers as they were. */
+interface References {
+  readonly images: Images;
+  readonly kept: readonly KeptLayer[] | undefined;
+  readonly blobs: ReadonlyMap<string, Descriptor>;
+  readonly chainIds: ReadonlySet<string>;
 }
 
 export class ImageParts {
@@ -57,11 +72,8 @@ export class ImageParts {
   #recovered: Promise<void> = Promise.resolve();
   /** Since they were written down. */
   readonly #uses = new Map<string, number>();
-  /** What images came as, by digest; of the index as it was. */
-  #content: { readonly of: Images | undefined; readonly blobs: ReadonlyMap<string, Descriptor> } = {
-    of: undefined,
-    blobs: new Map(),
-  };
+  readonly #keptLayers: ImagePartsOptions["keptLayers"];
+  #references: References | undefined;
 
   constructor(options: ImagePartsOptions) {
     const { dir, clock, random, logger } = options;
@@ -69,6 +81,7 @@ export class ImageParts {
     this.clock = clock;
     this.random = random;
     this.logger = logger;
+    this.#keptLayers = options.keptLayers;
     this.onChange = options.onChange ?? (() => undefined);
     this.#unpacker = new LayerUnpacker({ clock, idleMs: WORKER_IDLE_MS });
     this.#syncer = new LayerUnpacker({ clock, idleMs: WORKER_IDLE_MS });
@@ -163,7 +176,7 @@ export class ImageParts {
   /** Removes what no image refers to. Answers the layers. */
   async collect(): Promise<readonly string[]> {
     await this.content.collect((digest) => this.isContent(digest));
-    return this.layers.collect((chainId) => [...this.images.values()].some(({ layers }) => layers.includes(chainId)));
+    return this.layers.collect((chainId) => this.#referred().chainIds.has(chainId));
   }
 
   /** Removes what nobody went on with of pulls that broke off. */
@@ -171,13 +184,9 @@ export class ImageParts {
     await this.content.sweep(this.clock.now() - LEFTOVERS_MS, (digest) => this.isContent(digest));
   }
 
-  /** Whether an image came with this. */
+  /** Whether an image came with this, or it is kept. */
   isContent(digest: string): boolean {
-    if (this.#content.of !== this.images) {
-      const blobs = [...this.images.values()].flatMap(({ roots }) => roots.flatMap(contentOf));
-      this.#content = { of: this.images, blobs: new Map(blobs.map((blob) => [blob.digest, blob])) };
-    }
-    return this.#content.blobs.has(digest);
+    return this.#referred().blobs.has(digest);
   }
 
   /** Makes all that is there outlast a power cut. */
@@ -200,11 +209,19 @@ export class ImageParts {
     return abortable(this.#recovered, signal);
   }
 
+  #referred(): References {
+    const [images, kept] = [this.images, this.#keptLayers?.()];
+    if (this.#references?.images === images && this.#references.kept === kept) return this.#references;
+    const [all, more] = [[...images.values()], kept ?? []];
+    const blobs = [...all.flatMap(({ roots }) => roots.flatMap(contentOf)), ...more.map(({ blob }) => blob)];
+    const chainIds = new Set([...all.flatMap(({ layers }) => layers), ...more.map(({ chainId }) => chainId)]);
+    return (this.#references = { images, kept, chainIds, blobs: new Map(blobs.map((blob) => [blob.digest, blob])) });
+  }
+
   #recoverSoon(): void {
     this.#inBackground(async (signal) => {
-      this.isContent("");
       const fetching = { clock: this.clock, random: this.random, origins: [], onBytes: () => undefined };
-      await this.content.recover(this.#content.blobs.values(), fetching, signal);
+      await this.content.recover(this.#referred().blobs.values(), fetching, signal);
       this.onChange();
     });
     this.#recovered = this.#settling;

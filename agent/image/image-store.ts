@@ -12,6 +12,7 @@ import type { Logger } from "../../proto/base/log.ts";
 import type { Random } from "../../proto/base/random.ts";
 import { Image, type ImageProgress } from "../../proto/gen/local.ts";
 import { familiarRepository, type ImageReference, parseImageReference } from "../../proto/model/image-reference.ts";
+import { BuildStore } from "./build-store.ts";
 import { historyOf } from "./history.ts";
 import { missingContent } from "./content-store.ts";
 import { Cleaner, type CleaningLimits, type DiskUse } from "./cleaner.ts";
@@ -20,7 +21,7 @@ import { type Derivation, deriveImage } from "./derive.ts";
 import { DOCUMENT_BYTES_MAX, type ImageDocument } from "./image-config.ts";
 import { digestOf } from "./image-facts.ts";
 import type { StoredImage } from "./image-index.ts";
-import { ImageParts } from "./image-parts.ts";
+import { ImageParts, type ImagePartsOptions } from "./image-parts.ts";
 import { ImageIntake, type ImportOptions } from "./intake.ts";
 import { findImage, imagesByDigest, needImage, planRemoval, tagToGive, withPushed, withTags } from "./naming.ts";
 import { mediaTypeOf } from "./manifest.ts";
@@ -42,7 +43,7 @@ import type {
 import { bytesOf, type MakeRoom } from "./take-image.ts";
 import { usageOf } from "./usage.ts";
 
-export interface ImageStoreOptions {
+export interface ImageStoreOptions extends Pick<ImagePartsOptions, "keptLayers"> {
   /** `<state>/images`; this store alone writes there. */
   readonly dir: string;
   readonly clock: Clock;
@@ -74,6 +75,7 @@ const NEVER: AbortSignal = new AbortController().signal;
 const ARCHITECTURES: Readonly<Record<string, string>> = { x64: "amd64", arm: "arm", arm64: "arm64", ia32: "386" };
 
 export class ImageStore implements ImageCalls {
+  readonly building: BuildStore;
   readonly #options: ImageStoreOptions;
   readonly #machine: Wanted;
   readonly #parts: ImageParts;
@@ -97,6 +99,7 @@ export class ImageStore implements ImageCalls {
     this.#cleaner = cleaner;
     const makeRoom: MakeRoom = (bytes, signal) => cleaner.makeRoom(bytes, signal);
     this.#intake = new ImageIntake({ parts: this.#parts, machine: this.#machine, makeRoom });
+    this.building = new BuildStore({ ...this.#sender, intake: this.#intake });
   }
 
   /** Reads what is there and sweeps what a crash left. Before any other call, once. */

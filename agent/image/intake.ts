@@ -47,6 +47,8 @@ export interface Arrival {
   readonly feed: ProgressFeed;
   /** The origins need not have the layers that lie here unpacked. */
   readonly lacksBase?: boolean;
+  /** It can be made again: like a pull, it does not wait for the disk. */
+  readonly isRepeatable?: boolean;
 }
 
 export interface Arrived {
@@ -109,7 +111,7 @@ export class ImageIntake {
         const { configBytes } = await takeImage(parts, taking, pins.layers, signal);
         await fetchBeside(parts, { blobs: arrival.beside, origins }, signal);
         // Who brought it goes home: a power cut must not take it back. What a registry has can be pulled again.
-        if (isLocal) await parts.settle(signal);
+        if (isLocal && arrival.isRepeatable !== true) await parts.settle(signal);
         signal.throwIfAborted();
         const now = parts.clock.now();
         const isInRegistry = [...used].some(({ repository }) => repository !== undefined);

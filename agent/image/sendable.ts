@@ -76,8 +76,8 @@ function isForRegistries(mediaType: string): boolean {
   return mediaType === "" || mediaType.startsWith("application/vnd.oci.") || mediaType.endsWith(".gzip");
 }
 
-/** Of layers that other images came with in another form: the same files under the same id, with another digest. */
-async function borrowed(parts: ImageParts, image: StoredImage, signal: AbortSignal): Promise<ImageRoot | undefined> {
+/** The layers that are here as some image came with them. */
+export function blobsByDiffId(parts: ImageParts): ReadonlyMap<string, Descriptor> {
   const here = new Map<string, Descriptor>();
   for (const other of parts.images.values()) {
     for (const { config, layers } of other.roots) {
@@ -87,6 +87,12 @@ async function borrowed(parts: ImageParts, image: StoredImage, signal: AbortSign
       }
     }
   }
+  return here;
+}
+
+/** Of layers that other images came with in another form: the same files under the same id, with another digest. */
+async function borrowed(parts: ImageParts, image: StoredImage, signal: AbortSignal): Promise<ImageRoot | undefined> {
+  const here = blobsByDiffId(parts);
   const layers = image.document.diffIds.flatMap((diffId) => here.get(diffId) ?? []);
   if (layers.length < image.document.diffIds.length) return undefined;
   return formOf(parts, { config: await parts.content.keep([image.configBytes], signal), layers }, signal);

@@ -68,7 +68,8 @@ function configOf(
   { id, image, request }: { readonly id: string; readonly image: ContainerImage; readonly request: CreateRequest },
 ): WholeConfig {
   const config = wholeConfig(request.config);
-  const { config: imageConfig = {} } = image.config;
+  // A build's variables may be secrets.
+  const imageConfig = request.owner === "build" ? {} : (image.config.config ?? {});
   const byId = (mode: string): string => {
     const ref = peerOf(mode);
     return ref === undefined ? mode : `container:${parts.directory.find(ref).id}`;

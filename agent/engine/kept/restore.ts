@@ -55,6 +55,7 @@ async function takeUp(parts: EngineParts, { state, stored: read }: Records): Pro
   directory.claimName(stored);
   directory.countImage(stored.imageId, 1);
   keepVolumes(parts, stored, { hasEnded: !state.isRunning });
+  if (stored.isOfBuild) return enlist(parts, { stored, state }, {});
   const image = await parts
     .image(stored.imageId)
     .catch(logged(parts, { id: stored.id, what: "find a container's image" }));
