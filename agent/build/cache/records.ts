@@ -1,0 +1,107 @@
+// The index of the build cache, in memory and in one file. It is a hint: a record counts only while the image store has its layer, which
+// the store checks by itself after a power cut.
+
+import { mkdir, readFile } from "node:fs/promises";
+import { join } from "node:path";
+import type { Clock } from "../../../proto/base/clock.ts";
+import { diskErrorCode } from "../../../proto/base/disk.ts";
+import { writeDurably } from "../../../proto/base/durable.ts";
+import { errorText } from "../../../proto/base/errors.ts";
+import type { Logger } from "../../../proto/base/log.ts";
+import type { Layer } from "../../image/build-store.ts";
+import type { CacheRecord } from "../types.ts";
+
+/** A step's result, or the folder of a cache mount. */
+export interface StoredRecord extends Omit<CacheRecord, "isInUse" | "isShared"> {
+  /** A second key, which is known without reading other stages' files; or `id` again. */
+  readonly quickKey: string;
+  /** Absent: the step changed nothing. */
+  readonly layer?: Layer | undefined;
+}
+
+/** Another form gets another name: a release that cannot read it starts with an empty cache. */
+const FILE = "cache-1.json";
+const SAVE_DELAY_MS = 2_000;
+
+export interface RecordsOptions {
+  /** `<state>/build` */
+  readonly dir: string;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+export class CacheRecords {
+  readonly #options: RecordsOptions;
+  readonly #byId = new Map<string, StoredRecord>();
+  readonly #idOfQuickKey = new Map<string, string>();
+  #layers: readonly Layer[] | undefined;
+  #saving: Promise<void> = Promise.resolve();
+  /** Invariant: set while there are changes that no save has begun with. */
+  #cancelSave: (() => void) | undefined;
+
+  constructor(options: RecordsOptions) {
+    this.#options = options;
+  }
+
+  /** Before the image store opens, which removes the layers that nobody keeps. */
+  async open(): Promise<void> {
+    const { dir, logger } = this.#options;
+    try {
+      for (const record of JSON.parse(await readFile(join(dir, FILE), "utf8")) as StoredRecord[]) this.#index(record);
+    } catch (error) {
+      if (diskErrorCode(error) !== "ENOENT")
+        logger.warn("the build cache cannot be read, and starts empty", { error: errorText(error) });
+    }
+  }
+
+  all(): readonly StoredRecord[] {
+    return [...this.#byId.values()];
+  }
+
+  /** The same list until one comes or goes. */
+  layers(): readonly Layer[] {
+    return (this.#layers ??= this.all().flatMap(({ layer }) => layer ?? []));
+  }
+
+  get(key: string): StoredRecord | undefined {
+    return this.#byId.get(this.#idOfQuickKey.get(key) ?? key);
+  }
+
+  put(record: StoredRecord): void {
+    this.#changed(this.#byId.get(record.id), record);
+    this.#index(record);
+  }
+
+  delete(id: string): void {
+    this.#changed(this.#byId.get(id), undefined);
+    this.#byId.delete(id);
+  }
+
+  /** Changes are saved a moment later by themselves. Never rejects. */
+  save(): Promise<void> {
+    const { dir, logger } = this.#options;
+    const path = join(dir, FILE);
+    const write = async (): Promise<void> => {
+      if (this.#cancelSave === undefined) return;
+      this.#cancelSave();
+      this.#cancelSave = undefined;
+      await mkdir(dir, { recursive: true, mode: 0o700 });
+      await writeDurably({ path, temporary: `${path}.new` }, Buffer.from(JSON.stringify(this.all())));
+    };
+    return (this.#saving = this.#saving
+      .then(write)
+      .catch((error: unknown) => logger.warn("cannot save the build cache", { error: errorText(error) })));
+  }
+
+  #index(record: StoredRecord): void {
+    this.#byId.set(record.id, record);
+    this.#idOfQuickKey.set(record.quickKey, record.id);
+  }
+
+  #changed(before: StoredRecord | undefined, after: StoredRecord | undefined): void {
+    if (before !== undefined) this.#idOfQuickKey.delete(before.quickKey);
+    const [old, now] = [before?.layer, after?.layer];
+    if (old?.chainId !== now?.chainId || old?.blob.digest !== now?.blob.digest) this.#layers = undefined;
+    this.#cancelSave ??= this.#options.clock.after(SAVE_DELAY_MS, () => void this.save());
+  }
+}

@@ -1,0 +1,148 @@
+// Caches that travel. The outcomes of steps stand in a field of an image's configuration: of the built image (inline), or of one that has
+// nothing but the steps' layers (a cache in a registry), which every registry takes. What is read is not trusted.
+
+import { defined } from "../../../proto/base/assert.ts";
+import { isSwarmError } from "../../../proto/base/errors.ts";
+import { parseImageReference } from "../../../proto/model/image-reference.ts";
+import { invalid } from "../../engine/errors.ts";
+import { made } from "../../image/archive-images.ts";
+import type { Layers } from "../../image/build-store.ts";
+import { chooseImage } from "../../image/choose-image.ts";
+import type { Descriptor, Origin, OutgoingBlob } from "../../image/content.ts";
+import { PLAIN } from "../../image/derive.ts";
+import { DOCUMENT_BYTES_MAX, bad, isSha256, parseJson, record, sha256, strings } from "../../image/image-config.ts";
+import { localOrigin } from "../../image/local-origin.ts";
+import type { Job } from "../job.ts";
+import { loginsFor, registryOf } from "../solve/bases.ts";
+import type { CacheExport } from "../types.ts";
+import type { Outcome } from "./keys.ts";
+
+export const CACHE_FIELD = "tsswarm.build.cache.v1";
+const WHAT = "the cache in its configuration";
+const KEY = /^[0-9a-f]{64}$/;
+const TIME_MS_MAX = Date.UTC(9999, 0);
+
+export interface Offer {
+  readonly outcome: Outcome;
+  /** Undefined where it has no layer, or that was not exported. */
+  readonly blob: Descriptor | undefined;
+  readonly origins: readonly Origin[];
+}
+
+/** By both keys. A cache that cannot be had costs a warning. */
+export async function importCaches(job: Job): Promise<ReadonlyMap<string, Offer>> {
+  const offers = new Map<string, Offer>();
+  for (const ref of job.request.cacheFrom ?? []) {
+    const found = await job.progress.internal(`importing cache manifest from ${ref}`, (shown) =>
+      offersOf(job, ref).catch((error: unknown) => {
+        if (job.signal.aborted || !isSwarmError(error)) throw error;
+        shown.warn(`the cache ${ref} is not used: ${error.message}`);
+        return [];
+      }),
+    );
+    for (const offer of found)
+      for (const key of [offer.outcome.id, offer.outcome.quickKey])
+        if (offers.get(key)?.blob === undefined) offers.set(key, offer);
+  }
+  return offers;
+}
+
+async function offersOf(job: Job, ref: string): Promise<readonly Offer[]> {
+  const { lease, machine, signal } = job;
+  const here = lease.image(ref);
+  if (here !== undefined)
+    return readOffers(
+      here.configBytes,
+      here.layers.map(({ blob }) => blob),
+      [],
+    );
+  const origin = await registryOf(job, parseImageReference(ref));
+  const chosen = await chooseImage(
+    await origin.resolve(signal),
+    { ...machine, isExact: false },
+    { get: ({ digest }) => origin.manifest(digest, signal) },
+  );
+  if (chosen === undefined) throw invalid("it is of another builder, or for another platform");
+  const pieces: Uint8Array[] = [];
+  let length = 0;
+  for await (const piece of origin.blob(chosen.config, { from: 0 }, signal)) {
+    if ((length += piece.length) > DOCUMENT_BYTES_MAX) throw bad("its configuration is too long");
+    pieces.push(piece);
+  }
+  const bytes = Buffer.concat(pieces);
+  if (sha256(bytes) !== chosen.config.digest) throw bad("its configuration is not what its digest says");
+  const blobs = chosen.layers.map(({ digest, mediaType, sizeBytes }) => ({
+    digest,
+    sizeBytes,
+    mediaType: mediaType.endsWith("gzip") ? `${PLAIN}.gzip` : PLAIN,
+  }));
+  return readOffers(bytes, blobs, [origin]);
+}
+
+function readOffers(config: Uint8Array, blobs: readonly Descriptor[], origins: readonly Origin[]): readonly Offer[] {
+  const { [CACHE_FIELD]: outcomes, rootfs } = record(parseJson(config, WHAT), WHAT);
+  if (!Array.isArray(outcomes)) throw invalid("it was not built by tsswarm with --cache-to");
+  const byDiffId = new Map(
+    strings(record(rootfs, WHAT)["diff_ids"], WHAT).map((diffId, index) => [diffId, blobs[index]]),
+  );
+  return outcomes.map((entry: unknown) => {
+    const fields = record(entry, WHAT);
+    const [id = "", quickKey = "", diffId = ""] = strings([fields["id"], fields["quickKey"], fields["diffId"]], WHAT);
+    const { createdAtMs } = fields;
+    const isTime = typeof createdAtMs === "number" && createdAtMs >= 0 && createdAtMs <= TIME_MS_MAX;
+    if (!isTime || !KEY.test(id) || !KEY.test(quickKey) || (diffId !== "" && !isSha256(diffId)))
+      throw bad(`${WHAT} is damaged`);
+    return {
+      outcome: { id, quickKey, diffId, createdAtMs },
+      blob: diffId === "" ? undefined : byDiffId.get(diffId),
+      origins,
+    };
+  });
+}
+
+export async function exportCache(
+  job: Job,
+  to: CacheExport & { readonly kind: "registry" },
+  content: { readonly outcomes: readonly Outcome[]; readonly layers: Layers },
+): Promise<void> {
+  await job.progress.internal("exporting cache to registry", async (shown) => {
+    try {
+      shown.tell({ text: `writing cache manifest ${(await push(job, to.ref, content)).digest}`, isDone: true });
+    } catch (error) {
+      if (to.ignoresErrors !== true || job.signal.aborted || !isSwarmError(error)) throw error;
+      shown.warn(`the cache was not written to ${to.ref}: ${error.message}`);
+    }
+  });
+}
+
+async function push(
+  job: Job,
+  ref: string,
+  { layers, outcomes }: Parameters<typeof exportCache>[2],
+): Promise<Descriptor> {
+  const { lease, machine, registries, signal } = job;
+  const blobs = new Map<string, OutgoingBlob>();
+  for (const layer of layers)
+    if (!blobs.has(layer.diffId)) blobs.set(layer.diffId, await lease.compressed(layer, signal));
+  const rootfs = { type: "layers", diff_ids: [...blobs.keys()] };
+  const bytes = Buffer.from(
+    JSON.stringify({ architecture: machine.architecture, os: machine.os, rootfs, [CACHE_FIELD]: outcomes }),
+  );
+  const { config, documents } = made(
+    { digest: sha256(bytes), sizeBytes: bytes.length },
+    [...blobs.values()].map(({ descriptor }) => descriptor),
+  );
+  const own = {
+    descriptor: config,
+    repositories: [],
+    read: () => localOrigin(() => [bytes]).blob(config, { from: 0 }, signal),
+  };
+  const image = {
+    root: defined(documents[0], "a manifest").descriptor,
+    manifests: documents,
+    blobs: [...blobs.values(), own],
+  };
+  const reference = parseImageReference(ref);
+  const [login] = await loginsFor(job, reference.domain);
+  return registries.push({ reference, login }, image, () => undefined, signal);
+}

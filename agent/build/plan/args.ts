@@ -1,0 +1,58 @@
+// Build arguments: those that are given, those that every build has, and the value that an ARG gets. Pure.
+
+import { invalid } from "../../engine/errors.ts";
+import { type Platform, parsePlatform, platformText } from "../../image/platform.ts";
+import type { InstructionOf } from "../dockerfile/types.ts";
+import { type Budget, wordsOf } from "./words.ts";
+
+export interface Arguments {
+  readonly given: ReadonlyMap<string, string>;
+  /** Of the platform, and from before the first FROM. */
+  readonly globals: ReadonlyMap<string, string>;
+  readonly escape: string;
+  readonly budget: Budget;
+}
+
+/** RUN has them without an ARG, and they are in no cache key or history. */
+export const PROXY_ARG: RegExp = /^(?:http|https|ftp|all|no)_proxy$/i;
+
+/** Sets them in `variables`, and answers them as the history shows them. */
+export function declare(
+  variables: Map<string, string>,
+  { pairs }: InstructionOf<"ARG">,
+  { budget, escape, given, globals }: Arguments,
+): readonly string[] {
+  const words = wordsOf({ escape, variables }, budget);
+  return pairs.map(({ name, value: usual }) => {
+    const value = given.get(name) ?? (usual === undefined ? globals.get(name) : words.one(usual));
+    if (value === undefined) return name;
+    budget.spend(value.length);
+    variables.set(name, value);
+    return `${name}=${value}`;
+  });
+}
+
+export function platformArgs(prefix: "BUILD" | "TARGET", platform: Platform): readonly (readonly [string, string])[] {
+  const { architecture: ARCH, os: OS, variant: VARIANT } = platform;
+  return Object.entries({ PLATFORM: platformText(platform), OS, OSVERSION: "", ARCH, VARIANT }).map(([name, value]) => [
+    prefix + name,
+    value,
+  ]);
+}
+
+/** Throws for that of another kind of machine. */
+export function ownPlatform(text: string, machine: Platform): Platform {
+  if (["", "local", machine.os].includes(text)) return machine;
+  const wanted = text.includes(",") ? undefined : parsePlatform(text);
+  if (wanted?.os === machine.os && wanted.architecture === machine.architecture) return wanted;
+  throw invalid(
+    `this node builds for ${platformText(machine)} only, not for ${text}; build on a node of that platform`,
+  );
+}
+
+export function epochOf({ given, globals }: Arguments): number | undefined {
+  const text = given.get("SOURCE_DATE_EPOCH") ?? globals.get("SOURCE_DATE_EPOCH") ?? "";
+  if (!/^\d{0,10}$/.test(text))
+    throw invalid(`invalid SOURCE_DATE_EPOCH: ${text}; it is a number of seconds since 1970`);
+  return text === "" ? undefined : Number(text);
+}

@@ -1,0 +1,57 @@
+// Tells who asked for a build how it goes: each step that was started is done or has failed before the build ends.
+
+import { abortable } from "../../proto/base/abort.ts";
+import { errorText } from "../../proto/base/errors.ts";
+import { keyOf } from "./cache/keys.ts";
+import type { BuildRequest, BuildStep, SourcePlace, Tell } from "./types.ts";
+
+export interface Shown {
+  readonly tell: Tell;
+  warn(text: string, source?: SourcePlace): void;
+  running(containerId: string): void;
+  log(stream: "stdout" | "stderr", bytes: Uint8Array): Promise<void>;
+}
+
+export interface StepEnd {
+  readonly isCached: boolean;
+  /** Of the state after it. */
+  readonly id: string;
+}
+
+export class Progress {
+  readonly #say: BuildRequest["progress"];
+  readonly #buildId: string;
+  readonly #signal: AbortSignal;
+  #steps = 0;
+
+  constructor(say: BuildRequest["progress"], buildId: string, signal: AbortSignal) {
+    this.#say = say;
+    this.#buildId = buildId;
+    this.#signal = signal;
+  }
+
+  async internal<T>(name: string, action: (shown: Shown) => Promise<T>): Promise<T> {
+    return (await this.step({ name }, async (shown) => ({ value: await action(shown), isCached: false, id: "" })))
+      .value;
+  }
+
+  async step<T extends StepEnd>(title: Omit<BuildStep, "id">, action: (shown: Shown) => Promise<T> | T): Promise<T> {
+    const [say, signal] = [this.#say, this.#signal];
+    const step = { ...title, id: `sha256:${keyOf(this.#buildId, this.#steps++)}` };
+    signal.throwIfAborted();
+    void say({ step, kind: "started" });
+    try {
+      const end = await action({
+        tell: (status) => void say({ step, kind: "status", ...status }),
+        warn: (text, source) => void say({ step, kind: "warning", text, ...(source === undefined ? {} : { source }) }),
+        running: (containerId) => void say({ step, kind: "running", containerId }),
+        log: (stream, bytes) => abortable(Promise.resolve(say({ step, kind: "log", stream, bytes })), signal),
+      });
+      void say({ step, kind: "done", isCached: end.isCached, resultId: end.id && `sha256:${end.id}` });
+      return end;
+    } catch (error) {
+      void say({ step, kind: "failed", message: signal.aborted ? "context canceled" : errorText(error) });
+      throw error;
+    }
+  }
+}

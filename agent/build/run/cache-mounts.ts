@@ -1,0 +1,55 @@
+// The folders of RUN --mount=type=cache, which last from build to build.
+
+import { existsSync } from "node:fs";
+import { chmod, chown, lstat, mkdir, rename } from "node:fs/promises";
+import { dirname } from "node:path";
+import { invalid } from "../../engine/errors.ts";
+import { folderBytes } from "../../volume/size.ts";
+import { mountKey } from "../cache/keys.ts";
+import type { Job } from "../job.ts";
+import type { Access, MountOf, RunMount } from "../plan/types.ts";
+import type { Selected } from "../types.ts";
+
+/** `seed` fills a new one. It is measured when it is disposed of. */
+export async function openCacheMount(
+  job: Job,
+  mount: MountOf<"cache">,
+  seed: Selected | undefined,
+): Promise<{ readonly path: string } & AsyncDisposable> {
+  const { cache, clock, records, signal, used } = job;
+  const id = mountKey(mount);
+  const description = `cached mount ${mount.target} with id "${mount.id}"`;
+  const record =
+    records.get(id) ??
+    ({ id, quickKey: id, type: "exec.cachemount", description, sizeBytes: 0, createdAtMs: clock.now() } as const);
+  used.note(record);
+  const path = await cache.folder(id);
+  const make = async (): Promise<void> => {
+    if (existsSync(path)) return;
+    const made = await (seed?.place({ isWritable: true }, signal) ?? job.newFolder());
+    if (!(await lstat(made)).isDirectory())
+      throw invalid(`the source of the cache mount ${mount.target} is no directory`);
+    if (seed === undefined) await setAccess(made, mount.access);
+    await mkdir(dirname(path), { recursive: true, mode: 0o700 });
+    await rename(made, path);
+  };
+  await cache.inTurn(path, make, signal);
+  const measure = async (): Promise<void> =>
+    used.note({ ...record, sizeBytes: await folderBytes(path, new AbortController().signal) });
+  return { path, [Symbol.asyncDispose]: measure };
+}
+
+/** Those that are not shared are taken in one order by all, so that no two steps wait for each other. */
+export function withCacheLocks(
+  { cache, signal }: Job,
+  mounts: readonly RunMount[],
+  action: () => Promise<void>,
+): Promise<void> {
+  const keys = new Set(mounts.flatMap((mount) => (mount.kind === "cache" && !mount.isShared ? mountKey(mount) : [])));
+  return [...keys].sort().reduce((inner, key) => () => cache.inTurn(key, inner, signal), action)();
+}
+
+export async function setAccess(path: string, { gid, mode, uid }: Access): Promise<void> {
+  await chown(path, uid, gid);
+  await chmod(path, mode);
+}

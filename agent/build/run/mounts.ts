@@ -1,0 +1,145 @@
+// Readies what a RUN mounts. Secrets and the sockets of SSH agents lie on a tmpfs of the step's own, and reach no disk.
+
+import { once } from "node:events";
+import { mkdir, writeFile } from "node:fs/promises";
+import { createServer } from "node:net";
+import { join } from "node:path";
+import { mountMemory } from "../../../native/index.ts";
+import { abortable } from "../../../proto/base/abort.ts";
+import { defined } from "../../../proto/base/assert.ts";
+import { errorText } from "../../../proto/base/errors.ts";
+import { Group } from "../../../proto/base/group.ts";
+import { Mount, Mount_Type } from "../../../proto/gen/specs.ts";
+import { invalid } from "../../engine/errors.ts";
+import { longId } from "../../engine/parts.ts";
+import type { Job } from "../job.ts";
+import type { Access, MountOf, RunMount } from "../plan/types.ts";
+import { removeMemory } from "../sweep.ts";
+import type { Selected } from "../types.ts";
+import { openCacheMount, setAccess } from "./cache-mounts.ts";
+
+const SSH_CONNECTIONS_MAX = 128;
+
+export interface Mounted {
+  readonly mounts: readonly Mount[];
+  /** KEY=VALUE each. */
+  readonly env: readonly string[];
+}
+
+interface Asked {
+  readonly mounts: readonly RunMount[];
+  readonly inputs: readonly Selected[];
+  /** Until the step's end. */
+  readonly held: AsyncDisposableStack;
+}
+
+interface Mounting extends Asked {
+  readonly job: Job;
+  readonly env: string[];
+  /** A free path on the tmpfs. */
+  readonly inMemory: () => Promise<string>;
+}
+
+export async function mountAll(job: Job, asked: Asked): Promise<Mounted> {
+  const dir = join(job.runDir, longId(job.random).slice(0, 8));
+  let paths = 0;
+  const inMemory = async (): Promise<string> => {
+    if (paths === 0) {
+      await mkdir(dir, { recursive: true, mode: 0o700 });
+      asked.held.defer(() => removeMemory(dir));
+      mountMemory(dir);
+    }
+    return join(dir, String(paths++));
+  };
+  const mounting: Mounting = { ...asked, job, env: [], inMemory };
+  const mounts = new Map<string, Mount>();
+  for (const mount of asked.mounts) {
+    const fields = await fieldsOf(mount, mounting);
+    if (fields !== undefined)
+      mounts.set(mount.target, Mount.create({ type: Mount_Type.BIND, target: mount.target, ...fields }));
+  }
+  return { mounts: [...mounts.values()], env: mounting.env };
+}
+
+async function fieldsOf(mount: RunMount, mounting: Mounting): Promise<Partial<Mount> | undefined> {
+  const { held, inputs, job, mounts } = mounting;
+  switch (mount.kind) {
+    case "tmpfs":
+      return { type: Mount_Type.TMPFS, tmpfsSizeBytes: mount.sizeBytes };
+    case "bind": {
+      // Mount points inside it have to be made.
+      const isWritable = mount.isWritable || mounts.some(({ target }) => target.startsWith(`${mount.target}/`));
+      return {
+        source: await defined(inputs[mount.input], "a bind's input").place({ isWritable }, job.signal),
+        readOnly: !isWritable,
+      };
+    }
+    case "cache":
+      return {
+        source: held.use(await openCacheMount(job, mount, inputs[mount.input ?? -1])).path,
+        readOnly: !mount.isWritable,
+      };
+    case "script":
+      return written(mount.content, { mode: 0o755, uid: 0, gid: 0 }, mounting);
+    case "secret":
+      return secret(mount, mounting);
+    case "ssh":
+      return sshSocket(mount, mounting);
+  }
+}
+
+async function written(content: string | Uint8Array, access: Access, { inMemory }: Mounting): Promise<Partial<Mount>> {
+  const source = await inMemory();
+  await writeFile(source, content);
+  await setAccess(source, access);
+  return { source, readOnly: true };
+}
+
+async function secret(
+  { access, id, isRequired, target, variable }: MountOf<"secret">,
+  mounting: Mounting,
+): Promise<Partial<Mount> | undefined> {
+  const { request, signal } = mounting.job;
+  const data = await request.secret?.(id, signal);
+  if (data === undefined && isRequired)
+    throw invalid(`secret ${id}: not found; give it with --secret id=${id},src=FILE`);
+  if (variable !== "") {
+    if (data?.includes(0) === true)
+      throw invalid(`secret ${id} holds a NUL and cannot be a variable; mount it as a file`);
+    mounting.env.push(`${variable}=${new TextDecoder().decode(data)}`);
+  }
+  return data === undefined || target === "" ? undefined : written(data, access, mounting);
+}
+
+async function sshSocket(
+  { access, id, isRequired, target }: MountOf<"ssh">,
+  { env, held, inMemory, job }: Mounting,
+): Promise<Partial<Mount> | undefined> {
+  const agent = await job.request.ssh?.(id, job.signal);
+  if (agent === undefined && isRequired)
+    throw invalid(`no SSH key "${id}" forwarded from the client; build with --ssh ${id}`);
+  if (agent === undefined) return undefined;
+  const source = await inMemory();
+  const connections = new Group(job.signal);
+  const broke = (error: unknown): void =>
+    job.logger.debug("a connection to an SSH agent broke", { error: errorText(error) });
+  const server = createServer({ allowHalfOpen: true }, (socket) => {
+    socket.on("error", broke);
+    connections.spawn((signal) =>
+      abortable(agent(socket, signal), signal)
+        .catch(broke)
+        .finally(() => socket.destroySoon()),
+    );
+  });
+  server.maxConnections = SSH_CONNECTIONS_MAX;
+  held.defer(() => {
+    server.close();
+    connections.stop();
+    return connections.join();
+  });
+  await once(server.on("error", broke).listen(source), "listening");
+  await setAccess(source, access);
+  // The first agent's wins.
+  env.unshift(`SSH_AUTH_SOCK=${target}`);
+  return { source };
+}

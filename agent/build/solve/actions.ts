@@ -1,0 +1,66 @@
+// Carries out the action of one step on the layers before it, without a thought of the cache but the keys of its inputs.
+
+import type { Layer, Layers } from "../../image/build-store.ts";
+import type { Job } from "../job.ts";
+import type { Action, Input } from "../plan/types.ts";
+import type { Shown } from "../progress.ts";
+import { runStep } from "../run/run.ts";
+import type { LayerTar, Onto, Selected, Tell, Tree } from "../types.ts";
+
+export interface Prepared {
+  /** Of the contents of its inputs. */
+  readonly keys: readonly string[];
+  readonly make: (onto: Onto, shown: Shown) => Promise<LayerTar | undefined> | LayerTar;
+}
+
+/** Its layer is the same whatever is below. */
+export function isLinked(action: Action): boolean {
+  return action.kind === "copy" && action.link && /^[\d:]*$/.test(action.chown);
+}
+
+export async function prepare(
+  job: Job,
+  { action, inputs }: { readonly action: Action; readonly inputs: readonly Input<Tree>[] },
+  tell: Tell,
+): Promise<Prepared> {
+  const { files, signal } = job;
+  switch (action.kind) {
+    case "folder":
+      return { keys: [], make: (onto) => files.makeFolder(action, onto, signal) };
+    case "copy": {
+      const copy = await files.prepare(
+        { ...action, from: inputs[0]?.from ?? { kind: "layers", layers: [] } },
+        tell,
+        signal,
+      );
+      return {
+        keys: [copy.key],
+        make: (onto) => copy.layer(isLinked(action) ? { ...onto, layers: [] } : onto, signal),
+      };
+    }
+    case "run": {
+      const selected: Selected[] = [];
+      for (const { from, paths } of inputs) selected.push(await files.select(from, paths[0] ?? "/", signal));
+      return {
+        keys: selected.map(({ key }) => key),
+        make: (onto, shown) => runStep(job, { run: action, inputs: selected, onto, shown }),
+      };
+    }
+  }
+}
+
+/** Undefined for a tar without entries: it would only use up one of the layers that an image may have. */
+export async function keepLayer({ lease, signal }: Job, below: Layers, tar: LayerTar): Promise<Layer | undefined> {
+  const pieces = tar[Symbol.asyncIterator]();
+  try {
+    const first = await pieces.next();
+    if (first.done === true || first.value[0] === 0) return undefined;
+    const all = async function* (): LayerTar {
+      yield first.value;
+      yield* { [Symbol.asyncIterator]: () => pieces };
+    };
+    return await lease.add(below, all(), signal);
+  } finally {
+    await pieces.return?.();
+  }
+}

@@ -1,0 +1,126 @@
+// What leaves a build: an image with its configuration and history, or the target's files; and caches for other machines.
+
+import { viewStopped } from "../../../native/index.ts";
+import { fullReference, parseImageReference } from "../../../proto/model/image-reference.ts";
+import { parseJson, record } from "../../image/image-config.ts";
+import type { Outcome } from "../cache/keys.ts";
+import { CACHE_FIELD, exportCache } from "../cache/remote.ts";
+import type { Job } from "../job.ts";
+import type { Plan } from "../plan/types.ts";
+import type { Shown } from "../progress.ts";
+import type { BuildOutput } from "../types.ts";
+import type { Results } from "./results.ts";
+import type { State } from "./solver.ts";
+
+interface Built {
+  readonly plan: Plan;
+  readonly state: State;
+  readonly results: Results;
+  readonly tags: readonly string[];
+}
+
+const COMMENT = "tsswarm.dockerfile";
+
+/** Answers the image's id, if it makes one. */
+export async function exportBuild(job: Job, built: Built): Promise<string> {
+  const { cacheTo = [], output } = job.request;
+  const imageId =
+    output.kind === "image"
+      ? await job.progress.internal("exporting to image", (shown) => exportImage(job, built, shown))
+      : "";
+  if (output.kind === "files")
+    await job.progress.internal("exporting to client", () => exportFiles(job, built, output));
+  for (const to of cacheTo) {
+    if (to.kind !== "registry") continue;
+    const layers = to.isAll ? built.results.layers : built.state.history.flatMap(({ result }) => result?.layer ?? []);
+    await exportCache(job, to, { outcomes: outcomesOf(built), layers });
+  }
+  return imageId;
+}
+
+async function exportImage(job: Job, built: Built, shown: Shown): Promise<string> {
+  const { engine, lease, signal } = job;
+  const {
+    state: { layers },
+    tags,
+  } = built;
+  if (!(await lease.complete(layers, signal)))
+    shown.warn(
+      "other nodes cannot fetch this image from here: layers of its base are only here unpacked; load the base again, or push the image",
+    );
+  shown.tell({ text: "exporting layers", isDone: true });
+  const id = await lease.list({ config: documentOf(job, built), layers, tags }, signal);
+  shown.tell({ text: `writing image ${id}`, isDone: true });
+  for (const name of tags) {
+    engine.events.publish({ type: "image", action: "tag", id, attributes: { name } });
+    shown.tell({ text: `naming to ${fullReference(parseImageReference(name))}`, isDone: true });
+  }
+  return id;
+}
+
+/** Its times are those of its steps' results, so that a build from the cache gives the same id. */
+function documentOf({ machine, request }: Job, built: Built): Buffer {
+  const {
+    plan: { epochS, target },
+    state,
+  } = built;
+  const { image, settings } = target;
+  const what = "the base image's configuration";
+  const base = image === undefined ? {} : record(parseJson(image.configBytes, what), what);
+  const fixed = epochS === undefined ? undefined : new Date(epochS * 1000).toISOString();
+  const firstMs = state.history.find(({ result }) => result !== undefined)?.result?.outcome.createdAtMs;
+  let created = fixed ?? (firstMs === undefined ? base["created"] : new Date(firstMs).toISOString());
+  const lines = state.history.map(({ createdBy, result }) => {
+    if (result !== undefined) created = fixed ?? new Date(result.outcome.createdAtMs).toISOString();
+    return { created, created_by: createdBy, comment: COMMENT, empty_layer: result?.layer === undefined || undefined };
+  });
+  // Lines and layers are matched by their order.
+  const before: readonly unknown[] =
+    Array.isArray(base["history"]) && base["history"].length > 0
+      ? base["history"]
+      : (image?.layers ?? []).map(() => ({}));
+  const labels = [...new Map([...Object.entries(settings.config.Labels ?? {}), ...(request.labels ?? [])])].sort(
+    ([one], [other]) => (one < other ? -1 : 1),
+  );
+  const isInline =
+    request.cacheTo?.some(({ kind }) => kind === "inline") === true ||
+    /^(?:1|true)$/i.test(request.args?.get("BUILDKIT_INLINE_CACHE") ?? "");
+  const document = {
+    architecture: (image?.document.architecture ?? "") || machine.architecture,
+    variant: base["variant"],
+    os: machine.os,
+    created,
+    author: settings.author || base["author"],
+    config: { ...settings.config, Labels: labels.length > 0 ? Object.fromEntries(labels) : undefined },
+    rootfs: { type: "layers", diff_ids: state.layers.map(({ diffId }) => diffId) },
+    history: [...before, ...lines],
+    [CACHE_FIELD]: isInline ? outcomesOf(built) : undefined,
+  };
+  return Buffer.from(JSON.stringify(document));
+}
+
+/** In an order that does not depend on which stage was quicker. */
+function outcomesOf({ plan: { epochS }, results }: Built): readonly Outcome[] {
+  return [...results.outcomes.values()]
+    .map((outcome) => (epochS === undefined ? outcome : { ...outcome, createdAtMs: epochS * 1000 }))
+    .sort((one, other) => (one.id < other.id ? -1 : 1));
+}
+
+async function exportFiles(
+  job: Job,
+  { state }: Built,
+  { take }: BuildOutput & { readonly kind: "files" },
+): Promise<void> {
+  const layers = [...job.lease.folders(state.layers), await job.newFolder()];
+  const view = await viewStopped(
+    { dir: await job.newFolder(), layers, mounts: [], workingDir: "/", isReadOnly: true },
+    job.clock,
+    job.signal,
+  );
+  try {
+    await using tar = job.workers.run("packRoot", { root: view.bare });
+    await take(tar);
+  } finally {
+    await view.close();
+  }
+}

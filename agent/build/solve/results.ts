@@ -1,0 +1,75 @@
+// The results of one build's steps: found in this node's cache or in imported ones, or new, and then kept.
+
+import { isSwarmError } from "../../../proto/base/errors.ts";
+import type { Layer, Layers } from "../../image/build-store.ts";
+import type { Outcome } from "../cache/keys.ts";
+import type { Offer } from "../cache/remote.ts";
+import type { Job } from "../job.ts";
+import type { Shown } from "../progress.ts";
+
+export interface StepResult {
+  readonly outcome: Outcome;
+  readonly layer: Layer | undefined;
+  readonly isCached: boolean;
+}
+
+export class Results {
+  /** By key; also of steps that were only looked up. */
+  readonly outcomes: Map<string, Outcome> = new Map();
+  readonly layers: Layer[] = [];
+  readonly #job: Job;
+  readonly #imported: ReadonlyMap<string, Offer>;
+
+  constructor(job: Job, imported: ReadonlyMap<string, Offer>) {
+    this.#job = job;
+    this.#imported = imported;
+  }
+
+  get hasImports(): boolean {
+    return this.#imported.size > 0;
+  }
+
+  /** Whether or not its layer can be had. */
+  peek(key: string): Outcome | undefined {
+    const outcome = this.#offers(key)[0]?.outcome;
+    if (outcome !== undefined) this.outcomes.set(outcome.id, outcome);
+    return outcome;
+  }
+
+  async find(key: string, below: Layers, shown: Shown): Promise<StepResult | undefined> {
+    const { lease, signal } = this.#job;
+    for (const { blob, origins, outcome } of this.#offers(key)) {
+      const { diffId } = outcome;
+      if (diffId === "") return { outcome, layer: undefined, isCached: true };
+      if (blob === undefined || (origins.length === 0 && !lease.has(blob))) continue;
+      try {
+        return { outcome, layer: await lease.stack(below, { blob, diffId, origins }, signal), isCached: true };
+      } catch (error) {
+        if (signal.aborted || !isSwarmError(error)) throw error;
+        shown.warn(`the cached layer is not used: ${error.message}`);
+      }
+    }
+    return undefined;
+  }
+
+  keep(result: StepResult, description: string): StepResult {
+    const { layer, outcome } = result;
+    const { createdAtMs, id, quickKey } = outcome;
+    this.outcomes.set(id, outcome);
+    if (layer !== undefined) this.layers.push(layer);
+    this.#job.used.note({ id, quickKey, createdAtMs, layer, description, type: "regular", sizeBytes: 0 });
+    return result;
+  }
+
+  #offers(key: string): readonly Offer[] {
+    const imported = this.#imported.get(key);
+    const others = imported === undefined ? [] : [imported];
+    const record = this.#job.records.get(key);
+    if (record === undefined) return others;
+    const { createdAtMs, id, layer, quickKey } = record;
+    return [
+      { outcome: { id, quickKey, diffId: layer?.diffId ?? "", createdAtMs }, blob: layer?.blob, origins: [] },
+      ...others,
+    ];
+  }
+}

@@ -1,0 +1,30 @@
+// What the steps of a plan are called: "[web 2/4] RUN make" as BuildKit counts, "Step 5/9" as the classic builder does. Pure.
+
+import type { Written } from "../dockerfile/types.ts";
+import type { Plan } from "../plan/types.ts";
+import type { BuildStep } from "../types.ts";
+
+/** By the global ARGs, the `from` of stages, and their steps. */
+export function titlesOf(args: readonly Written[], { stages }: Plan): ReadonlyMap<Written, Omit<BuildStep, "id">> {
+  const names = new Map(args.map((arg) => [arg, ""]));
+  for (const { from, image, name, parent, steps } of stages) {
+    const base = parent === undefined ? image : undefined;
+    const count = steps.filter(({ action }) => action !== undefined).length + (base === undefined ? 0 : 1);
+    const stage = name === "stage-0" && stages.length === 1 ? "" : `${name} `;
+    let number = 0;
+    const next = (text: string): string =>
+      `[${stage}${String(++number).padStart(String(count).length)}/${count}] ${text}`;
+    names.set(from, base === undefined ? "" : next(`FROM ${base.name}`));
+    for (const step of steps) names.set(step, step.action === undefined ? "" : next(shown(step)));
+  }
+  return new Map(
+    [...names].map(([written, name], index) => [
+      written,
+      { name, instruction: { number: index + 1, count: names.size, text: shown(written) } },
+    ]),
+  );
+}
+
+function shown({ text }: Written): string {
+  return text.trim().replace(/^\S+/, (word) => word.toUpperCase());
+}
