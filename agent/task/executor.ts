@@ -34,11 +34,18 @@ export class ContainerExecutor implements Executor {
   readonly #options: ContainerExecutorOptions;
   readonly #controllers = new Set<ContainerController>();
   readonly #making = new Slots(MAKING_MAX);
+  /** Tasks that the sweep knew and that have no controller yet; undefined before the sweep. */
+  #awaited: Set<string> | undefined;
   readonly #files: TaskFiles;
 
   constructor(options: ContainerExecutorOptions) {
     this.#options = options;
     this.#files = new TaskFiles(options);
+  }
+
+  /** The containers that an earlier daemon left are taken up. */
+  get hasAdopted(): boolean {
+    return this.#awaited?.size === 0;
   }
 
   describe(): Promise<NodeDescription> {
@@ -69,6 +76,7 @@ export class ContainerExecutor implements Executor {
       onClose,
     });
     this.#controllers.add(controller);
+    this.#awaited?.delete(task.id);
     return controller;
   }
 
@@ -109,6 +117,7 @@ export class ContainerExecutor implements Executor {
   async sweep(known: ReadonlySet<string>, signal: AbortSignal): Promise<void> {
     const { dir, network, volumes } = this.#options;
     await this.#files.sweep();
+    this.#awaited = new Set(known);
     await mkdir(dir, { recursive: true, mode: 0o700 });
     const wanted = new Set([...known].map(containerIdOf));
     for (const id of await readdir(dir)) {

@@ -57,6 +57,8 @@ export interface SwarmNodeOptions extends Surroundings {
 
 /** How long `swarm join` waits for the first session; the join itself is done by then. */
 const FIRST_SESSION_MS = 10_000;
+/** How long the daemon's first answers wait for its tasks' containers, which a list would lack. */
+const ADOPTION_MS = 3_000;
 const POLL_MS = 20;
 /** For the tasks of a node that leaves to stop. */
 const LEAVE_MS = 60_000;
@@ -121,6 +123,7 @@ export class SwarmNode {
       if (manager !== undefined) part = await ManagerPart.over({ ...options, identity }, manager);
     }
     await this.#open(identity, { addresses, part }, signal);
+    await this.#until(() => this.#options.machine.executor.hasAdopted, ADOPTION_MS, signal);
   }
 
   diskUsage(signal: AbortSignal): AsyncIterable<DiskUsageResponse> {
@@ -404,12 +407,15 @@ export class SwarmNode {
     await forgetCluster(this.#options.options.stateDir);
   }
 
-  async #untilSession(membership: Membership, signal: AbortSignal): Promise<void> {
+  #untilSession({ agent }: Membership, signal: AbortSignal): Promise<void> {
+    return this.#until(() => agent.connection.kind === "connected", FIRST_SESSION_MS, signal);
+  }
+
+  /** Gives up without an error. */
+  async #until(isSo: () => boolean, msMax: number, signal: AbortSignal): Promise<void> {
     const { clock } = this.#options;
-    const deadlineMs = clock.monotonicMs() + FIRST_SESSION_MS;
-    while (membership.agent.connection.kind !== "connected" && clock.monotonicMs() < deadlineMs) {
-      await clock.sleep(POLL_MS, signal);
-    }
+    const deadlineMs = clock.monotonicMs() + msMax;
+    while (!isSo() && clock.monotonicMs() < deadlineMs) await clock.sleep(POLL_MS, signal);
   }
 
   get #nodeDir(): string {
