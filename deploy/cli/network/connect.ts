@@ -75,7 +75,7 @@ async function isService(context: Context, ref: string): Promise<boolean> {
   const engine = await engineIfAny(context);
   const container = await engine?.call<{ readonly Name: string }>(`GET ${containerPath(ref)}/json`).catch(absent);
   if (found === undefined && container === undefined)
-    throw new SwarmError("NotFound", `service ${ref} not found, and this machine has no such container either`);
+    throw new SwarmError("NotFound", `service ${ref} not found: name a service, or a container of this machine`);
   return found !== undefined && container?.Name !== `/${ref}`;
 }
 
