@@ -5,6 +5,7 @@ import type { Command } from "commander";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { DetachKeys } from "../../docker/detach-keys.ts";
 import type { Context } from "../context.ts";
+import { type Hijacked, hijacked } from "../engine/hijacked.ts";
 import { containerPath } from "../engine/query.ts";
 import { addSwitch, readableBy } from "../options.ts";
 import { checkTerminal } from "../terminal.ts";
@@ -24,6 +25,8 @@ export interface Attachment extends AttachFlags {
   readonly autoRemove: boolean;
   /** It is started once nothing of it can be missed. */
   readonly starts: boolean;
+  /** For a ctrl-c that comes before the program can be given it. */
+  readonly undo?: () => Promise<void>;
 }
 
 export function addDetachKeys(command: Command): Command {
@@ -69,14 +72,14 @@ export function attachmentTo(
 }
 
 export async function attend(context: Context, attachment: Attachment): Promise<void> {
-  const { autoRemove, detachKeys, starts, streams, tty } = attachment;
+  const { detachKeys, starts, streams, tty } = attachment;
   checkTerminal(context, { tty, stdin: streams.stdin });
   const engine = await context.engine();
   const path = containerPath(attachment.id);
-  const connection = await engine.hijack(`POST ${path}/attach`, { query: { stream: true, detachKeys, ...streams } });
-  const end = starts ? "next-exit" : "not-running";
-  const exit = await engine.stream(`POST ${path}/wait`, { query: { condition: autoRemove ? "removed" : end } });
-  if (starts) await engine.call(`POST ${path}/start`);
+  const { connection, exit } = await join(context, attachment).catch(async (error: unknown) => {
+    if (context.signal.aborted) await attachment.undo?.();
+    throw error;
+  });
   if (attachment.sigProxy !== false && (starts || !tty))
     // One that has ended takes no signal, and its end is on its way here.
     context.takeSignals(
@@ -84,6 +87,21 @@ export async function attend(context: Context, attachment: Attachment): Promise<
     );
   if ((await hold(context, { connection, path, tty, stdin: streams.stdin, detachKeys })) === "ended")
     context.exit(await exitStatusOf(exit));
+}
+
+async function join(
+  context: Context,
+  { autoRemove, detachKeys, id, starts, streams }: Attachment,
+): Promise<{ readonly connection: Hijacked; readonly exit: AsyncIterable<Buffer> }> {
+  const engine = await context.engine();
+  const path = containerPath(id);
+  const query = { stream: true, detachKeys, ...streams };
+  const connection = hijacked(await engine.hijack(`POST ${path}/attach`, { query }));
+  const end = starts ? "next-exit" : "not-running";
+  const exit = await engine.stream(`POST ${path}/wait`, { query: { condition: autoRemove ? "removed" : end } });
+  if (starts) await engine.patient().call(`POST ${path}/start`);
+  context.signal.throwIfAborted();
+  return { connection, exit };
 }
 
 /** Of the answer to POST /containers/ID/wait. */

@@ -39,7 +39,8 @@ export async function createContainer(context: Context, wanted: Wanted): Promise
 async function create(context: Context, wanted: Wanted): Promise<string> {
   const { flags, image } = wanted;
   const call = { query: { name: flags.name, platform: flags.platform }, body: createRequest(context, wanted) };
-  const engine = await context.engine();
+  const engine = (await context.engine()).patient();
+  context.signal.throwIfAborted();
   const ask = (): Promise<{ Id: string; Warnings: readonly string[] | null }> =>
     engine.call("POST /containers/create", call);
   if (flags.pull === "always") await pull(context, wanted);

@@ -31,7 +31,11 @@ async function run(context: Context, wanted: Wanted & { readonly flags: AttachFl
   const streams = streamsOf(flags);
   const id = await createContainer(context, wanted);
   if (!streams.stdout && !streams.stderr) print(context, id);
-  if (flags.detach === true) await (await context.engine()).call(`POST ${containerPath(id)}/start`);
+  const [engine, path] = [(await context.engine()).patient(), containerPath(id)];
+  // It may not have started, or be over already.
+  const undo = (): Promise<void> =>
+    engine.call(flags.rm === true ? `DELETE ${path}?force=1` : `POST ${path}/kill`).catch(() => undefined);
+  if (flags.detach === true) await engine.call(`POST ${path}/start`);
   else
     await attend(context, {
       ...flags,
@@ -40,6 +44,7 @@ async function run(context: Context, wanted: Wanted & { readonly flags: AttachFl
       tty: flags.tty === true,
       autoRemove: flags.rm === true,
       starts: true,
+      undo,
     });
 }
 

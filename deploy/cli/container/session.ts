@@ -1,13 +1,13 @@
 // Joins this command's streams and terminal to a container or an exec, until its output ends or the person detaches.
 
-import type { Duplex } from "node:stream";
 import { DetachKeys } from "../../docker/detach-keys.ts";
 import type { Context } from "../context.ts";
+import type { Hijacked } from "../engine/hijacked.ts";
 import { showOutput } from "../engine/output.ts";
 import { makeRaw, releaseInput, terminalSize } from "../terminal.ts";
 
 export interface Session {
-  readonly connection: Duplex;
+  readonly connection: Hijacked;
   /** Of the container or the exec. */
   readonly path: `/${string}`;
   readonly tty: boolean;
@@ -31,34 +31,24 @@ export async function hold(context: Context, session: Session): Promise<"ended" 
     if (stdin) feed(context, session, () => resolve("detached"));
   });
   try {
-    return (await Promise.race([showOutput(context, untilClosed(connection), session), detached])) ?? "ended";
+    return (await Promise.race([showOutput(context, connection.output, session), detached])) ?? "ended";
   } finally {
     context.stdout.removeListener("resize", resize);
     if (stdin) releaseInput(context);
-    connection.destroy();
+    connection.input.destroy();
   }
 }
 
 function feed(context: Context, { connection, detachKeys, tty }: Session, detach: () => void): void {
   if (!tty) {
-    context.stdin.pipe(connection);
+    context.stdin.pipe(connection.input);
     return;
   }
   makeRaw(context);
   const keys = DetachKeys.of(detachKeys ?? "");
   context.stdin.on("data", (typed: Buffer) => {
     const { passed, isDetached } = keys.take(typed);
-    connection.write(passed);
+    connection.input.write(passed);
     if (isDetached) detach();
   });
-}
-
-/** A program that ends without having read all its input resets the connection; how it ended is asked afterwards. */
-async function* untilClosed(connection: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
-  try {
-    yield* connection;
-  } catch (error) {
-    if (!["ECONNRESET", "EPIPE", "ERR_STREAM_PREMATURE_CLOSE"].includes((error as NodeJS.ErrnoException).code ?? ""))
-      throw error;
-  }
 }

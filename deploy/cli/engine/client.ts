@@ -2,9 +2,9 @@
 
 import { type ClientRequest, type IncomingMessage, request } from "node:http";
 import type { Socket } from "node:net";
-import type { Duplex } from "node:stream";
 import { text } from "node:stream/consumers";
 import { pipeline } from "node:stream/promises";
+import { aborted } from "../../../proto/base/abort.ts";
 import { type ErrorCode, SwarmError, errorText, isSwarmError } from "../../../proto/base/errors.ts";
 import { cannotConnect } from "../context.ts";
 
@@ -20,6 +20,7 @@ export interface Call {
 }
 
 const VERSION = "/v1.51";
+const FINISH_MS = 10_000;
 const CODES: Readonly<Record<number, ErrorCode>> = { 400: "InvalidArgument", 404: "NotFound" };
 
 export class EngineClient {
@@ -30,6 +31,13 @@ export class EngineClient {
   constructor(socketPath: string, signal: AbortSignal) {
     this.#socketPath = socketPath;
     this.#signal = signal;
+  }
+
+  /** For calls whose outcome must be known: after ctrl-c they have a while to finish. */
+  patient(): EngineClient {
+    const late = new AbortController();
+    void aborted(this.#signal).then(() => setTimeout(() => late.abort(this.#signal.reason), FINISH_MS).unref());
+    return new EngineClient(this.#socketPath, late.signal);
   }
 
   /** The answer's JSON; undefined where it has none. */
@@ -49,7 +57,7 @@ export class EngineClient {
   }
 
   /** The connection itself, for bytes both ways. */
-  async hijack(route: Route, call: Call): Promise<Duplex> {
+  async hijack(route: Route, call: Call): Promise<Socket> {
     const sent = this.#send(route, call, { Connection: "Upgrade", Upgrade: "tcp" });
     const { socket } = await this.#answerTo(sent);
     this.#signal.addEventListener("abort", () => socket.destroy(), { once: true });

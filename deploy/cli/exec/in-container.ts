@@ -3,6 +3,7 @@
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { hold } from "../container/session.ts";
 import type { Context } from "../context.ts";
+import { hijacked } from "../engine/hijacked.ts";
 import { containerPath } from "../engine/query.ts";
 import { variablesOf } from "../options.ts";
 import { consoleSize } from "../terminal.ts";
@@ -28,7 +29,7 @@ export async function execInContainer(context: Context, { argv, flags, id }: Exe
   const { Id } = await engine.call<{ Id: string }>(`POST ${containerPath(id)}/exec`, { body });
   const path = `/exec/${Id}` as const;
   if (detach) return engine.call(`POST ${path}/start`, { body: start });
-  const connection = await engine.hijack(`POST ${path}/start`, { body: start });
+  const connection = hijacked(await engine.hijack(`POST ${path}/start`, { body: start }));
   if ((await hold(context, { connection, path, tty, stdin, detachKeys })) === "detached") return;
   const { ExitCode } = await engine.call<{ ExitCode: number | null }>(`GET ${path}/json`);
   if (ExitCode === null) throw new SwarmError("Unavailable", "the connection was lost before the command ended");
