@@ -1,5 +1,6 @@
 // A container's configuration: whole, merged with its image's as Docker does, and checked for what contradicts itself.
 
+import { availableParallelism, cpus } from "node:os";
 import { signalNumber } from "../../proto/base/signals.ts";
 import {
   type ContainerConfig,
@@ -39,13 +40,23 @@ export function withImage(spec: ContainerSpec, image: Labelled): ContainerSpec {
 }
 
 /** Of one that is merged. Throws InvalidArgument. */
-export function checkConfig({ autoRemove, container, restart }: WholeConfig): void {
+export function checkConfig({ autoRemove, container, limits, restart }: WholeConfig): void {
   const { args, command, stopSignal } = container;
   if (command.length + args.length === 0) throw invalid("no command specified");
   if (stopSignal !== "" && signalNumber(stopSignal) === undefined) throw invalid(`invalid signal: ${stopSignal}`);
   if (autoRemove && restart.condition !== RestartRule_Condition.NO)
     throw invalid("can't create 'AutoRemove' container with restart policy");
   logBounds(container);
+  checkCpus(limits);
+}
+
+/** Throws InvalidArgument. */
+export function checkCpus({ nanoCpus }: Resources): void {
+  if (nanoCpus <= availableParallelism() * 1e9) return;
+  // The daemon itself may be held to fewer than its containers get.
+  const count = cpus().length;
+  if (nanoCpus > count * 1e9)
+    throw invalid(`range of CPUs is from 0.01 to ${count}.00, as there are only ${count} CPUs available`);
 }
 
 /** The other container of a mode "container:<ref>"; undefined for any other mode. */

@@ -191,8 +191,11 @@ export interface EngineExec {
   view(): { readonly isRunning: boolean; readonly exitCode: number | undefined; readonly pid: number };
   /**
    * Once. Read both streams or close it; the command runs on after `close`, which is how one is detached. One that cannot be run says so on
-   * stdout and has exit code 126 or 127.
+   * stdout and has exit code 126 or 127; where nobody reads that (`isDetached`), it rejects.
    */
-  start(options: { readonly size?: TerminalSize | undefined }, signal: AbortSignal): Promise<Attachment>;
+  start(
+    options: { readonly size?: TerminalSize | undefined; readonly isDetached?: boolean },
+    signal: AbortSignal,
+  ): Promise<Attachment>;
   resize(size: TerminalSize): void;
 }

@@ -40,6 +40,13 @@ export function logBounds({ logDriver, logOptions }: Spec): LogBounds | undefine
   };
 }
 
+/** Files and scripts that were written for Docker ask for sizes such as 10k: they get the least that there is. */
+export function withLeastSize(options: Spec["logOptions"]): Spec["logOptions"] {
+  const size = options["max-size"] ?? "";
+  const isSmall = /^[1-9]\d{0,4}k?b?$/i.test(size) && parseBytes(size) < SIZE_BYTES.min;
+  return isSmall ? { ...options, "max-size": String(SIZE_BYTES.min) } : options;
+}
+
 function sizeOf(text: string): number {
   const bytes = parseBytes(text);
   if (bytes >= SIZE_BYTES.min && bytes <= SIZE_BYTES.max) return bytes;

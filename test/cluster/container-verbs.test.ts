@@ -45,6 +45,18 @@ test("a signal to the command is the container's", async () => {
   assert.deepEqual(said, ["9"]);
 });
 
+test("an interrupt between the making and the start leaves no container", async () => {
+  const said = await typed(`
+    tsswarm run --rm --init --cidfile early $DEMO sleep 2 &
+    while [ ! -e early ] && kill -0 $!; do :; done
+    kill $!; wait $! || true
+    tsswarm run --rm --init --cidfile made $DEMO sleep 2 &
+    while [ ! -s made ] && kill -0 $!; do :; done
+    kill $!; wait $! || true
+    tsswarm ps -aq`);
+  assert.deepEqual(said, [""]);
+});
+
 test("a terminal has our size, and ctrl-p ctrl-q leaves the container running", async () => {
   const said = await typed(`
     touch screen
@@ -92,4 +104,13 @@ test("a running container is looked at, changed and stopped", async () => {
     "up",
     "137",
   ]);
+});
+
+test("more processors than there are, and a detached command that is not there, are refused", async () => {
+  const said = await typed(`
+    tsswarm run -d --name idle --log-opt max-size=10k $DEMO > /dev/null
+    tsswarm create --cpus 9999 $DEMO 2>&1 | grep -o 'range of CPUs'
+    tsswarm update --cpus 9999 idle 2>&1 | grep -o 'range of CPUs'
+    tsswarm exec -d idle nope || echo $?`);
+  assert.deepEqual(said, ["range of CPUs", "range of CPUs", "1"]);
 });

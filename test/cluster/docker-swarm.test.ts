@@ -59,6 +59,22 @@ test("a job has its run as soon as it is made or changed", async () => {
   assert.equal((await service("job")).JobStatus?.JobIteration.Index, 2);
 });
 
+test("a loaded image is pinned for a client that does not ask, and sending the spec again changes nothing", async () => {
+  const LogDriver = { Name: "fluentd", Options: { "fluentd-async": "true" } };
+  const spec = { Mode: { Replicated: { Replicas: 0 } }, TaskTemplate: { ContainerSpec: { Image: DEMO }, LogDriver } };
+  for (const [Name, agent, digest] of [
+    ["library", "dockerode", /^sha256:/],
+    ["command", "Docker-Client/28.2.2 (linux)", /^$/],
+  ] as const) {
+    const { text } = await api.call("POST /services/create", { ...spec, Name }, { "User-Agent": agent });
+    assert.match(text, /log driver fluentd is ignored/);
+    const made = await lab.control.getService({ ref: Name }, { signal: bound() });
+    assert.match(made.spec?.task?.container?.imageDigest ?? "", digest);
+    await update(Name, spec);
+    assert.deepEqual((await lab.control.getService({ ref: Name }, { signal: bound() })).spec, made.spec);
+  }
+});
+
 test("a login goes to its own registry, and with a service to the managers; what happens to images is told", async (t) => {
   const login = { username: "ann", password: "p:ä?>" };
   const registry = await startLabRegistry(lab, { kind: "basic", ...login });

@@ -6,7 +6,7 @@ import type { NetworkPlace } from "../../../proto/gen/containers.ts";
 import { composeContainer } from "../../container/make.ts";
 import { changedResources } from "../../container/spec-limits.ts";
 import type { Reservation } from "../../network/request.ts";
-import { peerOf } from "../config.ts";
+import { checkCpus, peerOf } from "../config.ts";
 import { checkName } from "../directory.ts";
 import { conflict, invalid } from "../errors.ts";
 import { unlessEnded } from "../live/freezer.ts";
@@ -33,6 +33,7 @@ export async function update(kept: Kept, { description, limits, options, restart
   const after = { ...kept.stored, config: { ...kept.stored.config, description, limits, options, restart } };
   if (after.config.autoRemove && hasRestartRule(after))
     throw conflict("Restart policy cannot be updated because AutoRemove is enabled for the container");
+  if (limits.nanoCpus !== kept.stored.config.limits.nanoCpus) checkCpus(limits);
   const resources = changedResources({ before: kept.stored.config, after: after.config });
   const { running } = kept.live;
   if (running !== undefined) await unlessEnded(running, () => running.update(resources));

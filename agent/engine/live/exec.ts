@@ -3,7 +3,7 @@
 import { PassThrough, Readable } from "node:stream";
 import type { Container, ExecSession } from "../../../native/index.ts";
 import { errorText } from "../../../proto/base/errors.ts";
-import { conflict, programFault } from "../errors.ts";
+import { conflict, invalid, programFault } from "../errors.ts";
 import type { Attachment, EngineContainer, EngineExec, ExecConfig, TerminalSize } from "../types.ts";
 
 /** Of a command that went with its container. */
@@ -42,7 +42,7 @@ export class Exec implements EngineExec {
     return { isRunning: this.#isStarted && this.#exitCode === undefined, exitCode: this.#exitCode, pid: this.#pid };
   }
 
-  async start(options: { readonly size?: TerminalSize | undefined }, signal: AbortSignal): Promise<Attachment> {
+  async start(options: Parameters<EngineExec["start"]>[0], signal: AbortSignal): Promise<Attachment> {
     const { config, id, publish } = this.#options;
     if (this.#isStarted)
       throw conflict(`exec command ${id} ${this.#exitCode === undefined ? "is already running" : "has already run"}`);
@@ -56,7 +56,9 @@ export class Exec implements EngineExec {
     } catch (error) {
       this.#end(programFault(error) ?? CANNOT_RUN);
       signal.throwIfAborted();
-      return saying(`exec failed: unable to start container process: ${errorText(error)}\r\n`);
+      const why = `exec failed: unable to start container process: ${errorText(error)}`;
+      if (options.isDetached === true) throw invalid(why);
+      return saying(`${why}\r\n`);
     }
   }
 

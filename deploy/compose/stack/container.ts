@@ -5,7 +5,7 @@ import { capabilityName } from "../../../proto/base/capabilities.ts";
 import { ContainerSpec, HealthConfig } from "../../../proto/gen/specs.ts";
 import { DEFAULTS } from "../../../proto/model/defaults.ts";
 import { familiarReference, parseImageReference } from "../../../proto/model/image-reference.ts";
-import { LOG_DRIVERS, LOG_OPTIONS } from "../../../proto/model/log-driver.ts";
+import { LOG_DRIVERS, LOG_OPTIONS, withLeastSize } from "../../../proto/model/log-driver.ts";
 import { mapNamed, placeOf, refusal, sortedBy, within } from "../place.ts";
 import { durationMs } from "../text/duration.ts";
 import type { Service } from "../types.ts";
@@ -110,5 +110,5 @@ function loggingOf({ logging = {} }: Service, { notes }: Scope): Partial<Contain
     notes.add(placeOf(options, key), `log option ${key} is ignored: there are ${LOG_OPTIONS.join(", ")}`);
     return undefined;
   });
-  return { logDriver: driver, logOptions };
+  return { logDriver: driver, logOptions: withLeastSize(logOptions) };
 }

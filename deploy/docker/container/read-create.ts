@@ -4,7 +4,7 @@
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { type ContainerConfig, MachineOptions, RestartRule } from "../../../proto/gen/containers.ts";
 import { ContainerSpec, Resources } from "../../../proto/gen/specs.ts";
-import { logBounds } from "../../../proto/model/log-driver.ts";
+import { logBounds, withLeastSize } from "../../../proto/model/log-driver.ts";
 import type { Fields } from "../fields.ts";
 import { type Asked, readAsked } from "./asked.ts";
 import { readIsolation, readSecurity } from "./read-isolation.ts";
@@ -90,7 +90,7 @@ function readNetworks(body: Fields): Pick<ContainerConfig, "networkMode" | "plac
 function readLogConfig(given: Fields): Pick<ContainerSpec, "logDriver" | "logOptions"> {
   const options = Object.entries(given.stringMap("Config"));
   const kept = options.filter(([key]) => !DETAIL_LOG_OPTIONS.includes(key) && !IGNORED_LOG_OPTIONS.includes(key));
-  const config = { logDriver: given.string("Type"), logOptions: Object.fromEntries(kept) };
+  const config = { logDriver: given.string("Type"), logOptions: withLeastSize(Object.fromEntries(kept)) };
   logBounds(config);
   return config;
 }

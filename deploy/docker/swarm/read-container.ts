@@ -2,6 +2,7 @@
 
 import { ContainerSpec } from "../../../proto/gen/specs.ts";
 import { DEFAULTS } from "../../../proto/model/defaults.ts";
+import { LOG_DRIVERS, withLeastSize } from "../../../proto/model/log-driver.ts";
 import { imageDigestOf, imageTitle } from "../../../proto/model/service-image.ts";
 import { readMount } from "../container/read-mounts.ts";
 import { readHealthcheck } from "../container/read-process.ts";
@@ -16,7 +17,6 @@ export function readTaskContainer(task: Fields): ContainerSpec {
   const container = task.object("ContainerSpec");
   refuseUnsupported(container);
   const dns = container.object("DNSConfig");
-  const log = task.object("LogDriver");
   return ContainerSpec.create<Partial<ContainerSpec>>({
     ...readImage(container.string("Image")),
     labels: container.stringMap("Labels"),
@@ -48,22 +48,32 @@ export function readTaskContainer(task: Fields): ContainerSpec {
       .map((limit) => ({ name: limit.string("Name"), soft: limit.integer("Soft"), hard: limit.integer("Hard") })),
     sysctls: container.stringMap("Sysctls"),
     noNewPrivileges: container.object("Privileges").boolean("NoNewPrivileges"),
-    logDriver: log.string("Name"),
-    logOptions: Object.fromEntries(
-      Object.entries(log.stringMap("Options")).filter(([key]) => !IGNORED_LOG_OPTION.test(key)),
-    ),
+    ...readLogs(task.object("LogDriver")).kept,
   });
+}
+
+function readLogs(log: Fields): { kept: Pick<ContainerSpec, "logDriver" | "logOptions">; warnings: readonly string[] } {
+  const [logDriver, options] = [log.string("Name"), Object.entries(log.stringMap("Options"))];
+  if (logDriver !== "" && !LOG_DRIVERS.includes(logDriver))
+    return {
+      kept: { logDriver: "", logOptions: {} },
+      warnings: [`log driver ${logDriver} is ignored: the output stays on the nodes, for service logs`],
+    };
+  const { ignored = [], used = [] } = Object.groupBy(options, ([key]) =>
+    IGNORED_LOG_OPTION.test(key) ? "ignored" : "used",
+  );
+  return {
+    kept: { logDriver, logOptions: withLeastSize(Object.fromEntries(used)) },
+    warnings: ignored.map(([key]) => `log option ${key} is ignored: the logs of tasks have max-size and max-file`),
+  };
 }
 
 /** What a service asks for in vain, and can run without. */
 export function serviceWarnings(service: Fields): readonly string[] {
   const task = service.object("TaskTemplate");
-  const options = Object.keys(task.object("LogDriver").stringMap("Options")).filter((key) =>
-    IGNORED_LOG_OPTION.test(key),
-  );
   const isOpen = task.object("ContainerSpec").boolean("OpenStdin");
   return [
-    ...options.map((key) => `log option ${key} is ignored: the logs of tasks have max-size and max-file`),
+    ...readLogs(task.object("LogDriver")).warnings,
     ...(isOpen ? ["OpenStdin (stdin_open) is ignored: a task reads nothing from its standard input"] : []),
   ];
 }

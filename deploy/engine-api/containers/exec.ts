@@ -35,7 +35,7 @@ const start: Route = async (request, { machine }) => {
   const { config } = exec;
   // Whether the answer has frames is said here, whatever the command has.
   const [isRaw, isDetached] = [body.boolean("Tty"), body.boolean("Detach")];
-  const attachment = await exec.start({ size: readConsoleSize(body) ?? config.size }, request.signal);
+  const attachment = await exec.start({ size: readConsoleSize(body) ?? config.size, isDetached }, request.signal);
   if (isDetached) {
     attachment.close();
     return empty(200);

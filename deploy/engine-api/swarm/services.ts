@@ -7,6 +7,7 @@ import { Service } from "../../../proto/gen/objects.ts";
 import { registryOfImage } from "../../../proto/model/image-reference.ts";
 import { type WholeServiceSpec, wholeService } from "../../../proto/model/objects.ts";
 import { randomName } from "../../../proto/model/random-name.ts";
+import { imageText } from "../../../proto/model/service-image.ts";
 import type { Json } from "../../docker/spec.ts";
 import { apiServiceJson, extended } from "../../docker/swarm/api-json.ts";
 import { serviceWarnings } from "../../docker/swarm/read-container.ts";
@@ -19,6 +20,7 @@ import type { Backend, Routes } from "../route.ts";
 import { changing, versionOf } from "./asked.ts";
 import { changedSpec } from "./changed-spec.ts";
 import { networksById } from "./networks-by-id.ts";
+import { withOwnImagePinned } from "./pinned.ts";
 import { settledService, withoutPastUpdate } from "./progress.ts";
 
 export const SERVICE_ROUTES: Routes = {
@@ -51,7 +53,7 @@ function listedJson(counted: ServiceWithCounts, { query }: ApiRequest): Json {
 
 async function create(request: ApiRequest, backend: Backend): Promise<Answer> {
   const body = await request.json();
-  const asked = readServiceSpec(body);
+  const asked = await withOwnImagePinned(readServiceSpec(body), request, backend);
   const ignored = serviceWarnings(body);
   await shareLogin(asked, request, backend);
   const spec = { ...asked, name: asked.name || randomName(systemRandom) };
@@ -66,7 +68,9 @@ async function update(request: ApiRequest, backend: Backend): Promise<Answer> {
   const ignored = serviceWarnings(body);
   const asked = await withNetworkIds(readServiceSpec(body), request, backend);
   const { id, spec: stored } = wholeService(await control.getService({ ref: request.ref }, request));
-  const spec = changedSpec({ stored, asked });
+  // Scaling a service that goes by a name must replace no task.
+  const isKept = imageText(asked.task.container) === imageText(stored.task.container);
+  const spec = changedSpec({ stored, asked: isKept ? asked : await withOwnImagePinned(asked, request, backend) });
   await shareLogin(spec, request, backend);
   const { warnings } = await control.updateService(
     { id, version, spec, imageResolved: true, knowsFiles: true },
