@@ -99,7 +99,7 @@ test("a worker prunes what is its own, and says so before", async () => {
   const { err, out } = await runCommand(["system", "prune", "--volumes"], { local, engine, input: "y\n" });
   assert.match(
     err,
-    /^WARNING! This will remove:\n {2}- all stopped containers\n {2}- all anonymous volumes not used by at least one container\n {2}- all dangling images\n/,
+    /^WARNING! This will remove:\n {2}- all stopped containers\n {2}- all networks not used by at least one container\n {2}- all anonymous volumes not used by at least one container\n {2}- all dangling images\n/,
   );
   assert.equal(
     out,
