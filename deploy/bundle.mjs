@@ -73,6 +73,7 @@ await build({
   ...COMMON,
   entryPoints: {
     tsswarmd: "deploy/node/main.ts",
+    "copy-worker": "agent/build/copy/copy-worker.ts",
     "files-worker": "native/files/files-worker.ts",
     "layer-worker": "native/archive/layer-worker.ts",
     "network-worker": "native/network/network-worker.ts",

@@ -19,6 +19,7 @@ export { type Cgroup, type CgroupDriver, openCgroups } from "./cgroup/cgroup.ts"
 export type { BlockUsage, CgroupUsage } from "./cgroup/cgroup-usage.ts";
 export { defaultSeccomp } from "./seccomp/seccomp.ts";
 export { readSeccompProfile } from "./seccomp/seccomp-profile.ts";
+export * as blocking from "./files/blocking.ts";
 export { FileWorkers } from "./files/file-workers.ts";
 export type { FileChange } from "./files/layer-changes.ts";
 export type { PathFacts } from "./files/root-paths.ts";

@@ -9,7 +9,7 @@ import type { SparsePiece } from "./tar-sparse.ts";
 const SEEK_DATA = 3;
 const SEEK_HOLE = 4;
 /** Smaller holes are written out: not every tool passes such a layer on. A lastlog with a large user id has hundreds of times this. */
-const HOLES_BYTES_MIN = 1024n ** 3n;
+export const HOLES_BYTES_MIN: number = 1024 ** 3;
 
 const lseek = libc<(fd: number, offset: number, whence: number) => number>(
   "int64_t lseek64(int fd, int64_t offset, int whence)",
@@ -33,7 +33,11 @@ export function sparseMapOf(fd: number, stat: BigIntStats): SparseMap | undefine
     end = Math.min(size, check(lseek(fd, position, SEEK_HOLE), "cannot find the holes of a file"));
     if (pieces.push({ position, length: end - position }) >= TAR_LIMITS.sparsePiecesMax) return undefined;
   }
-  pieces.push({ position: size, length: 0 });
+  return sparseMap(pieces, size);
+}
+
+export function sparseMap(data: readonly SparsePiece[], size: number): SparseMap {
+  const pieces = [...data, { position: size, length: 0 }];
   const lines = [pieces.length, ...pieces.flatMap(({ length, position }) => [position, length]), ""];
   const pax = { "GNU.sparse.major": "1", "GNU.sparse.minor": "0", "GNU.sparse.realsize": String(size) };
   return { pieces, pax, text: padded(Buffer.from(lines.join("\n"))) };

@@ -106,7 +106,7 @@ function upperOf(dir: string): ReturnType<typeof rootAt> {
 }
 
 /** Each is valid until the next is asked for. */
-function* gathered(pieces: Iterable<Uint8Array>): Generator<Uint8Array> {
+export function* gathered(pieces: Iterable<Uint8Array>): Generator<Uint8Array> {
   const step = new Uint8Array(STEP_BYTES);
   let filled = 0;
   for (const piece of pieces) {

@@ -1,6 +1,7 @@
 // One instruction as a step, and the settings after it. Where its files come from is still a name here. Pure.
 
 import { posix } from "node:path";
+import { isUrl, withoutLogins } from "../context/address.ts";
 import type { Command, Instruction, InstructionOf } from "../dockerfile/types.ts";
 import { type Arguments, declare } from "./args.ts";
 import { absolute, assignments, commandOf, configure } from "./configure.ts";
@@ -95,10 +96,10 @@ function copyOf(settings: Settings, instruction: InstructionOf<"COPY" | "ADD">, 
     chmod: words.one(instruction.chmod),
     checksum: words.one(instruction.checksum),
   };
-  const paths = sources.filter((source) => kind === "COPY" || !/^(?:(?:https?|git|ssh):\/\/|git@)/.test(source));
+  const paths = sources.filter((source) => kind === "COPY" || !isUrl(source));
   const said = [
     ...Object.entries(flags).flatMap(([name, value]) => (value === "" ? [] : `--${name}=${value}`)),
-    ...sources.map((source) => source.replace(/^(https?:\/\/)[^/]*@/, "$1xxxxx@")),
+    ...sources.map(withoutLogins),
     ...heredocs.map(({ name }) => `<<${name}`),
     written,
   ];

@@ -1,0 +1,89 @@
+// Fetches a URL for ADD or as a context, with the daemon's proxies and the system's authorities.
+
+import { createHash } from "node:crypto";
+import { unescape } from "node:querystring";
+import { SwarmError } from "../../../proto/base/errors.ts";
+import { invalid } from "../../engine/errors.ts";
+import type { Answer } from "../../image/registry/answer.ts";
+import { Certificates } from "../../image/registry/certificates.ts";
+import { RegistryFault } from "../../image/registry/fault.ts";
+import { Transport } from "../../image/registry/transport.ts";
+import { loginOf, withoutLogins } from "./address.ts";
+import { type Fetching, transfer } from "./transfer.ts";
+
+const REDIRECTS_MAX = 10;
+const REDIRECTS = new Set([301, 302, 303, 307, 308]);
+const CHECKSUM = /^(?:sha256:[\da-f]{64}|sha384:[\da-f]{96}|sha512:[\da-f]{128})$/;
+const certificates = new Certificates("");
+
+export interface Download {
+  readonly id: number;
+  /** The path of the URL as it was written. */
+  readonly name: string;
+  readonly mtimeS: number;
+}
+
+/** `checksum` may be empty. */
+export async function download(
+  asked: { readonly url: string; readonly checksum: string },
+  fetching: Fetching,
+): Promise<Download> {
+  const shown = withoutLogins(asked.url);
+  const checksum = asked.checksum.toLowerCase();
+  const url = URL.parse(asked.url);
+  if (url === null) throw invalid(`${shown} is no valid URL`);
+  if (checksum !== "" && !CHECKSUM.test(checksum))
+    throw invalid(`invalid --checksum=${asked.checksum}: write sha256: and 64 hexadecimal digits`);
+  const transport = new Transport({ clock: fetching.clock, environment: process.env });
+  try {
+    const answer = await follow(transport, url, fetching.signal);
+    const id = fetching.thread.newId();
+    const stream = checksum === "" ? answer.body() : checked(answer.body(), checksum);
+    await transfer({ id, stream, text: `downloading ${shown}` }, fetching);
+    return {
+      id,
+      name: unescape(url.pathname),
+      mtimeS: Math.floor(Date.parse(answer.headers["last-modified"] ?? "") / 1000) || 0,
+    };
+  } catch (error) {
+    if (fetching.signal.aborted || !(error instanceof RegistryFault || error instanceof SwarmError)) throw error;
+    const code = error instanceof SwarmError ? error.code : "Unavailable";
+    throw new SwarmError(code, `failed to download ${shown}: ${withoutLogins(error.message)}`, { cause: error });
+  } finally {
+    transport.close();
+  }
+}
+
+/** A login in the URL stays with its server. */
+async function follow(transport: Transport, first: URL, signal: AbortSignal): Promise<Answer> {
+  const tls = await certificates.verified();
+  const authorization = loginOf(first);
+  const own = authorization === undefined ? {} : { authorization };
+  for (let url = new URL(first), redirects = 0; redirects <= REDIRECTS_MAX; redirects++) {
+    [url.username, url.password] = ["", ""];
+    const answer = await transport.send(
+      { method: "GET", url, tls, headers: url.origin === first.origin ? own : {} },
+      signal,
+    );
+    if (answer.status >= 200 && answer.status < 300) return answer;
+    await answer.drop();
+    const { location } = answer.headers;
+    if (!REDIRECTS.has(answer.status) || location === undefined)
+      throw invalid(`invalid response status ${answer.status}`);
+    const next = URL.parse(location, url.href);
+    if (next === null || !/^https?:$/.test(next.protocol)) throw invalid("it redirects to what is no HTTP address");
+    url = next;
+  }
+  throw invalid(`stopped after ${REDIRECTS_MAX} redirects`);
+}
+
+async function* checked(stream: AsyncIterable<Uint8Array>, checksum: string): AsyncGenerator<Uint8Array> {
+  const [algorithm = ""] = checksum.split(":");
+  const hash = createHash(algorithm);
+  for await (const piece of stream) {
+    hash.update(piece);
+    yield piece;
+  }
+  const found = `${algorithm}:${hash.digest("hex")}`;
+  if (found !== checksum) throw invalid(`digest mismatch: it has ${found}, and --checksum says ${checksum}`);
+}

@@ -1,0 +1,72 @@
+// Runs the machine's git for a build: without the machine's settings and logins, without questions, over network protocols only.
+
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { SwarmError } from "../../../proto/base/errors.ts";
+import { invalid } from "../../engine/errors.ts";
+import { withoutLogins } from "./address.ts";
+
+const COMPLAINT_LENGTH_MAX = 2_000;
+const NOT_INSTALLED = 127;
+/** Modes do not depend on the daemon's umask, and git has 4 GiB of memory. */
+const LAUNCH = 'umask 022; ulimit -d 4194304; exec git "$@"';
+const INHERITED = /^(?:PATH|(?:https?|no|all)_proxy|GIT_SSL_CA(?:INFO|PATH))$/i;
+const SETTINGS = {
+  LC_ALL: "C",
+  HOME: "/dev/null",
+  GIT_CONFIG_NOSYSTEM: "1",
+  GIT_TERMINAL_PROMPT: "0",
+  GIT_ALLOW_PROTOCOL: "http:https:git:ssh",
+  GIT_HTTP_LOW_SPEED_LIMIT: "1",
+  GIT_HTTP_LOW_SPEED_TIME: "120",
+  GIT_SSH_COMMAND: "ssh -F /dev/null -o BatchMode=yes -o ConnectTimeout=15 -o IdentityFile=none",
+};
+
+export interface GitPlace {
+  readonly dir: string;
+  readonly env: Readonly<Record<string, string>>;
+  readonly signal: AbortSignal;
+}
+
+/** Its output in pieces. Nothing of it runs when this has ended. */
+export async function* gitOutput(args: readonly string[], { dir, env, signal }: GitPlace): AsyncGenerator<string> {
+  signal.throwIfAborted();
+  const inherited = Object.fromEntries(Object.entries(process.env).filter(([name]) => INHERITED.test(name)));
+  const child = spawn("/bin/sh", ["-c", LAUNCH, "git", "-c", "maintenance.auto=false", ...args], {
+    cwd: dir,
+    env: { ...inherited, ...SETTINGS, ...env },
+    stdio: ["ignore", "pipe", "pipe"],
+    detached: true,
+  });
+  await once(child, "spawn");
+  const closed = once(child, "close");
+  const kill = (): void => {
+    if (child.pid !== undefined && child.exitCode === null && child.signalCode === null)
+      process.kill(-child.pid, "SIGKILL");
+  };
+  let complaint = "";
+  child.stderr
+    .setEncoding("utf8")
+    .on("data", (text: string) => (complaint = (complaint + text).slice(0, COMPLAINT_LENGTH_MAX)));
+  signal.addEventListener("abort", kill);
+  try {
+    signal.throwIfAborted();
+    yield* child.stdout.setEncoding("utf8");
+    await closed;
+  } finally {
+    signal.removeEventListener("abort", kill);
+    kill();
+    await closed;
+  }
+  signal.throwIfAborted();
+  if (child.exitCode === NOT_INSTALLED)
+    throw new SwarmError("FailedPrecondition", "this node has no git: install the package git");
+  if (child.exitCode !== 0) throw invalid(withoutLogins(complaint.trim()) || `git ${args[0]} failed`);
+}
+
+/** For commands that say little. */
+export async function git(args: readonly string[], place: GitPlace): Promise<string> {
+  let output = "";
+  for await (const piece of gitOutput(args, place)) output += piece;
+  return output.trim();
+}

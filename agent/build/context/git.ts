@@ -1,0 +1,109 @@
+// Checks one commit of a repository out, with its submodules, for ADD or as a context.
+
+import { existsSync } from "node:fs";
+import { mkdir, statfs } from "node:fs/promises";
+import { join } from "node:path";
+import { withDeadline } from "../../../proto/base/abort.ts";
+import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
+import { invalid } from "../../engine/errors.ts";
+import { type Repository, loginOf, withoutLogins } from "./address.ts";
+import { type GitPlace, git, gitOutput } from "./git-program.ts";
+import type { Fetching } from "./transfer.ts";
+
+const CHECKOUT_MS = 30 * 60_000;
+const FILES_MAX = 1_000_000;
+
+/** `checksum`: how the commit's id begins; may be empty. */
+type Wanted = Repository & { readonly checksum: string; readonly keepGitDir: boolean };
+
+export async function checkOut(
+  wanted: Wanted,
+  fetching: Fetching,
+): Promise<{ readonly tree: number; readonly commit: string }> {
+  const { clock, signal: parent, tell, thread } = fetching;
+  if (!/^[\da-f]*$/i.test(wanted.checksum))
+    throw invalid(`invalid --checksum=${wanted.checksum}: for a git repository it is the id of the commit`);
+  const tree = thread.newId();
+  const dir = join(thread.dir, `git-${tree}`);
+  const text = `fetching ${withoutLogins(wanted.remote)}`;
+  tell({ text, isDone: false });
+  await mkdir(thread.dir, { recursive: true, mode: 0o700 });
+  const env = await tokenFor(wanted.remote, fetching);
+  const commit = await withDeadline({ clock, parent, ms: CHECKOUT_MS, what: "it" }, async (signal) => {
+    await git(["init", "-q", "--template=", dir], { dir: thread.dir, env, signal });
+    return fill(wanted, { dir, env, signal });
+  }).catch((error: unknown) => {
+    throw parent.aborted || !isSwarmError(error)
+      ? error
+      : new SwarmError(error.code, `${text} failed: ${error.message}`);
+  });
+  await thread.call("openCheckout", [tree, { dir, subdir: wanted.subdir }], parent);
+  if (!wanted.keepGitDir) await thread.call("exclude", [tree, ["**/.git"]], parent);
+  tell({ text, isDone: true });
+  return { tree, commit };
+}
+
+async function fill({ checksum, ref, remote }: Wanted, place: GitPlace): Promise<string> {
+  await git(["remote", "add", "--", "origin", remote.replace(/^(https?:\/\/)[^/]*@/, "$1")], place);
+  const commit = await git(["rev-parse", "--verify", `${await fetchRef(ref, place)}^{commit}`], place);
+  if (!commit.startsWith(checksum.toLowerCase()))
+    throw invalid(`expected checksum to match ${checksum}, got ${commit}`);
+  await checkSize(commit, place);
+  await git(["-c", "core.logAllRefUpdates=false", "checkout", "-q", "--detach", commit], place);
+  if (existsSync(join(place.dir, ".gitmodules")))
+    await git(["submodule", "-q", "update", "--init", "--recursive"], place);
+  return commit;
+}
+
+/** Answers what it is called here. Not every server gives out a commit by its id, or without its history. */
+async function fetchRef(ref: string, place: GitPlace): Promise<string> {
+  const one = ["--refmap=refs/tags/*:refs/tags/*", "origin", ref || "HEAD"];
+  try {
+    await git(["fetch", "-q", "--depth=1", ...one], place);
+    return "FETCH_HEAD";
+  } catch (error) {
+    const isId = /^[\da-f]{7,40}$/.test(ref);
+    if (!isSwarmError(error, "InvalidArgument") || !(isId || error.message.includes("shallow"))) throw error;
+    await git(["fetch", "-q", ...(isId ? ["--tags", "origin"] : one)], place);
+    return isId ? ref : "FETCH_HEAD";
+  }
+}
+
+/** A few objects that name each other many times are billions of files. */
+async function checkSize(commit: string, place: GitPlace): Promise<void> {
+  const { bavail, bsize } = await statfs(place.dir);
+  let [files, bytes, rest] = [0, 0, ""];
+  for await (const piece of gitOutput(["ls-tree", "-r", "-t", "-l", commit], place)) {
+    const lines = (rest + piece).split("\n");
+    rest = (lines.pop() ?? "").slice(0, 200);
+    files += lines.length;
+    for (const line of lines) bytes += bsize + Number(/ (\d+)\t/.exec(line)?.[1] ?? 0);
+    if (files > FILES_MAX || bytes > (bavail * bsize) / 2)
+      throw new SwarmError(
+        "ResourceExhausted",
+        "it has more than a million files, or would take more than half of the free disk",
+      );
+  }
+}
+
+/** The login of the URL, or BuildKit's secrets for it, as git's environment: so it is in no file and no command line. */
+async function tokenFor(remote: string, { secret, signal }: Fetching): Promise<Record<string, string>> {
+  const url = /^https?:/.test(remote) ? URL.parse(remote) : null;
+  if (url === null) return {};
+  const header = (value: string): Record<string, string> => ({
+    GIT_CONFIG_COUNT: "1",
+    GIT_CONFIG_KEY_0: `http.${url.origin}/.extraheader`,
+    GIT_CONFIG_VALUE_0: `Authorization: ${value}`,
+  });
+  const login = loginOf(url);
+  if (login !== undefined) return header(login);
+  for (const id of [`.${url.host}`, ""].flatMap((host) => [`GIT_AUTH_HEADER${host}`, `GIT_AUTH_TOKEN${host}`])) {
+    const value = Buffer.from((await secret?.(id, signal)) ?? [])
+      .toString()
+      .trim();
+    if (/[^ -~]/.test(value)) throw invalid(`the secret ${id} must be one line of ASCII text`);
+    if (value !== "")
+      return header(id.startsWith("GIT_AUTH_HEADER") ? value : `Basic ${btoa(`x-access-token:${value}`)}`);
+  }
+  return {};
+}

@@ -1,0 +1,71 @@
+// Hands what arrives to the build's Worker in batches, one at a time: a sender that is faster than the disk waits.
+
+import { freePieces } from "../../../native/index.ts";
+import { abortable } from "../../../proto/base/abort.ts";
+import type { Clock } from "../../../proto/base/clock.ts";
+import type { CopyThread } from "../copy/thread.ts";
+import type { BuildRequest, FolderTransfer, Tell } from "../types.ts";
+import type { Piece } from "./received.ts";
+
+const BATCH_BYTES = 1024 * 1024;
+const BATCH_ENTRIES = 1_000;
+const TELL_MS = 100;
+export const TRANSFERRING = "transferring context:";
+
+/** What fetching something for a build needs. */
+export interface Fetching extends Pick<BuildRequest, "secret" | "ssh"> {
+  readonly thread: CopyThread;
+  readonly clock: Clock;
+  readonly tell: Tell;
+  readonly signal: AbortSignal;
+}
+
+type Arriving = AsyncIterable<Uint8Array | { readonly index: number; readonly data: Uint8Array }>;
+
+/** `text`: of its line in the progress. */
+export async function transfer(
+  { id, stream, text }: { readonly id: number; readonly stream: Arriving; readonly text: string },
+  { clock, signal, tell, thread }: Fetching,
+): Promise<void> {
+  let [doneBytes, toldMs] = [0, clock.monotonicMs()];
+  const pass = async (): Promise<void> => {
+    for await (const { bytes, pieces } of batches(stream)) {
+      await thread.call("append", [id, bytes, pieces], signal);
+      doneBytes += bytes.length;
+      freePieces(bytes.length);
+      if (clock.monotonicMs() - toldMs < TELL_MS) continue;
+      toldMs = clock.monotonicMs();
+      tell({ text, doneBytes, isDone: false });
+    }
+  };
+  signal.throwIfAborted();
+  await abortable(pass(), signal);
+  tell({ text, doneBytes, isDone: true });
+}
+
+async function* batches(stream: Arriving): AsyncGenerator<{ readonly bytes: Uint8Array; readonly pieces: Piece[] }> {
+  const held: Uint8Array[] = [];
+  const pieces: Piece[] = [];
+  let size = 0;
+  for await (const piece of stream) {
+    const data = "data" in piece ? piece.data : piece;
+    if (data.length === 0) continue;
+    if ("index" in piece) pieces.push({ index: piece.index, length: data.length });
+    size += data.length;
+    if (held.push(data) < BATCH_ENTRIES && size < BATCH_BYTES) continue;
+    yield { bytes: Buffer.concat(held.splice(0)), pieces: pieces.splice(0) };
+    size = 0;
+  }
+  if (size > 0) yield { bytes: Buffer.concat(held), pieces };
+}
+
+/** Answers its tree. */
+export async function transferFolder(folder: FolderTransfer, fetching: Fetching): Promise<number> {
+  const { signal, thread } = fetching;
+  const id = thread.newId();
+  const wanted: number[] = [];
+  for (let at = 0; at < folder.entries.length; at += BATCH_ENTRIES)
+    wanted.push(...(await thread.call("list", [id, folder.entries.slice(at, at + BATCH_ENTRIES)], signal)));
+  await transfer({ id, stream: folder.fetch(wanted), text: TRANSFERRING }, fetching);
+  return id;
+}

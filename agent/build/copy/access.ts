@@ -1,0 +1,65 @@
+// What --chown and --chmod mean. Names are those of the image that is copied to, never of this machine.
+
+import { invalid } from "../../engine/errors.ts";
+import { headOf } from "../tree/content.ts";
+import { type Folder, type Owner, resolve } from "../tree/node.ts";
+
+const TABLE_BYTES_MAX = 16 * 1024 * 1024;
+const ID_MAX = 0xffff_fffe;
+const CLAUSE = /^([ugoa]*)((?:[-+=](?:[ugo]|[rwxXst]*))+)$/;
+const WHO: Readonly<Record<string, number>> = { u: 0o4700, g: 0o2070, o: 0o1007, a: 0o7777 };
+const WHAT: Readonly<Record<string, number>> = { r: 0o444, w: 0o222, x: 0o111, s: 0o6000, t: 0o1000 };
+const SHIFTS: Readonly<Record<string, number>> = { u: 6, g: 3, o: 0 };
+
+/** Of user[:group]; or the sentence why there is none. Without a group, a name has its own group and a number the same number. */
+export function ownerIn(root: Folder, text: string): Owner | string {
+  const [user = "", group = "", ...rest] = text.split(":");
+  if (rest.length > 0) return "write user or user:group";
+  const [uid, ownGid] = idsOf(root, "passwd", user || "0");
+  if (uid === undefined) return `no such user in the image's /etc/passwd: ${user}`;
+  const [gid] = group === "" ? [ownGid] : idsOf(root, "group", group);
+  return gid === undefined ? `no such group in the image's /etc/group: ${group}` : { uid, gid };
+}
+
+function idsOf(root: Folder, table: "passwd" | "group", name: string): readonly (number | undefined)[] {
+  const id = name === "root" ? 0 : idOf(name);
+  if (id !== undefined) return [id, id];
+  const { node } = resolve(root, ["etc", table]);
+  const lines = node?.kind === "file" ? headOf(node.content, TABLE_BYTES_MAX).toString().split(/\r?\n/) : [];
+  return (lines.find((line) => line.startsWith(`${name}:`)) ?? "").split(":", 4).slice(2).map(idOf);
+}
+
+function idOf(text: string): number | undefined {
+  return /^\d+$/.test(text) && Number(text) <= ID_MAX ? Number(text) : undefined;
+}
+
+export type Chmod = (mode: number, isFolder: boolean) => number;
+
+/** Octal, or as chmod's "u=rwX,go-w". Empty: no change. */
+export function readChmod(text: string): Chmod {
+  if (/^0*[0-7]{1,4}$/.test(text)) return () => Number.parseInt(text, 8);
+  const changes = (text === "" ? [] : text.split(",")).flatMap((clause) => {
+    const [, who = "", actions] = (text.length > 200 ? null : CLAUSE.exec(clause)) ?? [];
+    if (actions === undefined)
+      throw invalid(
+        `invalid chmod parameter: '${text.slice(0, 200)}'. it should be octal between 0 and 07777, or like u=rwX,go=rX`,
+      );
+    return actions.split(/(?=[-+=])/).map((action) => change(bitsOf(who || "a", WHO), action));
+  });
+  return (mode, isFolder) => changes.reduce((now, next) => next(now, isFolder), mode);
+}
+
+function change(mask: number, action: string): Chmod {
+  const shift = SHIFTS[action.slice(1)];
+  const named = bitsOf(action, WHAT);
+  return (mode, isFolder) => {
+    const searched = action.includes("X") && (isFolder || (mode & 0o111) !== 0) ? 0o111 : 0;
+    const bits = mask & (shift === undefined ? named | searched : ((mode >> shift) & 7) * 0o111);
+    if (action.startsWith("-")) return mode & ~bits;
+    return (action.startsWith("=") ? mode & ~mask : mode) | bits;
+  };
+}
+
+function bitsOf(letters: string, table: Readonly<Record<string, number>>): number {
+  return letters.split("").reduce((bits, letter) => bits | (table[letter] ?? 0), 0);
+}

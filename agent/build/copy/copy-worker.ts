@@ -1,0 +1,29 @@
+// The Worker that holds the files of one build at a time, and answers the calls of thread.ts.
+
+import { parentPort } from "node:worker_threads";
+import { defined } from "../../../proto/base/assert.ts";
+import { diskError } from "../../../proto/base/disk-full.ts";
+import { SwarmError, errorText, isSwarmError } from "../../../proto/base/errors.ts";
+import { stopBy } from "../tree/stop.ts";
+import type { Answer, Call } from "./thread.ts";
+import { Workspace } from "./workspace.ts";
+
+const port = defined(parentPort, "the port of a Worker");
+let workspace: Workspace | undefined;
+
+port.on("message", (call: Call) => void answer(call).then((said) => port.postMessage(said)));
+
+async function answer({ args, dir, id, name, stop }: Call): Promise<Answer> {
+  try {
+    stopBy(stop);
+    const current = workspace ?? new Workspace(dir);
+    workspace = name === "close" ? undefined : current;
+    return { id, kind: "done", value: await (current[name] as (...given: readonly unknown[]) => unknown)(...args) };
+  } catch (thrown) {
+    const error = diskError(thrown, dir);
+    const { code, message } = isSwarmError(error)
+      ? error
+      : new SwarmError("Internal", `cannot copy: ${errorText(error)}`);
+    return { id, kind: "failed", code, message };
+  }
+}

@@ -1,0 +1,100 @@
+// Where what is copied comes to lie, and with which owner and mode, by BuildKit's rules. Blocking: for a Worker.
+
+import { defined } from "../../../proto/base/assert.ts";
+import { invalid } from "../../engine/errors.ts";
+import type { Draft } from "../tree/draft.ts";
+import type { Target } from "../tree/entries.ts";
+import {
+  type Facts,
+  type Folder,
+  type Node,
+  type Owner,
+  ROOT_OWNER,
+  checkDepth,
+  childOf,
+  childrenOf,
+  partsOf,
+  resolve,
+  shown,
+} from "../tree/node.ts";
+import type { Chmod } from "./access.ts";
+import type { Found } from "./sources.ts";
+
+export interface Placing {
+  /** Ends in a slash where it is meant as a folder. */
+  readonly path: string;
+  readonly owner: Owner | undefined;
+  readonly chmod: Chmod;
+  /** Of the folders that are made on the way. */
+  readonly nowS: number;
+  readonly hasSeveral: boolean;
+}
+
+export class Destination {
+  readonly #draft: Draft;
+  readonly #placing: Placing;
+  readonly #made: Facts;
+  /** Hard links stay within one source. */
+  readonly #inodes = new Map<unknown, symbol>();
+
+  constructor(draft: Draft, placing: Placing) {
+    this.#draft = draft;
+    this.#placing = placing;
+    this.#made = { ...(placing.owner ?? ROOT_OWNER), mode: 0o755, mtimeS: placing.nowS };
+  }
+
+  forArchive(): Target {
+    const { owner, path } = this.#placing;
+    const into = this.#draft.folderAt(partsOf(path), this.#made);
+    return { draft: this.#draft, into, owner, implied: this.#made, isStrict: false };
+  }
+
+  /** Of a folder, what is in it. */
+  take({ name, node }: Found): void {
+    const draft = this.#draft;
+    const { chmod, hasSeveral, path } = this.#placing;
+    const { node: old, parts } = resolve(draft.root, partsOf(path));
+    const above = draft.folderAt(parts.slice(0, -1), this.#made);
+    this.#inodes.clear();
+    if (node.kind === "directory")
+      this.#merge(node, draft.folderAt(parts, { ...this.#made, mode: chmod(this.#made.mode, true) }), parts);
+    else if (path.endsWith("/") || old?.kind === "directory")
+      this.#put(node, draft.folderAt(parts, this.#made), [...parts, name]);
+    else if (hasSeveral)
+      throw invalid(
+        "When using COPY or ADD with more than one source file, the destination must be a directory and end with a /",
+      );
+    else this.#put(node, above, parts);
+  }
+
+  #merge(from: Folder, into: Folder, path: readonly string[]): void {
+    checkDepth(path.length);
+    for (const [name, node] of childrenOf(from)) this.#put(node, into, [...path, name]);
+  }
+
+  #put(node: Node, into: Folder, path: readonly string[]): void {
+    const name = defined(path.at(-1), "a name below the root");
+    const old = childOf(into, name);
+    const isFolder = node.kind === "directory";
+    if (old !== undefined && isFolder !== (old.kind === "directory"))
+      throw invalid(
+        isFolder
+          ? `cannot copy to non-directory: ${shown(path)}`
+          : `cannot replace directory ${shown(path)} with a file`,
+      );
+    const { gid, uid } = this.#placing.owner ?? node;
+    const copy = {
+      ...node,
+      uid,
+      gid,
+      mode: node.kind === "symlink" ? node.mode : this.#placing.chmod(node.mode, isFolder),
+    };
+    if (copy.kind === "file") {
+      const inode = this.#inodes.get(copy.inode) ?? Symbol("inode");
+      this.#inodes.set(copy.inode, inode);
+      copy.inode = inode;
+    }
+    if (isFolder) this.#merge(node, this.#draft.putFolder(into, name, copy), path);
+    else this.#draft.put(into, name, copy);
+  }
+}

@@ -1,0 +1,104 @@
+// The files of one build, as the solver asks for them. Fetches what comes over the network; all work on files is the Worker's.
+
+import { freePieces, removeTree } from "../../../native/index.ts";
+import { assert } from "../../../proto/base/assert.ts";
+import { invalid } from "../../engine/errors.ts";
+import { isUrl, repositoryOf } from "../context/address.ts";
+import { Context } from "../context/context.ts";
+import { download } from "../context/download.ts";
+import { checkOut } from "../context/git.ts";
+import type { Fetching } from "../context/transfer.ts";
+import type { BuildFiles, Copy, LayerTar, Onto, Tree } from "../types.ts";
+import { CopyThread, type CopyWorkers } from "./thread.ts";
+import type { Source, TreeRef } from "./workspace.ts";
+
+export interface FilesOptions extends Pick<Fetching, "clock" | "secret" | "ssh"> {
+  /** The build's own; made when it is needed. */
+  readonly dir: string;
+  readonly workers: CopyWorkers;
+}
+
+export function openBuildFiles(options: FilesOptions): BuildFiles {
+  const thread = new CopyThread(options.workers, options.dir);
+  const parts = { ...options, thread };
+  const base = ({ epochS, layers }: Onto): Onto & { readonly nowS: number } => ({
+    epochS,
+    layers,
+    nowS: epochS ?? Math.floor(options.clock.now() / 1000),
+  });
+  return {
+    context: (source) => new Context(source, parts),
+
+    async prepare(copy, tell, signal) {
+      const { chmod, chown, destination } = copy;
+      const sources = await sourcesOf(copy, { ...parts, tell, signal });
+      return {
+        key: await thread.call("sourcesKey", [sources], signal),
+        async *layer(onto, stop) {
+          const id = thread.newId();
+          await thread.call("copy", [id, sources, { ...base(onto), chmod, chown, destination }], stop);
+          yield* piecesOf(thread, id, stop);
+        },
+      };
+    },
+
+    select: async (tree, path, signal) => ({
+      key: await thread.call("pathKey", [refOf(tree), path], signal),
+      place: ({ isWritable }, stop) => thread.call("place", [refOf(tree), path, isWritable], stop),
+    }),
+
+    async makeFolder(folder, onto, signal) {
+      const id = thread.newId();
+      return (await thread.call("makeFolder", [id, folder, base(onto)], signal))
+        ? piecesOf(thread, id, signal)
+        : undefined;
+    },
+
+    [Symbol.asyncDispose]: () => thread[Symbol.asyncDispose]().finally(() => removeTree(options.dir)),
+  };
+}
+
+async function sourcesOf(copy: Copy, fetching: Fetching): Promise<Source[]> {
+  if (copy.checksum !== "" && (copy.sources.length !== 1 || !copy.sources.every(isUrl)))
+    throw invalid("--checksum needs exactly one source, which is a URL or a git repository");
+  const sources: Source[] = [];
+  for (const source of copy.sources) sources.push(await sourceOf(source, copy, fetching));
+  for (const { content, name } of copy.heredocs) {
+    const id = fetching.thread.newId();
+    await fetching.thread.call("append", [id, Buffer.from(content), []], fetching.signal);
+    sources.push({ kind: "file", id, name, mode: 0o644, unpacks: false });
+  }
+  return sources;
+}
+
+async function sourceOf(path: string, copy: Copy, fetching: Fetching): Promise<Source> {
+  const { checksum, excludes, isAdd, keepGitDir, parents, unpack } = copy;
+  if (!isUrl(path)) return { kind: "path", tree: refOf(copy.from), path, excludes, parents, unpacks: unpack ?? isAdd };
+  if (!isAdd) throw invalid("source can't be a URL for COPY: use ADD");
+  const repository = repositoryOf(path);
+  if (repository === undefined)
+    return {
+      kind: "file",
+      ...(await download({ url: path, checksum }, fetching)),
+      mode: 0o600,
+      unpacks: unpack === true,
+    };
+  const { commit, tree } = await checkOut({ ...repository, checksum, keepGitDir }, fetching);
+  const key = keepGitDir ? JSON.stringify([commit, repository, excludes]) : undefined;
+  return { kind: "path", tree, path: "/", excludes, parents: false, unpacks: false, key };
+}
+
+function refOf(tree: Tree): TreeRef {
+  if (tree.kind === "layers") return tree.layers;
+  assert(tree.context instanceof Context, "a context is one of this build");
+  return tree.context.tree;
+}
+
+async function* piecesOf(thread: CopyThread, id: number, signal: AbortSignal): LayerTar {
+  for (;;) {
+    const piece = await thread.call("nextPiece", [id], signal);
+    if (piece === undefined) return;
+    yield piece;
+    freePieces(piece.length);
+  }
+}

@@ -1,0 +1,76 @@
+// What a source of COPY names in a tree: wildcards, --exclude and --parents, by BuildKit's rules. Blocking: for a Worker.
+
+import { blocking } from "../../../native/index.ts";
+import { compileIgnore } from "../../../proto/model/dockerignore.ts";
+import { compilePattern, hasWildcards } from "../../../proto/model/path-pattern.ts";
+import { invalid } from "../../engine/errors.ts";
+import type { Draft } from "../tree/draft.ts";
+import { type Folder, type Node, childrenOf, partsOf, resolve, shown } from "../tree/node.ts";
+import { filtered } from "../tree/select.ts";
+
+export interface Found {
+  /** What a file is called in a folder that it is copied to. */
+  readonly name: string;
+  readonly node: Node;
+}
+
+export interface Search {
+  readonly path: string;
+  readonly excludes: readonly string[];
+  readonly parents: boolean;
+}
+
+/** Links that it names are followed; those inside a folder stay links. A wildcard may fit nothing. `draft` bounds the memory. */
+export function* findSources(root: Folder, search: Search, draft: Draft): Generator<Found> {
+  if (search.parents) {
+    yield* withParents(root, search, draft);
+    return;
+  }
+  const excluded = compileIgnore(search.excludes);
+  const parts = partsOf(search.path);
+  for (const path of hasWildcards(search.path) ? matches(root, parts) : [parts]) {
+    const node = need(root, path);
+    const name = path.at(-1) ?? "";
+    if (node.kind === "directory")
+      yield { name: "", node: search.excludes.length === 0 ? node : filtered(node, [excluded], draft) };
+    else if (!excluded.ignores(blocking.toText(name))) yield { name, node };
+  }
+}
+
+export function need(root: Folder, path: readonly string[]): Node {
+  const { node } = resolve(root, path);
+  if (node === undefined) throw invalid(`failed to compute cache key: ${shown(path)}: not found`);
+  return node;
+}
+
+/** From the first wildcard on, no link is followed on the way. */
+function matches(root: Folder, parts: readonly string[]): Iterable<readonly string[]> {
+  const first = parts.findIndex(hasWildcards);
+  if (first < 0) return [parts];
+  const patterns = parts.slice(first).map((part) => compilePattern(blocking.toText(part).replaceAll(/\*+/g, "*")));
+  const walk = function* (node: Node | undefined, path: readonly string[]): Generator<readonly string[]> {
+    const fits = patterns[path.length - first];
+    if (fits === undefined) yield path;
+    else if (node?.kind === "directory")
+      for (const [name, child] of childrenOf(node))
+        if (fits(blocking.toText(name))) yield* walk(child, [...path, name]);
+  };
+  const base = parts.slice(0, first);
+  return walk(resolve(root, base).node, base);
+}
+
+/** The folders after "/./" are kept, or all. */
+function* withParents(root: Folder, { excludes, path }: Search, draft: Draft): Generator<Found> {
+  const pivot = Math.max(0, path.indexOf("/./"));
+  const pattern = blocking.toText(partsOf(path.slice(pivot)).join("/"));
+  const filters = [compileIgnore(pattern === "" ? [] : ["**", `!${pattern}`]), compileIgnore(excludes)];
+  if (!hasWildcards(path)) need(root, partsOf(path));
+  for (const base of matches(root, partsOf(path.slice(0, pivot)))) {
+    const { node } = resolve(root, base);
+    if (node?.kind !== "directory") continue;
+    const kept = filtered(node, filters, draft);
+    if (kept.children.size === 0 && pattern !== "" && excludes.length === 0 && !hasWildcards(path))
+      throw invalid(`${shown(partsOf(path))} lies behind a link, which --parents does not follow: name its real path`);
+    yield { name: "", node: kept };
+  }
+}

@@ -1,0 +1,117 @@
+// The main thread's side of a build's Worker. Each build has one to itself, so none waits for another's files; one is kept for a while
+// for the next build, since starting it takes longer than a build from the cache.
+
+import { Worker } from "node:worker_threads";
+import { abortable } from "../../../proto/base/abort.ts";
+import type { Clock } from "../../../proto/base/clock.ts";
+import { type ErrorCode, SwarmError, errorText } from "../../../proto/base/errors.ts";
+import type { Workspace } from "./workspace.ts";
+
+const IDLE_MS = 5_000;
+const HEAP_MB_MAX = 3_072;
+
+type Name = keyof Workspace;
+type Result<Method extends Name> = Promise<Awaited<ReturnType<Workspace[Method]>>>;
+
+export interface Call {
+  readonly id: number;
+  readonly dir: string;
+  readonly stop: Int32Array;
+  readonly name: Name;
+  readonly args: readonly unknown[];
+}
+
+export type Answer = { readonly id: number } & (
+  | { readonly kind: "done"; readonly value: unknown }
+  | { readonly kind: "failed"; readonly code: ErrorCode; readonly message: string }
+);
+
+export class CopyWorkers {
+  readonly #clock: Clock;
+  #idle: { readonly worker: Worker; readonly stayAwake: () => void } | undefined;
+
+  constructor({ clock }: { readonly clock: Clock }) {
+    this.#clock = clock;
+  }
+
+  take(): Worker {
+    const idle = this.#idle;
+    this.#idle = undefined;
+    idle?.stayAwake();
+    idle?.worker.ref();
+    // The bundle keeps the Worker beside the programs, compiled.
+    const file = import.meta.url.endsWith(".ts") ? "./copy-worker.ts" : "./copy-worker.js";
+    const options = { name: "copy", execArgv: [], resourceLimits: { maxOldGenerationSizeMb: HEAP_MB_MAX } };
+    return idle?.worker ?? new Worker(new URL(file, import.meta.url), options);
+  }
+
+  giveBack(worker: Worker): void {
+    this.#endIdle();
+    worker.unref();
+    this.#idle = { worker, stayAwake: this.#clock.after(IDLE_MS, () => this.#endIdle()) };
+  }
+
+  #endIdle(): void {
+    if (this.#idle !== undefined) void this.take().terminate();
+  }
+}
+
+export class CopyThread implements AsyncDisposable {
+  readonly dir: string;
+  readonly #workers: CopyWorkers;
+  readonly #worker: Worker;
+  readonly #stop = new Int32Array(new SharedArrayBuffer(4));
+  readonly #waiting = new Map<number, PromiseWithResolvers<unknown>>();
+  #ids = 0;
+  #failure: SwarmError | undefined;
+
+  constructor(workers: CopyWorkers, dir: string) {
+    this.dir = dir;
+    this.#workers = workers;
+    this.#worker = workers.take().on("message", this.#hear).on("error", this.#fail);
+  }
+
+  newId(): number {
+    return this.#ids++;
+  }
+
+  /** What is broken off goes on in the Worker until this is disposed of. */
+  async call<Method extends Name>(
+    name: Method,
+    args: Parameters<Workspace[Method]>,
+    signal: AbortSignal,
+  ): Result<Method> {
+    signal.throwIfAborted();
+    if (Atomics.load(this.#stop, 0) !== 0) throw new SwarmError("Cancelled", "context canceled");
+    return await (abortable(this.#ask(name, args), signal) as Result<Method>);
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    Atomics.store(this.#stop, 0, 1);
+    await Promise.allSettled([...this.#waiting.values()].map(({ promise }) => promise));
+    if (this.#failure !== undefined) return;
+    await this.#ask("close", []);
+    this.#workers.giveBack(this.#worker.off("message", this.#hear).off("error", this.#fail));
+  }
+
+  #ask(name: Name, args: readonly unknown[]): Promise<unknown> {
+    if (this.#failure !== undefined) return Promise.reject(this.#failure);
+    const id = this.newId();
+    const answer = Promise.withResolvers<unknown>();
+    this.#worker.postMessage({ id, name, args, dir: this.dir, stop: this.#stop } satisfies Call);
+    this.#waiting.set(id, answer);
+    return answer.promise;
+  }
+
+  readonly #hear = (answer: Answer): void => {
+    const waiting = this.#waiting.get(answer.id);
+    this.#waiting.delete(answer.id);
+    if (answer.kind === "done") waiting?.resolve(answer.value);
+    else waiting?.reject(new SwarmError(answer.code, answer.message));
+  };
+
+  readonly #fail = (cause: unknown): void => {
+    this.#failure = new SwarmError("Internal", `the thread that copies files ended: ${errorText(cause)}`, { cause });
+    for (const waiting of this.#waiting.values()) waiting.reject(this.#failure);
+  };
+}

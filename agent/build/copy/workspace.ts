@@ -1,0 +1,220 @@
+// The files of one build, as its Worker has them: each method is a call that the main thread can make. Things are known by numbers that
+// the caller chooses. Blocking: for a Worker.
+
+import { createHash } from "node:crypto";
+import { mkdirSync } from "node:fs";
+import { join } from "node:path";
+import { TarReader, blocking } from "../../../native/index.ts";
+import { defined } from "../../../proto/base/assert.ts";
+import { compileIgnore } from "../../../proto/model/dockerignore.ts";
+import { invalid } from "../../engine/errors.ts";
+import { type Piece, Received } from "../context/received.ts";
+import { isArchive, readArchive } from "../tree/archive.ts";
+import { ContentReader, headOf } from "../tree/content.ts";
+import { Draft } from "../tree/draft.ts";
+import { contextTarget } from "../tree/entries.ts";
+import { type Folder, ROOT_OWNER, partsOf, resolve, rootOf } from "../tree/node.ts";
+import { packed } from "../tree/pack.ts";
+import { filtered, hashTree } from "../tree/select.ts";
+import { Spool } from "../tree/spool.ts";
+import type { Copy, Onto, RemoteEntry } from "../types.ts";
+import { ownerIn, readChmod } from "./access.ts";
+import { Destination } from "./destination.ts";
+import { type Found, type Search, findSources, need } from "./sources.ts";
+
+const SMALL_FILE_BYTES_MAX = 16 * 1024 * 1024;
+
+/** A number, or the folders of layers. */
+export type TreeRef = number | readonly string[];
+
+export type Source = { readonly unpacks: boolean } &
+  /** `key` stands for the files, where they differ from one time to the next. */
+  (
+    | (Search & { readonly kind: "path"; readonly tree: TreeRef; readonly key?: string | undefined })
+    /** All that was appended to `id`. Without a time, it is new. */
+    | {
+        readonly kind: "file";
+        readonly id: number;
+        readonly name: string;
+        readonly mode: number;
+        readonly mtimeS?: number;
+      }
+  );
+
+type Base = Onto & { readonly nowS: number };
+
+export class Workspace {
+  readonly #dir: string;
+  readonly #received = new Map<number, Received>();
+  readonly #roots = new Map<number, Folder>();
+  readonly #layers = new Map<number, Generator<Uint8Array>>();
+  /** Read-only copies, by tree and path. */
+  readonly #placed = new Map<string, string>();
+  #paths = 0;
+
+  constructor(dir: string) {
+    this.#dir = dir;
+  }
+
+  list(id: number, entries: readonly RemoteEntry[]): number[] {
+    return this.#arrival(id).list(entries);
+  }
+
+  append(id: number, bytes: Uint8Array, pieces: readonly Piece[]): void {
+    this.#arrival(id).append(bytes, pieces);
+  }
+
+  /** Makes a tree of what was appended. What is no archive becomes the file `plainName`, where that is given. */
+  async openArchive(id: number, plainName: string | undefined): Promise<void> {
+    const { draft, spool } = this.#arrival(id);
+    if (plainName === undefined || (await isArchive(spool.content)))
+      return readArchive(spool.content, contextTarget(draft), new Spool(this.#newPath()));
+    const file = this.#file({ kind: "file", id, name: plainName, mode: 0o600, unpacks: false }, 0);
+    draft.put(draft.root, file.name, file.node);
+  }
+
+  /** Makes a tree of a folder in a checkout. */
+  openCheckout(id: number, { dir, subdir }: { readonly dir: string; readonly subdir: string }): void {
+    const { node } = resolve(rootOf([dir]), partsOf(subdir));
+    if (node?.kind !== "directory") throw invalid(`the repository has no directory ${JSON.stringify(subdir)}`);
+    this.#roots.set(id, node);
+  }
+
+  exclude(id: number, patterns: readonly string[]): void {
+    this.#roots.set(id, filtered(this.#root(id), [compileIgnore(patterns)], new Draft([])));
+  }
+
+  read(id: number, paths: readonly string[]): Map<string, Uint8Array> {
+    const found = new Map<string, Uint8Array>();
+    for (const path of paths) {
+      const { node } = resolve(this.#root(id), partsOf(path));
+      if (node?.kind !== "file") continue;
+      if (node.content.size > SMALL_FILE_BYTES_MAX)
+        throw invalid(`${path} is larger than 16 MiB: is it the right file?`);
+      found.set(path, headOf(node.content, SMALL_FILE_BYTES_MAX));
+    }
+    return found;
+  }
+
+  sourcesKey(sources: readonly Source[]): string {
+    using reader = new ContentReader();
+    const hash = createHash("sha256");
+    const draft = new Draft([]);
+    for (const source of sources) {
+      hash.update(`\n${source.unpacks}`);
+      if (source.kind === "path" && source.key !== undefined) hash.update(source.key);
+      else for (const { name, node } of this.#find(source, draft, 0)) hashTree(node, hash.update(`/${name}/`), reader);
+    }
+    return hash.digest("hex");
+  }
+
+  pathKey(tree: TreeRef, path: string): string {
+    using reader = new ContentReader();
+    const hash = createHash("sha256");
+    hashTree(need(this.#root(tree), partsOf(path)), hash, reader);
+    return hash.digest("hex");
+  }
+
+  /** Begins the layer `id`. */
+  async copy(
+    id: number,
+    sources: readonly Source[],
+    to: Base & Pick<Copy, "destination" | "chown" | "chmod">,
+  ): Promise<void> {
+    const { destination: path, nowS } = to;
+    const [draft, selections] = [new Draft(to.layers), new Draft([])];
+    const owner = to.chown === "" ? undefined : ownerIn(draft.root, to.chown);
+    if (typeof owner === "string") throw invalid(`invalid --chown=${to.chown}: ${owner}`);
+    const destination = new Destination(draft, {
+      path,
+      owner,
+      nowS,
+      chmod: readChmod(to.chmod),
+      hasSeveral: sources.length > 1,
+    });
+    for (const source of sources) {
+      for (const { name, node } of this.#find(source, selections, nowS)) {
+        if (source.unpacks && node.kind === "file" && (await isArchive(node.content)))
+          await readArchive(node.content, destination.forArchive(), new Spool(this.#newPath()));
+        else destination.take({ name, node });
+      }
+    }
+    this.#layers.set(id, blocking.gathered(packed(draft.root, to.epochS)));
+  }
+
+  /** Begins the layer `id`, unless the folder is there. A user whom the image does not have yet is left for RUN to refuse. */
+  makeFolder(id: number, { path, user }: { readonly path: string; readonly user: string }, onto: Base): boolean {
+    const draft = new Draft(onto.layers);
+    if (resolve(draft.root, partsOf(path)).node?.kind === "directory") return false;
+    const owner = ownerIn(draft.root, user);
+    draft.folderAt(partsOf(path), {
+      ...(typeof owner === "string" ? ROOT_OWNER : owner),
+      mode: 0o755,
+      mtimeS: onto.nowS,
+    });
+    this.#layers.set(id, blocking.gathered(packed(draft.root, onto.epochS)));
+    return true;
+  }
+
+  /** Of a layer's tar; undefined at its end. */
+  nextPiece(id: number): Uint8Array | undefined {
+    const next = defined(this.#layers.get(id), "a layer that was begun").next();
+    if (next.done !== true) return next.value;
+    this.#layers.delete(id);
+    return undefined;
+  }
+
+  /** A copy on the disk. */
+  place(tree: TreeRef, path: string, isWritable: boolean): string {
+    const key = JSON.stringify([tree, path]);
+    const known = isWritable ? undefined : this.#placed.get(key);
+    if (known !== undefined) return known;
+    const node = need(this.#root(tree), partsOf(path));
+    const draft = new Draft([]);
+    draft.put(draft.root, "source", node.kind === "directory" ? filtered(node, [], draft) : node);
+    const dir = this.#newPath();
+    writeTree(draft.root, dir);
+    if (!isWritable) this.#placed.set(key, join(dir, "source"));
+    return join(dir, "source");
+  }
+
+  close(): void {
+    for (const layer of this.#layers.values()) layer.return(undefined);
+  }
+
+  #find(source: Source, draft: Draft, nowS: number): Iterable<Found> {
+    return source.kind === "file" ? [this.#file(source, nowS)] : findSources(this.#root(source.tree), source, draft);
+  }
+
+  #file({ id, mode, mtimeS, name }: Source & { readonly kind: "file" }, nowS: number): Found {
+    const { content } = this.#arrival(id).spool;
+    const node = { kind: "file", content, inode: content, mode, mtimeS: mtimeS ?? nowS, ...ROOT_OWNER } as const;
+    return { name: partsOf(name).at(-1) ?? "__unnamed__", node };
+  }
+
+  #root(tree: TreeRef): Folder {
+    return typeof tree === "number" ? (this.#roots.get(tree) ?? this.#arrival(tree).draft.root) : rootOf(tree);
+  }
+
+  #arrival(id: number): Received {
+    const received = this.#received.get(id) ?? new Received(new Spool(this.#newPath()));
+    this.#received.set(id, received);
+    return received;
+  }
+
+  #newPath(): string {
+    return join(this.#dir, String(this.#paths++));
+  }
+}
+
+function writeTree(root: Folder, dir: string): void {
+  mkdirSync(dir, { recursive: true, mode: 0o700 });
+  const applier = blocking.LayerApplier.into(dir, []);
+  try {
+    const reader = new TarReader(applier);
+    for (const piece of packed(root)) reader.push(piece);
+    applier.finish();
+  } finally {
+    applier.close();
+  }
+}

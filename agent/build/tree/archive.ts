@@ -1,0 +1,92 @@
+// Reads a tar, plain or compressed, into a draft. Its files are noted by their place in it, so their number costs the disk nothing.
+// Blocking: for a Worker.
+
+import { TarReader, type TarSink, blocking, decompress, detectCompression } from "../../../native/index.ts";
+import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
+import { type Content, ContentReader, extend, headOf, storedBytes } from "./content.ts";
+import { PART_BYTES } from "./draft.ts";
+import { type Target, putEntry } from "./entries.ts";
+import type { Spool } from "./spool.ts";
+import { throwIfStopped } from "./stop.ts";
+
+/** An archive may come to so many times its own size, and so much more. Text and programs stay below 20 times. */
+const GROWTH_MAX = 200;
+const GROWTH_BYTES_FREE = 2 * 1024 ** 3;
+const HEADER_BYTES = 512;
+
+/** By its content, not by its name. */
+export async function isArchive(content: Content): Promise<boolean> {
+  let head = Buffer.alloc(0);
+  try {
+    for await (const piece of plain(content)) {
+      head = Buffer.concat([head, piece.subarray(0, HEADER_BYTES)]);
+      if (head.length >= HEADER_BYTES) return blocking.decodeHeader(head, 0).path !== "";
+    }
+  } catch (error) {
+    if (!isSwarmError(error, "InvalidArgument")) throw error;
+  }
+  return false;
+}
+
+/** `spool`: an empty one, for where the plain archive does not lie in one piece already. */
+export async function readArchive(archive: Content, target: Target, spool: Spool): Promise<void> {
+  const [first] = archive.extents;
+  const isInPlace = first?.length === archive.size && detectCompression(headOf(archive, 8)) === "none";
+  const place = isInPlace ? { holder: archive.holder, start: first.offset } : { holder: spool.holder, start: 0 };
+  const tar = new TarReader(sinkOf(target, place, growthBound(archive)));
+  const grow = growthBound(archive);
+  using reader = new ContentReader();
+  for await (const piece of isInPlace ? reader.read(archive) : plain(archive)) {
+    grow(piece.length);
+    tar.push(piece);
+    if (!isInPlace) spool.append(piece);
+  }
+  tar.finish();
+}
+
+function sinkOf(
+  target: Target,
+  { holder, start }: { readonly holder: string; readonly start: number },
+  grow: (bytes: number) => void,
+): TarSink {
+  let content: Content;
+  let offset = 0;
+  return {
+    entry(entry) {
+      const { sizeBytes: size, sparse } = entry;
+      offset = start + entry.dataOffset;
+      // A list that begins empty takes room for sixteen at its first push.
+      content = { holder, size, extents: sparse ? [] : [{ position: 0, length: 0, offset }] };
+      putEntry(target, entry, content);
+    },
+    data({ length }, position) {
+      extend(content, { position, length, offset });
+      offset += length;
+    },
+    end() {
+      if (content.extents.length > 1) target.draft.spend(content.extents.length * PART_BYTES);
+      grow(storedBytes(content));
+    },
+  };
+}
+
+function growthBound({ extents }: Content): (bytes: number) => void {
+  let left = extents.reduce((sum, { length }) => sum + length * GROWTH_MAX, GROWTH_BYTES_FREE);
+  return (bytes) => {
+    throwIfStopped();
+    left -= bytes;
+    if (left >= 0) return;
+    throw new SwarmError(
+      "ResourceExhausted",
+      `the archive unpacks to more than 2 GiB and ${GROWTH_MAX} times its size; if that is meant, COPY it and unpack it with RUN`,
+    );
+  };
+}
+
+function plain(content: Content): AsyncIterable<Uint8Array> {
+  const copies = async function* (): AsyncGenerator<Uint8Array> {
+    using reader = new ContentReader();
+    for (const piece of reader.read(content)) yield Buffer.from(piece);
+  };
+  return decompress(copies());
+}

@@ -1,0 +1,63 @@
+// A tree that is being written to, in memory and within a bound. What it holds in `children` is what differs from the layers below.
+
+import { blocking } from "../../../native/index.ts";
+import { SwarmError } from "../../../proto/base/errors.ts";
+import { invalid } from "../../engine/errors.ts";
+import { type Facts, type Folder, type Node, checkDepth, childOf, newFolder, resolve, rootOf, shown } from "./node.ts";
+
+const NAME_BYTES_MAX = 255;
+const MEMORY_BYTES_MAX = 640 * 1024 * 1024;
+/** What these take of memory, roughly. */
+const NODE_BYTES = 512;
+export const PART_BYTES = 128;
+
+export class Draft {
+  readonly root: Folder;
+  #leftBytes: number;
+
+  constructor(layers: readonly string[], bytesMax: number = MEMORY_BYTES_MAX) {
+    this.root = rootOf(layers);
+    this.#leftBytes = bytesMax;
+  }
+
+  spend(bytes: number): void {
+    this.#leftBytes -= bytes;
+    if (this.#leftBytes >= 0) return;
+    throw new SwarmError(
+      "ResourceExhausted",
+      "too many files: a context or a step holds about a million; leave some out with .dockerignore or --exclude",
+    );
+  }
+
+  put<Made extends Node>(folder: Folder, name: string, node: Made): Made {
+    if (name.length > NAME_BYTES_MAX) throw invalid(`${blocking.shownName(name)}: file name too long`);
+    this.spend(NODE_BYTES + name.length);
+    for (const [key, value] of node.xattrs ?? []) this.spend(NODE_BYTES + key.length + value.length);
+    folder.children.set(name, node);
+    return node;
+  }
+
+  /** One that is there keeps what is in it. */
+  putFolder(folder: Folder, name: string, facts: Facts): Folder {
+    const old = childOf(folder, name);
+    const made = newFolder(facts);
+    return this.put(
+      folder,
+      name,
+      old?.kind === "directory" ? { ...made, children: old.children, below: old.below } : made,
+    );
+  }
+
+  /** The folder at a path, to be written to. Those that are missing are made with `facts`. No link leads out of `root`. */
+  folderAt(path: readonly string[], facts: Facts, root: Folder = this.root): Folder {
+    const { parts } = resolve(root, path);
+    checkDepth(parts.length);
+    let folder = root;
+    for (const [index, name] of parts.entries()) {
+      const next = childOf(folder, name) ?? newFolder(facts);
+      if (next.kind !== "directory") throw invalid(`mkdir ${shown(parts.slice(0, index + 1))}: not a directory`);
+      folder = folder.children.has(name) ? next : this.put(folder, name, next);
+    }
+    return folder;
+  }
+}

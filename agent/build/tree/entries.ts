@@ -1,0 +1,64 @@
+// Puts the entries of an archive or of a client's folder into a draft, one by one, as unpacking them in a chroot would.
+
+import { type TarEntry, blocking } from "../../../native/index.ts";
+import { invalid } from "../../engine/errors.ts";
+import type { Content } from "./content.ts";
+import type { Draft } from "./draft.ts";
+import { type Facts, type Folder, type Node, type Owner, ROOT_OWNER, childOf, keptXattrs, resolve } from "./node.ts";
+
+const PATH_BYTES_MAX = 4_095;
+
+export type Entry = Omit<TarEntry, "offset" | "dataOffset" | "sparse" | "sizeBytes">;
+
+export interface Target {
+  readonly draft: Draft;
+  readonly into: Folder;
+  /** In place of the entries' own. */
+  readonly owner: Owner | undefined;
+  /** Of folders that have no entry. */
+  readonly implied: Facts;
+  /** A name with ".." is refused; otherwise ".." ends at `into`. */
+  readonly isStrict: boolean;
+}
+
+export function contextTarget(draft: Draft): Target {
+  return { draft, into: draft.root, owner: ROOT_OWNER, implied: draft.root, isStrict: true };
+}
+
+/** `content` counts for files. */
+export function putEntry(target: Target, entry: Entry, content: Content): void {
+  const { draft, implied, into, isStrict, owner } = target;
+  const { kind, linkPath, mode, path } = entry;
+  if (Math.max(path.length, linkPath.length) > PATH_BYTES_MAX) throw refused(entry, "has too long a name");
+  if (path.includes("\0") || linkPath.includes("\0")) throw refused(entry, "has a NUL character");
+  if (isStrict && /(?:^|\/)\.\.(?:\/|$)/.test(path)) throw refused(entry, "leads outside the build context");
+  if (kind === "symlink" && linkPath === "") throw refused(entry, "is a link to nothing");
+  draft.spend(path.length + linkPath.length);
+  const parts = blocking.cleanPath(path);
+  const name = parts.pop();
+  if (name === undefined) {
+    if (kind === "directory") return;
+    throw refused(entry, "would replace the directory that it goes into");
+  }
+  const folder = draft.folderAt(parts, implied, into);
+  const { gid, uid } = owner ?? entry;
+  const facts = { mode, uid, gid, mtimeS: Number(entry.mtimeNs / 1_000_000_000n), xattrs: keptXattrs(entry.xattrs) };
+  if (kind === "directory") draft.putFolder(folder, name, facts);
+  else if (kind === "file") draft.put(folder, name, { kind, content, inode: content, ...facts });
+  else if (kind === "hardlink") draft.put(folder, name, linked(into, entry));
+  else if (kind === "symlink") draft.put(folder, name, { kind, target: linkPath, ...facts, mode: 0o777 });
+  else draft.put(folder, name, { kind, major: entry.deviceMajor, minor: entry.deviceMinor, ...facts });
+}
+
+function linked(root: Folder, entry: Entry): Node {
+  const parts = blocking.cleanPath(entry.linkPath);
+  const name = parts.pop();
+  const above = resolve(root, parts).node;
+  const node = name !== undefined && above?.kind === "directory" ? childOf(above, name) : undefined;
+  if (node !== undefined && node.kind !== "directory") return node;
+  throw refused(entry, `is a hard link to ${blocking.shownName(entry.linkPath)}, which is no file before it`);
+}
+
+function refused({ path }: Entry, why: string): Error {
+  return invalid(`the entry ${blocking.shownName(path)} ${why}`);
+}

@@ -1,0 +1,152 @@
+// Trees of files as COPY sees them: entries in memory over the folders of layers, merged as overlayfs would. Links are resolved here and
+// never by the kernel, so none leads out. Names are byte strings. Blocking: for a Worker.
+
+import { type BigIntStats, constants, lstatSync, readdirSync, readlinkSync } from "node:fs";
+import { type TarEntry, blocking, deviceNumbers } from "../../../native/index.ts";
+import { defined } from "../../../proto/base/assert.ts";
+import { invalid } from "../../engine/errors.ts";
+import { type Content, contentAt } from "./content.ts";
+import { throwIfStopped } from "./stop.ts";
+
+const LINKS_MAX = 40;
+/** In one path, with those of the links on its way. */
+const NAMES_MAX = 1_000;
+const DEPTH_MAX = 500;
+
+export interface Owner {
+  readonly uid: number;
+  readonly gid: number;
+}
+
+export interface Facts extends Owner {
+  readonly mode: number;
+  readonly mtimeS: number;
+  readonly xattrs?: readonly (readonly [string, Uint8Array])[] | undefined;
+}
+
+export interface Folder extends Facts {
+  readonly kind: "directory";
+  /** They hide what `below` has. */
+  readonly children: Map<string, Node>;
+  /** Folders of this machine, topmost first. */
+  readonly below: readonly string[];
+}
+
+export interface File extends Facts {
+  readonly kind: "file";
+  readonly content: Content;
+  /** The same for all names of a file. */
+  readonly inode: unknown;
+}
+
+export type Node =
+  | Folder
+  | File
+  | (Facts & { readonly kind: "symlink"; readonly target: string })
+  | (Facts & { readonly kind: "character" | "block" | "fifo"; readonly major: number; readonly minor: number });
+
+export const ROOT_OWNER: Owner = { uid: 0, gid: 0 };
+
+const KINDS: ReadonlyMap<number, Exclude<TarEntry["kind"], "hardlink">> = new Map([
+  [constants.S_IFDIR, "directory"],
+  [constants.S_IFREG, "file"],
+  [constants.S_IFLNK, "symlink"],
+  [constants.S_IFCHR, "character"],
+  [constants.S_IFBLK, "block"],
+  [constants.S_IFIFO, "fifo"],
+] as const);
+
+/** Undefined for sockets. */
+export function kindOf(mode: number): Node["kind"] | undefined {
+  return KINDS.get(mode & constants.S_IFMT);
+}
+
+export function newFolder({ gid, mode, mtimeS, uid, xattrs }: Facts, below: readonly string[] = []): Folder {
+  return { kind: "directory", gid, mode, mtimeS, uid, xattrs, children: new Map(), below };
+}
+
+export function rootOf(layers: readonly string[]): Folder {
+  return newFolder({ ...ROOT_OWNER, mode: 0o755, mtimeS: 0 }, layers.map(blocking.toBytes));
+}
+
+/** Without those that only mean something where they came from. */
+export function keptXattrs(all: Iterable<readonly [string, Uint8Array]>): Facts["xattrs"] {
+  const kept = [...all].filter(([name]) => /^(?:user|trusted|system|security)\.(?!overlay\.|selinux$)/.test(name));
+  if (kept.length === 0) return undefined;
+  return kept.sort(([one], [other]) => (one < other ? -1 : 1)).map(([name, value]) => [name, new Uint8Array(value)]);
+}
+
+export function childOf(folder: Folder, name: string): Node | undefined {
+  throwIfStopped();
+  const own = folder.children.get(name);
+  if (own !== undefined) return own;
+  for (const [index, above] of folder.below.entries()) {
+    const path = `${above}/${name}`;
+    const stat = lstatSync(Buffer.from(path, "latin1"), { bigint: true, throwIfNoEntry: false });
+    if (stat !== undefined) return nodeAt(path, stat, () => blocking.lookUp(folder.below.slice(index), name));
+  }
+  return undefined;
+}
+
+function nodeAt(path: string, stat: BigIntStats, merged: () => readonly string[] | undefined): Node | undefined {
+  const kind = kindOf(Number(stat.mode));
+  if (kind === undefined || blocking.hidesLower(stat)) return undefined;
+  const facts = {
+    mode: Number(stat.mode) & 0o7777,
+    uid: Number(stat.uid),
+    gid: Number(stat.gid),
+    mtimeS: Number(stat.mtimeMs / 1000n),
+    xattrs: keptXattrs(blocking.xattrsAt(path)),
+  };
+  if (kind === "directory") return newFolder(facts, merged());
+  if (kind === "file") return { kind, content: contentAt(path, stat), inode: stat.ino, ...facts };
+  if (kind === "symlink") return { kind, target: readlinkSync(Buffer.from(path, "latin1"), "latin1"), ...facts };
+  return { kind, ...deviceNumbers(stat.rdev), ...facts };
+}
+
+/** Sorted. */
+export function* childrenOf(folder: Folder): Generator<readonly [string, Node]> {
+  const lower = folder.below.flatMap((path) => readdirSync(Buffer.from(path, "latin1"), "latin1"));
+  for (const name of [...new Set([...folder.children.keys(), ...lower])].sort()) {
+    const node = childOf(folder, name);
+    if (node !== undefined) yield [name, node];
+  }
+}
+
+/** The path without links, as in a chroot, and what is there. */
+export function resolve(
+  root: Folder,
+  path: readonly string[],
+): { readonly parts: readonly string[]; readonly node: Node | undefined } {
+  const way: { readonly name: string; readonly node: Node | undefined }[] = [{ name: "", node: root }];
+  const last = (): Node | undefined => defined(way.at(-1), "the root").node;
+  const left = path.toReversed();
+  checkDepth(path.length);
+  for (let links = 0, names = 0, name = left.pop(); name !== undefined; name = left.pop()) {
+    if (++names > NAMES_MAX || links > LINKS_MAX) throw invalid(`too many links in ${shown(path)}`);
+    if (name === ".." && way.length > 1) way.pop();
+    if (name === ".." || name === "." || name === "") continue;
+    const above = last();
+    const node = above?.kind === "directory" ? childOf(above, name) : undefined;
+    if (node?.kind === "symlink") {
+      links++;
+      if (node.target.startsWith("/")) way.length = 1;
+      left.push(...node.target.split("/").reverse());
+    } else way.push({ name, node });
+  }
+  return { parts: way.slice(1).map(({ name }) => name), node: last() };
+}
+
+export function checkDepth(depth: number): void {
+  if (depth > DEPTH_MAX) throw invalid(`directories are nested more than ${DEPTH_MAX} deep`);
+}
+
+/** Of a path as people write it. ".." ends at the root. */
+export function partsOf(text: string): string[] {
+  if (text.includes("\0")) throw invalid(`the path ${JSON.stringify(text.slice(0, 200))} has a NUL character`);
+  return blocking.cleanPath(blocking.toBytes(text));
+}
+
+export function shown(parts: readonly string[]): string {
+  return blocking.shownName(`/${parts.join("/")}`);
+}

@@ -1,0 +1,69 @@
+// Writes what a draft has changed as the tar of a layer, the same bytes for the same tree. Blocking: for a Worker.
+
+import { blocking } from "../../../native/index.ts";
+import { TAR_END, type TarMember, memberHeader } from "../../../proto/base/tar-blocks.ts";
+import { invalid } from "../../engine/errors.ts";
+import { type Content, ContentReader, storedBytes, zeros } from "./content.ts";
+import { type Folder, type Node, checkDepth, shown } from "./node.ts";
+
+const TYPES = { file: "0", symlink: "2", character: "3", block: "4", directory: "5", fifo: "6" } as const;
+
+type Member = Omit<TarMember, "data"> & { readonly size: number };
+
+interface Change {
+  readonly path: string;
+  readonly node: Node;
+  /** A new folder in the place of a lower one. */
+  readonly isOpaque: boolean;
+}
+
+/** A piece is valid until the next is asked for. Times after `latestS` become that. */
+export function* packed(root: Folder, latestS: number = Infinity): Generator<Uint8Array, void> {
+  using reader = new ContentReader();
+  const firstNames = new Map<unknown, string>();
+  for (const { isOpaque, node, path } of changes(root, "", 0)) {
+    const member = memberOf(path, node, latestS);
+    if (node.kind === "file") {
+      const linkPath = firstNames.get(node.inode);
+      firstNames.set(node.inode, linkPath ?? path);
+      if (linkPath === undefined) yield* file(member, node.content, reader);
+      else yield memberHeader({ ...member, type: "1", linkPath });
+    } else if (node.kind === "directory") {
+      yield memberHeader({ ...member, path: `${path}/` });
+      if (isOpaque) yield memberHeader({ path: `${path}/.wh..wh..opq`, size: 0, mode: 0 });
+    } else if (node.kind === "symlink") yield memberHeader({ ...member, linkPath: node.target });
+    else yield memberHeader({ ...member, deviceMajor: node.major, deviceMinor: node.minor });
+  }
+  yield TAR_END;
+}
+
+function* changes(folder: Folder, prefix: string, depth: number): Generator<Change> {
+  checkDepth(depth);
+  for (const [name, node] of [...folder.children].sort(([one], [other]) => (one < other ? -1 : 1))) {
+    const path = prefix + name;
+    if (name.startsWith(".wh.") || (node.kind === "character" && node.major + node.minor === 0))
+      throw invalid(
+        `${shown([path])} cannot be in an image, where it would mark a file as deleted: rename or exclude it`,
+      );
+    const isNew = node.kind === "directory" && node.below.length === 0;
+    yield { path, node, isOpaque: isNew && (blocking.lookUp(folder.below, name)?.length ?? 0) > 0 };
+    if (node.kind === "directory") yield* changes(node, `${path}/`, depth + 1);
+  }
+}
+
+function memberOf(path: string, { gid, kind, mode, mtimeS, uid, xattrs = [] }: Node, latestS: number): Member {
+  const pax = Object.fromEntries(xattrs.map(([name, value]) => [`SCHILY.xattr.${name}`, value]));
+  return { path, type: TYPES[kind], size: 0, mode, uid, gid, mtimeS: Math.min(mtimeS, latestS), pax };
+}
+
+function* file(member: Member, content: Content, reader: ContentReader): Generator<Uint8Array> {
+  const size = storedBytes(content);
+  if (size === content.size) yield memberHeader({ ...member, size });
+  else {
+    const { pax, text } = blocking.sparseMap(content.extents, content.size);
+    yield memberHeader({ ...member, size: size + text.length, pax: { ...member.pax, ...pax } });
+    yield text;
+  }
+  yield* reader.read(content, size === content.size);
+  yield* zeros(blocking.padded(size) - size);
+}

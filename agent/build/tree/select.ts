@@ -1,0 +1,48 @@
+// Part of a tree as a tree in memory, and its key for the cache. Blocking: for a Worker.
+
+import type { Hash } from "node:crypto";
+import { blocking } from "../../../native/index.ts";
+import type { Ignore } from "../../../proto/model/dockerignore.ts";
+import type { ContentReader } from "./content.ts";
+import type { Draft } from "./draft.ts";
+import { type Folder, type Node, checkDepth, childrenOf, newFolder } from "./node.ts";
+
+/** Without what any of `filters` ignores. A folder stays for the sake of what stays in it. */
+export function filtered(root: Folder, filters: readonly Ignore[], draft: Draft): Folder {
+  const walk = (folder: Folder, prefix: string, depth: number): Folder => {
+    checkDepth(depth);
+    const kept = newFolder(folder);
+    for (const [name, node] of childrenOf(folder)) {
+      const path = prefix + blocking.toText(name);
+      const isWanted = !filters.some(({ ignores }) => ignores(path));
+      if (node.kind !== "directory") {
+        if (isWanted) draft.put(kept, name, node);
+      } else if (isWanted || !filters.some(({ skipsFolder }) => skipsFolder(path))) {
+        const inner = walk(node, `${path}/`, depth + 1);
+        if (isWanted || inner.children.size > 0) draft.put(kept, name, inner);
+      }
+    }
+    return kept;
+  };
+  return walk(root, "", 0);
+}
+
+/** All but times. */
+export function hashTree(top: Node, hash: Hash, reader: ContentReader): void {
+  const inodes = new Map<unknown, number>();
+  const detail = (node: Node): unknown => {
+    if (node.kind === "directory") return "";
+    if (node.kind === "symlink") return node.target;
+    if (node.kind !== "file") return [node.major, node.minor];
+    if (inodes.has(node.inode)) return inodes.get(node.inode);
+    inodes.set(node.inode, inodes.size);
+    return reader.digest(node.content);
+  };
+  const walk = (name: string, node: Node, depth: number): void => {
+    checkDepth(depth);
+    const xattrs = node.xattrs?.map(([key, value]) => [key, Buffer.from(value).toString("base64")]);
+    hash.update(JSON.stringify([depth, name, node.kind, node.mode, node.uid, node.gid, xattrs, detail(node)]));
+    if (node.kind === "directory") for (const [inner, child] of childrenOf(node)) walk(inner, child, depth + 1);
+  };
+  walk("", top, 0);
+}

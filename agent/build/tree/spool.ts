@@ -1,0 +1,41 @@
+// A file that takes what arrives for a build, and stops before the disk is full for the node's containers. Blocking: for a Worker.
+
+import { appendFileSync, mkdirSync, statfsSync } from "node:fs";
+import { dirname } from "node:path";
+import { blocking, freePieces } from "../../../native/index.ts";
+import { SwarmError } from "../../../proto/base/errors.ts";
+import type { Content } from "./content.ts";
+
+const CHECK_BYTES = 32 * 1024 * 1024;
+const FREE_BYTES_MIN = 256 * 1024 * 1024;
+
+export class Spool {
+  readonly holder: string;
+  readonly #path: string;
+  #size = 0;
+
+  constructor(path: string) {
+    this.#path = path;
+    this.holder = blocking.toBytes(path);
+  }
+
+  get content(): Content {
+    return { holder: this.holder, size: this.#size, extents: [{ position: 0, length: this.#size, offset: 0 }] };
+  }
+
+  /** Answers where they lie. */
+  append(bytes: Uint8Array): number {
+    const offset = this.#size;
+    if (offset === 0) mkdirSync(dirname(this.#path), { recursive: true, mode: 0o700 });
+    appendFileSync(this.#path, bytes, { mode: 0o600 });
+    this.#size += bytes.length;
+    freePieces(bytes.length);
+    if ((offset % CHECK_BYTES) + bytes.length < CHECK_BYTES) return offset;
+    const { bavail, bsize } = statfsSync(this.#path);
+    if (bavail * bsize >= FREE_BYTES_MIN) return offset;
+    throw new SwarmError(
+      "ResourceExhausted",
+      "no space left on device for the files of this build: leave some out with .dockerignore, or run tsswarm builder prune",
+    );
+  }
+}
