@@ -51,5 +51,7 @@ export { type EngineEvent, EventBus } from "./engine/events.ts";
 export type { Connections, Endpoint, EngineNetworks, NamedNetwork } from "./network/machine/types.ts";
 export { ContainerEngine } from "./engine/engine.ts";
 export type { EngineOptions } from "./engine/parts.ts";
+export { CacheRecords } from "./build/cache/records.ts";
+export { openBuilder } from "./build/open.ts";
 export { BuildError } from "./build/error.ts";
 export type * from "./build/types.ts";

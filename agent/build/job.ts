@@ -18,7 +18,7 @@ import type { Work } from "./work.ts";
 export interface BuilderOptions extends RecordsOptions, Omit<CacheOptions, "store"> {
   /** `<run>/build`, for secrets and sockets. */
   readonly runDir: string;
-  readonly images: Pick<ImageStore, "building" | "pull">;
+  readonly images: Pick<ImageStore, "building" | "inspect" | "pull">;
   readonly engine: Pick<ContainerEngine, "create" | "events" | "lend">;
   readonly registries: Registries;
   readonly loginsFor: ImageProviderOptions["loginsFor"];

@@ -20,7 +20,7 @@ export async function together<T>(parent: AbortSignal, main: (work: Work) => Pro
     const promise = Promise.resolve()
       .then(() => signal.throwIfAborted())
       .then(make);
-    group.spawn(async () => void (await promise));
+    group.spawn(() => promise.then(() => undefined));
     return promise;
   };
   const result = spawn(() => main({ signal, spawn, once: (make) => remembered((key) => spawn(() => make(key))) }));

@@ -3,6 +3,8 @@
 import { hostname } from "node:os";
 import { join } from "node:path";
 import {
+  type Builder,
+  CacheRecords,
   CapsuleFolder,
   ClusterLogins,
   ContainerEngine,
@@ -28,6 +30,7 @@ import {
   createCompose,
   describeNode,
   machineServers,
+  openBuilder,
   registryOrigin,
 } from "../../agent/index.ts";
 import { parseImageReference } from "../../proto/model/image-reference.ts";
@@ -72,6 +75,7 @@ export interface Machine {
   readonly networks: MachineNetworks;
   readonly engine: ContainerEngine;
   readonly files: ContainerFiles;
+  readonly builder: () => Promise<Builder>;
   readonly executor: ContainerExecutor;
   readonly describe: () => Promise<NodeDescription>;
 }
@@ -121,6 +125,8 @@ export async function openMachine(surroundings: Surroundings, signal: AbortSigna
     runDir: join(runDir, "endpoints"),
     ownPorts: () => [...network.ownPorts(options.imagePort), ...apiPorts],
   });
+  const buildOptions = { dir: join(stateDir, "build"), clock, random, logger: logger.child("build") };
+  const records = new CacheRecords(buildOptions);
   // The store asks the executor which images are in use, and the executor asks the store for images.
   const images: ImageStore = new ImageStore({
     dir: join(stateDir, "images"),
@@ -131,6 +137,7 @@ export async function openMachine(surroundings: Surroundings, signal: AbortSigna
     onChange: () => peers.news.changed(),
     named: () => executor.imagesNamed(),
     registryOf: (repository) => registryOrigin({ registries, reference: parseImageReference(repository), loginsFor }),
+    keptLayers: () => records.layers(),
     cleaning: options.imageCleaning,
   });
   const fullness = new Fullness(images);
@@ -190,12 +197,20 @@ export async function openMachine(surroundings: Surroundings, signal: AbortSigna
     node: { hostname: nodeHostname, platform: { architecture: architecture(), os: "linux" } },
     describe,
   });
+  await records.open();
   await images.open(signal);
   await volumes.open();
   await networks.open(signal);
   await engine.open();
   const files = new ContainerFiles({ images, clock });
+  const builder = openBuilder({
+    ...{ ...buildOptions, records, images, engine, registries, loginsFor },
+    runDir: join(runDir, "build"),
+    cacheBytes: options.buildCacheBytes,
+    machine: { architecture: architecture(), os: "linux", variant: "" },
+  });
   return {
+    builder,
     files,
     images,
     logins,

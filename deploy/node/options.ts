@@ -4,6 +4,7 @@ import { isAbsolute } from "node:path";
 import { Command, Option } from "commander";
 import { checkInsecure, checkMirror } from "../../agent/index.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
+import { parseBytes } from "../../proto/base/units.ts";
 import type { LogLevel } from "../../proto/base/log.ts";
 import type { GenericResource, Ulimit } from "../../proto/gen/specs.ts";
 import { DEFAULTS } from "../../proto/model/defaults.ts";
@@ -35,6 +36,8 @@ export interface DaemonOptions {
   readonly insecureRegistries: readonly string[];
   /** How full the disk of the images may become before some go, and how full it is then; in percent. From 100: none goes. */
   readonly imageCleaning: { readonly fromPercent: number; readonly toPercent: number };
+  /** Undefined: a share of the disk. */
+  readonly buildCacheBytes: number | undefined;
   readonly logLevel: LogLevel;
 }
 
@@ -87,6 +90,11 @@ export function parseDaemonOptions(argv: readonly string[]): DaemonOptions {
     )
     .option("--image-gc-low-threshold <percent>", "Disk use down to which they are removed", "80")
     .option(
+      "--build-cache-size <bytes>",
+      "Most that the build cache keeps (20g; default a tenth of the disk)",
+      parseBytes,
+    )
+    .option(
       "--insecure-registry <registry>",
       "Registry that may have a bad certificate or none (HOST[:PORT] or CIDR)",
       (value: string, all: string[]) => [...all, value],
@@ -112,6 +120,7 @@ export function parseDaemonOptions(argv: readonly string[]): DaemonOptions {
     insecureRegistry: readonly string[];
     imageGcHighThreshold: string;
     imageGcLowThreshold: string;
+    buildCacheSize?: number;
     logLevel: LogLevel;
   }>();
   const { stateDir, runDir, listenAddr, advertiseAddr, cgroupParent, logLevel, imagePort = DEFAULTS.imagePort } = given;
@@ -131,6 +140,7 @@ export function parseDaemonOptions(argv: readonly string[]): DaemonOptions {
   const registries = {
     registryMirrors: given.registryMirror.map(checkMirror),
     insecureRegistries: given.insecureRegistry.map(checkInsecure),
+    buildCacheBytes: given.buildCacheSize,
     imageCleaning: cleaningOf(given.imageGcHighThreshold, given.imageGcLowThreshold),
   };
   const containers = { cgroupParent, labels, genericResources, defaultUlimits };

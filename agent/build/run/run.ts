@@ -47,11 +47,9 @@ export async function* runStep(job: Job, { inputs, onto, run, shown }: RunReques
   );
   held.defer(() => remove(job, container));
   shown.running(container.id);
-  await withCacheLocks(job, run.mounts, () => runToEnd(container, { run, shown }, signal));
-  const files = await container.hold(signal);
-  held.defer(() => files.release());
+  await withCacheLocks(job, run.mounts, () => runToEnd(container, { held, run, shown }, signal));
   const mountPoints = mounted.mounts.map(({ target }) => target);
-  yield* workers.run("packStep", { dir: files.dir, layers, mountPoints, latestS: onto.epochS });
+  yield* workers.run("packStep", { dir: container.view().dir, layers, mountPoints, latestS: onto.epochS });
 }
 
 /** A Dockerfile gets at the machine only where who builds it says so. */
@@ -98,7 +96,7 @@ function configOf(
 
 async function runToEnd(
   container: EngineContainer,
-  { run, shown }: Pick<RunRequest, "run" | "shown">,
+  { held, run, shown }: Pick<RunRequest, "run" | "shown"> & { readonly held: AsyncDisposableStack },
   signal: AbortSignal,
 ): Promise<void> {
   const attached = await container.attach({ stdin: false }, signal);
@@ -109,6 +107,9 @@ async function runToEnd(
     await container.start().catch((error: unknown) => {
       throw isSwarmError(error) ? failure(run, error.message) : error;
     });
+    // A prune must not take its files between its end and its layer.
+    const files = await container.hold(signal);
+    held.defer(() => files.release());
     const [{ exitCode }] = await abortable(
       Promise.all([container.wait("not-running", signal), pass("stdout"), pass("stderr")]),
       signal,

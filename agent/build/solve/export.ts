@@ -50,6 +50,7 @@ async function exportImage(job: Job, built: Built, shown: Shown): Promise<string
     );
   shown.tell({ text: "exporting layers", isDone: true });
   const id = await lease.list({ config: documentOf(job, built), layers, tags }, signal);
+  shown.tell({ text: `exporting manifest ${(await job.images.inspect(id)).digest}`, isDone: true });
   shown.tell({ text: `writing image ${id}`, isDone: true });
   for (const name of tags) {
     engine.events.publish({ type: "image", action: "tag", id, attributes: { name } });

@@ -1,0 +1,123 @@
+// Builds images from Dockerfiles: reads the file, plans (plan/), builds the stages (solve/, run/, copy/) with the cache (cache/), and
+// exports. All that a build holds is given back here, however it ends.
+
+import { mkdir } from "node:fs/promises";
+import { join } from "node:path";
+import { FileWorkers, removeTree } from "../../native/index.ts";
+import { diskError } from "../../proto/base/disk-full.ts";
+import { Slots } from "../../proto/base/slots.ts";
+import { longId } from "../engine/parts.ts";
+import { tagToGive } from "../image/naming.ts";
+import { BuildCache } from "./cache/cache.ts";
+import { mountKey } from "./cache/keys.ts";
+import { importCaches } from "./cache/remote.ts";
+import { openBuildFiles } from "./copy/files.ts";
+import { CopyWorkers } from "./copy/thread.ts";
+import type { Blame } from "./error.ts";
+import type { BuilderOptions, Job } from "./job.ts";
+import { Planner } from "./plan/planner.ts";
+import type { Plan } from "./plan/types.ts";
+import { Progress } from "./progress.ts";
+import { checkAllowed } from "./run/run.ts";
+import { baseImage } from "./solve/bases.ts";
+import { loadDefinition } from "./solve/contexts.ts";
+import { exportBuild } from "./solve/export.ts";
+import { Results } from "./solve/results.ts";
+import { Solver } from "./solve/solver.ts";
+import type { BuildRequest, BuildResult, Builder, CachePruning, CacheRecord } from "./types.ts";
+import { together } from "./work.ts";
+
+/** At once; further ones wait. */
+const BUILDS_MAX = 16;
+const STEPS_MAX = 8;
+
+export class ImageBuilder implements Builder {
+  readonly #options: BuilderOptions;
+  readonly #cache: BuildCache;
+  readonly #workers: FileWorkers;
+  readonly #copiers: CopyWorkers;
+  readonly #builds = new Slots(BUILDS_MAX);
+
+  constructor(options: BuilderOptions) {
+    this.#options = options;
+    this.#cache = new BuildCache({ ...options, store: options.images.building });
+    this.#workers = new FileWorkers(options);
+    this.#copiers = new CopyWorkers(options);
+  }
+
+  async build(request: BuildRequest, signal: AbortSignal): Promise<BuildResult> {
+    const tags = request.output.kind === "image" ? [...new Set(request.output.tags.map(tagToGive))] : [];
+    try {
+      return {
+        tags,
+        imageId: await this.#builds.run(() => this.#withJob(request, signal, (job) => build(job, tags)), signal),
+      };
+    } catch (error) {
+      // What failed first, and not the clean-up after it.
+      throw diskError(error instanceof SuppressedError ? error.suppressed : error, this.#options.dir);
+    }
+  }
+
+  cacheRecords(): Promise<readonly CacheRecord[]> {
+    return Promise.resolve(this.#cache.list());
+  }
+
+  prune(options: CachePruning): Promise<readonly CacheRecord[]> {
+    return this.#cache.prune(options);
+  }
+
+  async #withJob<T>(request: BuildRequest, signal: AbortSignal, action: (job: Job) => Promise<T>): Promise<T> {
+    const { clock, images, random } = this.#options;
+    const id = longId(random);
+    const dir = join(this.#options.dir, "tmp", id.slice(0, 16));
+    const workers = this.#workers;
+    await using held = new AsyncDisposableStack();
+    const used = held.use(this.#cache.use());
+    const lease = held.use(await images.building.lease(signal));
+    held.defer(() => removeTree(dir));
+    const files = held.use(openBuildFiles({ ...request, dir: join(dir, "files"), workers: this.#copiers, clock }));
+    let folders = 0;
+    const newFolder = async (): Promise<string> => {
+      const path = join(dir, String(folders++));
+      await mkdir(path, { recursive: true, mode: 0o700 });
+      return path;
+    };
+    const parts = {
+      ...this.#options,
+      request,
+      used,
+      lease,
+      files,
+      workers,
+      newFolder,
+      cache: this.#cache,
+      slots: new Slots(STEPS_MAX),
+    };
+    return await together(signal, (work) =>
+      action({ ...parts, ...work, progress: new Progress(request.progress, id, work.signal) }),
+    );
+  }
+}
+
+async function build(job: Job, tags: readonly string[]): Promise<string> {
+  const definition = await loadDefinition(job);
+  const plan = await new Planner({ ...job, ...definition, work: job, image: (ref) => baseImage(job, ref) }).plan();
+  if (job.request.output.kind === "check") return "";
+  await readyRuns(job, plan, definition.blame);
+  const results = new Results(job, await importCaches(job));
+  const state = await new Solver(job, { definition, plan, results }).solve();
+  return exportBuild(job, { plan, state, results, tags });
+}
+
+/** Refuses what is not allowed before anything runs. Stages without the cache begin with empty cache mounts too. */
+async function readyRuns({ cache, request }: Job, { stages }: Plan, blame: Blame): Promise<void> {
+  const emptied = new Set<string>();
+  for (const { ignoresCache, steps } of stages) {
+    for (const { action, ...step } of steps) {
+      if (action?.kind !== "run") continue;
+      await blame(step, () => checkAllowed(action, request.run));
+      for (const mount of action.mounts) if (ignoresCache && mount.kind === "cache") emptied.add(mountKey(mount));
+    }
+  }
+  if (emptied.size > 0) await cache.prune({ all: true, matches: ({ id }) => emptied.has(id) });
+}
