@@ -1,0 +1,16 @@
+// All conformance cases of builds. Their script makes the Debian base image, of packages that it downloads.
+
+import { execFileSync } from "node:child_process";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { conformanceFiles } from "../raft/support/conformance.ts";
+import { testCases } from "./support/cases.ts";
+import { importBase, openBuildNode } from "./support/node.ts";
+
+const node = await openBuildNode("cases");
+const script = conformanceFiles("build/bases", { ending: "make.sh" });
+if (script.kind === "files") {
+  execFileSync("sh", [...script.files, node.dir], { env: { ...process.env, DOCKER_HOST: "" } });
+  await importBase(node.images, "base/debian:1", readFileSync(join(node.dir, "debian.tar")));
+}
+testCases(node, () => true);

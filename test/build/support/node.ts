@@ -1,0 +1,169 @@
+// A builder with a real image store and real containers, in the test's process and without a network. It has the image BASE.
+
+import { execFileSync } from "node:child_process";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { after } from "node:test";
+import {
+  type BuildEvent,
+  type BuildRequest,
+  type Builder,
+  CacheRecords,
+  type ContainerEngine,
+  type ContextSource,
+  ImageStore,
+  architecture,
+  openBuilder,
+} from "../../../agent/index.ts";
+import { DEFAULT_PATH } from "../../../agent/container/spec-process.ts";
+import { writeTar } from "../../../deploy/demo-image/tar-writer.ts";
+import { openCgroups } from "../../../native/index.ts";
+import { systemClock as clock } from "../../../proto/base/clock.ts";
+import { silentLogger as logger } from "../../../proto/base/log.ts";
+import { systemRandom as random } from "../../../proto/base/random.ts";
+import type { TarMember } from "../../../proto/base/tar-blocks.ts";
+import { NEVER, openEngine } from "../../container/support/engine.ts";
+import { pieces, statuses } from "../../container/support/image-archives.ts";
+import { makeTestBed } from "../../container/support/tiny-root.ts";
+import { testClient } from "../../support/registry/client.ts";
+import { type ImageFiles, filesOf } from "./image-files.ts";
+
+export const BASE = "base/busybox:1";
+
+type Files = Readonly<Record<string, string | Omit<TarMember, "path">>>;
+type Asked = Partial<BuildRequest> & { readonly files?: Files; readonly signal?: AbortSignal };
+
+export interface Built {
+  readonly id: string;
+  /** The instructions that were carried out on files, and not taken from a cache. */
+  readonly ran: readonly string[];
+  /** What RUN printed. */
+  readonly log: string;
+  readonly warnings: readonly string[];
+  readonly files: () => Promise<ImageFiles>;
+}
+
+export interface BuildNode {
+  readonly dir: string;
+  readonly builder: Builder;
+  readonly images: ImageStore;
+  readonly engine: ContainerEngine;
+  /** The image is called app. */
+  readonly build: (dockerfile: string, asked?: Asked) => Promise<Built>;
+  readonly close: () => Promise<void>;
+}
+
+const bed = makeTestBed();
+const open = new Set<BuildNode["close"]>();
+
+after(async () => {
+  for (const close of open) await close();
+  await openCgroups().removeTree(bed.cgroupParent, NEVER);
+  bed.remove();
+});
+
+/** With the same name, as the daemon's next start. */
+export async function openBuildNode(name: string, cacheBytes?: number): Promise<BuildNode> {
+  const dir = join(bed.base, name);
+  const common = { dir: join(dir, "build"), clock, logger, random };
+  const records = new CacheRecords(common);
+  const images = new ImageStore({
+    ...common,
+    dir: join(dir, "images"),
+    inUse: () => new Map(),
+    keptLayers: () => records.layers(),
+  });
+  await records.open();
+  await images.open(NEVER);
+  if ((await images.find(BASE)) === undefined) await importBase(images, BASE, busyboxTar());
+  const { close: closeEngine, engine } = await openEngine(bed, name);
+  const builder = await openBuilder({
+    ...{ ...common, records, images, engine, cacheBytes, runDir: join(dir, "run") },
+    registries: testClient().client,
+    loginsFor: () => Promise.resolve([]),
+    machine: { os: "linux", architecture: architecture(), variant: "" },
+  })();
+  const close = async (): Promise<void> => {
+    open.delete(close);
+    closeEngine();
+    await records.save();
+    await images.close();
+  };
+  open.add(close);
+  return {
+    dir,
+    builder,
+    images,
+    engine,
+    close,
+    build: (dockerfile, asked = {}) => build({ builder, images }, dockerfile, asked),
+  };
+}
+
+async function build(
+  { builder, images }: Pick<BuildNode, "builder" | "images">,
+  Dockerfile: string,
+  asked: Asked,
+): Promise<Built> {
+  const events: BuildEvent[] = [];
+  const request: BuildRequest = {
+    context: contextOf({ ...asked.files, Dockerfile }),
+    dockerfile: { name: "" },
+    output: { kind: "image", tags: ["app"] },
+    ...asked,
+    progress: (event) => {
+      events.push(event);
+      return asked.progress?.(event);
+    },
+  };
+  const { imageId: id } = await builder.build(request, asked.signal ?? NEVER);
+  const fresh = events.flatMap((event) =>
+    event.kind === "done" && !event.isCached ? (event.step.instruction?.text ?? []) : [],
+  );
+  return {
+    id,
+    ran: fresh.filter((text) => /^(?:RUN|COPY|ADD|WORKDIR) /.test(text)),
+    log: Buffer.concat(events.flatMap((event) => (event.kind === "log" ? [event.bytes] : []))).toString(),
+    warnings: events.flatMap((event) => (event.kind === "warning" ? event.text : [])),
+    files: () => filesOf(images, id),
+  };
+}
+
+export function contextOf(files: Files): ContextSource {
+  const members = Object.entries(files).map(([path, file]) => ({
+    path,
+    ...(typeof file === "string" ? { data: Buffer.from(file) } : file),
+  }));
+  return { kind: "tar", stream: pieces(writeTar(members)) };
+}
+
+export async function importBase(images: ImageStore, reference: string, tar: Uint8Array): Promise<void> {
+  const changes = [`ENV PATH=${DEFAULT_PATH}`, 'CMD ["sh"]'];
+  await statuses(images.importTar({ reference, changes, message: "" }, pieces(tar), NEVER));
+}
+
+/** With the folders and accounts that the conformance cases count on. */
+function busyboxTar(): Uint8Array {
+  const applets = execFileSync("/bin/busybox", ["--list"], { encoding: "utf8" }).trim().split("\n");
+  const users = [
+    ["root", 0, "/root", "sh"],
+    ["daemon", 1, "/usr/sbin", "false"],
+    ["app", 1000, "/home/app", "sh"],
+    ["nobody", 65_534, "/nonexistent", "false"],
+  ];
+  const passwd = users.map(([name, id, home, shell]) => `${name}:x:${id}:${id}:${name}:${home}:/bin/${shell}\n`);
+  const groups = Object.entries({ root: 0, daemon: 1, staff: 50, app: 1000, nogroup: 65_534 }).map(
+    ([name, id]) => `${name}:x:${id}:${name === "staff" ? "app" : ""}\n`,
+  );
+  return writeTar([
+    ...Object.entries({ bin: 0o755, etc: 0o755, home: 0o755, root: 0o700, tmp: 0o1777, var: 0o755 }).map(
+      ([path, mode]) => ({ path, mode, type: "5" }),
+    ),
+    { path: "bin/busybox", mode: 0o755, data: readFileSync("/bin/busybox") },
+    ...applets
+      .filter((name) => name !== "busybox")
+      .map((name) => ({ path: `bin/${name}`, type: "2", linkPath: "busybox" })),
+    { path: "etc/passwd", data: Buffer.from(passwd.join("")) },
+    { path: "etc/group", data: Buffer.from(groups.join("")) },
+  ]);
+}

@@ -1,0 +1,144 @@
+// The build cache: what is run again and what is not, on this node, after its restart, and on others by way of a registry.
+
+import assert from "node:assert/strict";
+import { globSync, rmSync, writeFileSync } from "node:fs";
+import { after, test } from "node:test";
+import { parseImageReference } from "../../proto/model/image-reference.ts";
+import { BASE, type BuildNode, openBuildNode } from "../build/support/node.ts";
+import { testClient } from "../support/registry/client.ts";
+import { startMockRegistry } from "../support/registry/mock-registry.ts";
+import { NEVER } from "./support/engine.ts";
+import { layerFolders } from "./support/image-archives.ts";
+
+const node = await openBuildNode("cache");
+const other = await openBuildNode("other");
+const registry = await startMockRegistry();
+after(() => registry.close());
+
+const MAKE = "RUN cat /proc/sys/kernel/random/uuid > /noise; head -c 1 /f > /out";
+const STAGES = `FROM ${BASE} AS make\nCOPY f /\n${MAKE}\nFROM ${BASE}\nCOPY --from=make /out /\nARG A=1\nRUN echo $A >> /out`;
+const files = { f: "one" };
+
+async function forget({ builder, images }: BuildNode): Promise<void> {
+  for (const { id, tags } of await images.list())
+    if (!tags.includes(BASE)) await images.remove(id, { force: true }, NEVER);
+  await builder.prune({ all: true });
+}
+
+test("only what a change reaches is run again", async () => {
+  const { id } = await node.build(STAGES, { files });
+  const same = await node.build(`# a note\n${STAGES.replace("COPY f", "copy ./f")}`, {
+    files: { f: { data: Buffer.from("one"), mtimeS: 99 }, unused: "" },
+    args: new Map(Object.entries({ A: "1", UNKNOWN: "1", HTTP_PROXY: "none" })),
+  });
+  assert.deepEqual([same.id, same.ran], [id, []]);
+  const sameEffect = await node.build(STAGES, { files: { f: "other" } });
+  assert.deepEqual([sameEffect.id, sameEffect.ran], [id, ["COPY f /", MAKE]]);
+  assert.equal((await node.build(STAGES, { files: { f: "two" } })).ran.length, 4);
+  assert.deepEqual((await node.build(STAGES, { files, args: new Map([["A", "2"]]) })).ran, ["RUN echo $A >> /out"]);
+  assert.deepEqual((await node.build(STAGES, { files, noCache: ["MAKE"] })).ran, ["COPY f /", MAKE]);
+});
+
+test("a step that changes no file counts for those after it, but not for COPY --link", async () => {
+  const after = async (word: string): Promise<readonly string[]> =>
+    (await node.build(`FROM ${BASE}\nRUN ${word}\nCOPY --link f /d/\nRUN cat /d/f`, { files })).ran;
+  await after("true");
+  for (const word of ["echo", "touch /x"]) assert.deepEqual(await after(word), [`RUN ${word}`, "RUN cat /d/f"]);
+});
+
+test("builds at the same time run a common step once", async () => {
+  const all = await Promise.all([1, 2, 3].map(() => node.build(`FROM ${BASE}\nRUN date > /once`)));
+  assert.deepEqual(
+    all.flatMap(({ ran }) => ran),
+    ["RUN date > /once"],
+  );
+});
+
+test("with SOURCE_DATE_EPOCH a build without any cache gives the same digest", async () => {
+  const digestAt = async (mtimeS: number): Promise<string> => {
+    const asked = { files: { f: { mtimeS } }, noCache: true, args: new Map([["SOURCE_DATE_EPOCH", "1000"]]) };
+    const image = await node.images.inspect(
+      (await node.build(`${STAGES}\nWORKDIR /w\nCOPY f a/b/\nRUN rm /out; hostname > h`, asked)).id,
+    );
+    assert.equal(image.createdAtMs, 1_000_000);
+    return image.digest;
+  };
+  assert.equal(await digestAt(2_000), await digestAt(3_000));
+});
+
+test("it outlasts its image and the daemon; what is lost of it is run again", async () => {
+  let restarted = await openBuildNode("restart");
+  const restart = async (meanwhile?: () => void): Promise<void> => {
+    await restarted.images.remove("app", { force: false }, NEVER);
+    await restarted.close();
+    meanwhile?.();
+    restarted = await openBuildNode("restart");
+  };
+  const { id } = await restarted.build(STAGES, { files });
+  const last = (await restarted.images.inspect(id)).layers.at(-1)?.slice(-64);
+  await restart();
+  assert.equal((await restarted.build(STAGES, { files })).id, id);
+  await restart(() => rmSync(globSync(`${restarted.dir}/images/content/*/${last}`).join()));
+  assert.deepEqual((await restarted.build(STAGES, { files })).ran, ["RUN echo $A >> /out"]);
+  await restart(() => writeFileSync(`${restarted.dir}/build/cache-1.json`, "[{"));
+  assert.equal((await restarted.build(STAGES, { files })).ran.length, 4);
+});
+
+test("the longest unused goes beyond its bound, and pruning spares images", async () => {
+  const { build, builder, dir } = await openBuildNode("bound", 500_000);
+  const kept = async (): Promise<readonly string[]> =>
+    (await builder.cacheRecords()).map(({ description }) => description);
+  for (const name of "abac")
+    await build(`FROM scratch\nCOPY f /${name}`, { files: { f: "x".repeat(100_000) }, output: { kind: "cache" } });
+  assert.deepEqual(await kept(), ["COPY f /c", "COPY f /a"]);
+  await build(`FROM ${BASE}\nRUN --mount=type=cache,dst=/c touch /c/f /f`);
+  assert.deepEqual(await builder.prune({ all: true, unusedForMs: 3_600_000 }), []);
+  assert.equal((await builder.prune({ all: false })).length, 3);
+  assert.equal((await builder.prune({ all: true })).length, 1);
+  assert.deepEqual(
+    [await kept(), globSync(`${dir}/build/mounts/*`), layerFolders(`${dir}/images`).length],
+    [[], [], 2],
+  );
+  await build("FROM app\nRUN test -e /f");
+});
+
+for (const mode of ["inline", "min", "max"]) {
+  test(`another node takes the steps from a registry: ${mode}`, async () => {
+    const ref = `${registry.host}/app:${mode}`;
+    await node.build(STAGES, {
+      files,
+      cacheTo: [mode === "inline" ? { kind: mode } : { kind: "registry", ref, isAll: mode === "max" }],
+    });
+    const target = { reference: parseImageReference(ref), login: undefined };
+    if (mode === "inline")
+      await testClient().client.push(target, await node.images.outgoing("app", NEVER), () => undefined, NEVER);
+    await forget(other);
+    const { log, ran, warnings } = await other.build(`${STAGES}\nRUN cat /out`, {
+      files,
+      cacheFrom: [`${ref}-absent`, ref],
+    });
+    assert.deepEqual([ran, log, warnings.length], [["RUN cat /out"], "o1\n", 1]);
+    const more = await other.build(`${STAGES}\nCOPY --from=make /f /`, { files, cacheFrom: [ref] });
+    assert.equal(more.ran.includes(MAKE), mode !== "max");
+  });
+}
+
+test("a base is pulled when it is missing, and again only on demand", async () => {
+  const name = `${registry.host}/base:1`;
+  const publish = async (f: string): Promise<void> => {
+    await node.build(`FROM ${BASE}\nCOPY f /`, { files: { f } });
+    await testClient().client.push(
+      { reference: parseImageReference(name), login: undefined },
+      await node.images.outgoing("app", NEVER),
+      () => undefined,
+      NEVER,
+    );
+  };
+  const said = async (pull: boolean): Promise<string> =>
+    (await other.build(`FROM ${name}\nRUN cat /f`, { pull, noCache: true })).log;
+  await publish("old");
+  assert.equal(await said(false), "old");
+  await publish("new");
+  assert.deepEqual([await said(false), await said(true)], ["old", "new"]);
+  assert.ok(other.images.digests().includes((await other.images.inspect("app")).digest));
+});
