@@ -1,5 +1,6 @@
 // All routes of Docker's Engine API.
 
+import { BUILD_ROUTES } from "./build/routes.ts";
 import { COMMIT_ROUTES } from "./contents/commit.ts";
 import { FILE_ROUTES } from "./contents/files.ts";
 import { USAGE_ROUTES } from "./contents/usage.ts";
@@ -25,6 +26,7 @@ export const ROUTES: Routes = {
   ...USAGE_ROUTES,
   ...IMAGE_ROUTES,
   ...REGISTRY_ROUTES,
+  ...BUILD_ROUTES,
   ...NETWORK_ROUTES,
   ...VOLUME_ROUTES,
   ...SECRET_ROUTES,

@@ -17,6 +17,8 @@ export interface CallOptions {
 export interface ClientCall<Request, Response> extends Messages<Response, Request>, Disposable {
   /** No more requests. */
   end(): void;
+  /** No more requests, and waits for the status; responses are passed over. */
+  finish(): Promise<void>;
 }
 
 export class GrpcClient {
@@ -72,8 +74,13 @@ export class GrpcClient {
       const failure = failureOf(trailers);
       if (failure !== undefined) throw failure;
     }
+    const messages = messagesOn(stream, responses(), method.request);
     return {
-      ...messagesOn(stream, responses(), method.request),
+      ...messages,
+      async finish() {
+        stream.end();
+        for await (const _passed of messages);
+      },
       end: () => stream.end(),
       [Symbol.dispose]: () => cancel.abort(),
     };

@@ -34,10 +34,12 @@ export const CONTROL: Readonly<{
 export const BRIDGE: Readonly<{
   ping: Method<wire.Nothing, wire.Pong>;
   plan: Method<wire.PlanRequest, wire.PlanResponse>;
+  evaluate: Method<wire.Nothing, wire.Nothing>;
   return: Method<wire.ReturnRequest, wire.Nothing>;
 }> = {
   ping: method("buildkit.v1.frontend.LLBBridge/Ping", wire.Nothing, wire.Pong),
   plan: method("buildkit.v1.frontend.LLBBridge/Solve", wire.PlanRequest, wire.PlanResponse),
+  evaluate: method("buildkit.v1.frontend.LLBBridge/Evaluate", wire.Nothing, wire.Nothing),
   return: method("buildkit.v1.frontend.LLBBridge/Return", wire.ReturnRequest, wire.Nothing),
 };
 

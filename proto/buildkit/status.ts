@@ -72,11 +72,12 @@ export function failureOf(trailers: IncomingHttpHeaders): GrpcError | undefined 
   const { "grpc-status": status, "grpc-message": message = "", "grpc-status-details-bin": packed = "" } = trailers;
   if (status === "0") return undefined;
   if (status === undefined) return new GrpcError(STATUS.unavailable, "the build's connection was closed");
-  return new GrpcError(Number(status), unescape(String(message)), excerptIn(String(packed)));
+  const failure = Failure.decode(Buffer.from(String(packed), "base64"));
+  return new GrpcError(Number(status), unescape(String(message)), excerptIn(failure));
 }
 
-function excerptIn(packed: string): Excerpt | undefined {
-  const detail = Failure.decode(Buffer.from(packed, "base64")).details.find(({ typeUrl }) => typeUrl === SOURCE_TYPE);
+export function excerptIn({ details }: Failure): Excerpt | undefined {
+  const detail = details.find(({ typeUrl }) => typeUrl === SOURCE_TYPE);
   if (detail === undefined) return undefined;
   const { info, ranges } = JSON.parse(Buffer.from(detail.value).toString()) as SourceJson;
   return {

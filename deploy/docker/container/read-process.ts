@@ -94,7 +94,7 @@ function readCapabilities(host: Fields, key: string): string[] {
   return names;
 }
 
-function readUlimit(given: Fields): Ulimit {
+export function readUlimit(given: Fields): Ulimit {
   const limit = { name: given.string("Name"), soft: given.integer("Soft"), hard: given.integer("Hard") };
   checkUlimit(limit);
   return limit;

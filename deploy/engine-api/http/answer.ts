@@ -1,8 +1,10 @@
 // What a route answers, as a value. Streams are iterables that are resumed when the client has read, so little waits for a
 // slow reader. They must end soon after the request's signal aborts.
 
+import type { Socket } from "node:net";
 import { AssertionError } from "../../../proto/base/assert.ts";
 import { errorText } from "../../../proto/base/errors.ts";
+import { HttpError } from "./errors.ts";
 import type { ApiRequest } from "./request.ts";
 
 export type Headers = Readonly<Record<string, string>>;
@@ -15,7 +17,15 @@ export interface WholeAnswer {
   readonly body: string;
 }
 
-export type Answer =
+/** The connection is `serve`'s from then on, until it settles. */
+export interface Http2Answer {
+  readonly kind: "http2";
+  readonly serve: (socket: Socket) => Promise<void>;
+}
+
+export type Answer = HttpAnswer | Http2Answer;
+
+export type HttpAnswer =
   | WholeAnswer
   /** The header goes out at once. A failure after it breaks the connection, so that nobody takes a part for the whole. */
   | { readonly kind: "stream"; readonly headers: Headers; readonly body: Pieces }
@@ -35,6 +45,11 @@ export function empty(status = 204, headers: Headers = {}): Answer {
 
 export function stream(body: Pieces, headers: Headers): Answer {
   return { kind: "stream", headers, body };
+}
+
+export function http2(request: ApiRequest, serve: Http2Answer["serve"]): Answer {
+  if (request.header("Upgrade") !== "h2c") throw new HttpError(400, 'this request needs the header "Upgrade: h2c"');
+  return { kind: "http2", serve };
 }
 
 /** One value a line: events, stats. */

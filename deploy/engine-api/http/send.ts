@@ -2,11 +2,21 @@
 
 import { once } from "node:events";
 import { STATUS_CODES, type ServerResponse } from "node:http";
+import type { Socket } from "node:net";
 import type { Writable } from "node:stream";
 import { VERSION } from "../../version.ts";
-import type { Answer, Headers, Pieces, WholeAnswer } from "./answer.ts";
+import {
+  type Answer,
+  type Headers,
+  type Http2Answer,
+  type HttpAnswer,
+  type Pieces,
+  type WholeAnswer,
+  json,
+} from "./answer.ts";
 import { API_VERSIONS } from "./router.ts";
 
+const KEEP_ALIVE_MS = 30_000;
 const WRITE_BYTES = 65_536;
 
 const COMMON: Headers = {
@@ -17,6 +27,7 @@ const COMMON: Headers = {
 };
 
 export async function send(answer: Answer, response: ServerResponse, signal: AbortSignal): Promise<void> {
+  if (answer.kind === "http2") return send(json({ message: "page not found" }, 404), response, signal);
   const headers = { ...COMMON, ...answer.headers };
   if (answer.kind === "whole") {
     response.statusCode = answer.status;
@@ -29,7 +40,7 @@ export async function send(answer: Answer, response: ServerResponse, signal: Abo
 
 /** On a connection that Node's server no longer speaks on. The answer ends by closing it. */
 export async function sendRaw(
-  answer: Answer,
+  answer: HttpAnswer,
   to: { readonly socket: Writable; readonly input: AsyncIterable<Uint8Array>; readonly isUpgrade: boolean },
   signal: AbortSignal,
 ): Promise<void> {
@@ -41,6 +52,17 @@ export async function sendRaw(
   const connection = isUpgrade ? { Connection: "Upgrade", Upgrade: "tcp" } : { Connection: "close" };
   socket.write(headText(isUpgrade ? "101 UPGRADED" : "200 OK", { ...answer.headers, ...connection }));
   await pour(answer.kind === "stream" ? answer.body : answer.talk(input), socket, signal);
+}
+
+/** `head`: what has been read after the request. */
+export async function switchToHttp2({ serve }: Http2Answer, socket: Socket, head: Buffer): Promise<void> {
+  const text = headText("101 Switching Protocols", { Connection: "Upgrade", Upgrade: "h2c" });
+  await new Promise((resolve) => socket.write(text, resolve));
+  if (socket.readable) {
+    socket.unshift(head);
+    await serve(socket.setKeepAlive(true, KEEP_ALIVE_MS).once("end", () => socket.destroy()));
+  }
+  socket.destroy();
 }
 
 export function wholeText({ status, headers, body }: WholeAnswer): string {

@@ -12,7 +12,7 @@ import { Connections } from "./connections.ts";
 import { HttpError, statusOf } from "./errors.ts";
 import type { ApiRequest } from "./request.ts";
 import { type Router, createRouter } from "./router.ts";
-import { send, sendRaw, wholeText } from "./send.ts";
+import { send, sendRaw, switchToHttp2, wholeText } from "./send.ts";
 import { ApiMessage, RawInput, tend } from "./taken-over.ts";
 
 /** Some clients repeat the whole body in the query. */
@@ -77,10 +77,14 @@ export class ApiServer {
   #takeOver(message: IncomingMessage, head: Buffer): Promise<void> {
     const { socket, headers } = message;
     this.#takenOver.add(socket);
-    tend(socket, this.#options.clock);
     const raw = new RawInput(message, head);
     const to = { socket, input: raw.input(), isUpgrade: headers.upgrade !== undefined };
-    return this.#serve({ message, body: raw.body(), send: (answer, signal) => sendRaw(answer, to, signal) });
+    const sendOn: Exchange["send"] = (answer, signal) => {
+      if (answer.kind === "http2") return switchToHttp2(answer, socket, head);
+      if (!socket.destroyed) tend(socket, this.#options.clock);
+      return sendRaw(answer, to, signal);
+    };
+    return this.#serve({ message, body: raw.body(), send: sendOn });
   }
 
   /** Rejects only for a failed assertion, which ends the daemon. */

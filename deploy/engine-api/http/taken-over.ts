@@ -7,6 +7,8 @@ import type { Clock } from "../../../proto/base/clock.ts";
 import { HttpError } from "./errors.ts";
 
 const TAKES_OVER = /^[^?]*\/(containers\/[^?]+\/attach|exec\/[^?]+\/start)(\?|$)/;
+/** Those of builds. Some clients offer "h2c" with every request, so the header does not tell. */
+const TO_HTTP2 = /^(https?:\/\/[^/]*)?(\/v[\d.]+)?\/(grpc|session)(\?|$)/;
 const PROBE_MS = 5_000;
 /** For the client to close first: closing over input that was not read can take the end of the answer with it. */
 const LINGER_MS = 5_000;
@@ -15,6 +17,7 @@ const LINE_BYTES_MAX = 256;
 /** Node hands the connection of a request over where its `upgrade` says so. Input in chunks without an upgrade is plain HTTP. */
 export class ApiMessage extends IncomingMessage {
   get upgrade(): boolean {
+    if (this.method === "POST" && TO_HTTP2.test(this.url ?? "")) return true;
     if (this.method !== "POST" || !TAKES_OVER.test(this.url ?? "")) return false;
     return this.headers.upgrade !== undefined || this.headers["transfer-encoding"] === undefined;
   }

@@ -8,20 +8,13 @@ function absent(message: string): Route {
   return () => json({ message }, 501);
 }
 
-const builds = absent(
-  "tsswarm does not build images: build elsewhere, and bring the image by a registry or with `docker save | docker load`",
-);
 const plugins = absent("tsswarm has no plugins: its volume, network and log drivers are built in");
 const checkpoints = absent("tsswarm makes no checkpoints of containers");
 const locking = absent("tsswarm does not lock a swarm, so there is no unlock key and nothing to unlock");
 const noSuchPlugin: Route = ({ ref }) => json({ message: `plugin "${ref}" not found` }, 404);
 
 export const ABSENT_ROUTES: Routes = {
-  "POST /build": builds,
-  "POST /build/cancel": builds,
-  "POST /session": builds,
-  "POST /grpc": builds,
-  "POST /build/prune": () => json({ CachesDeleted: null, SpaceReclaimed: 0 }),
+  "POST /build/cancel": absent("a build is cancelled by closing the connection of its request"),
   "GET /plugins": () => json([]),
   "GET /plugins/{ref}/json": noSuchPlugin,
   "DELETE /plugins/{ref}": noSuchPlugin,

@@ -24,7 +24,7 @@ export const diskUsage: Route = async ({ query, signal, version }, backend) => {
     ...(wants("image") ? await imageUsage(machine, version) : { LayersSize: 0, Images: null }),
     Containers: wants("container") ? await sizedSummaries(views, backend, signal) : null,
     Volumes: wants("volume") ? await volumeUsage(machine, signal) : null,
-    BuildCache: wants("build-cache") ? [] : null,
+    BuildCache: wants("build-cache") ? await (await import("../build/classic/cache.ts")).cacheUsage(backend) : null,
   });
 };
 

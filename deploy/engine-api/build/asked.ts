@@ -1,0 +1,37 @@
+// What both ways of asking for a build say alike.
+
+import { isIP } from "node:net";
+import type { BuildOutput, BuildRequest, RunOptions } from "../../../agent/index.ts";
+import { SwarmError } from "../../../proto/base/errors.ts";
+import { parseImageReference } from "../../../proto/model/image-reference.ts";
+import { HOST_GATEWAY } from "../../docker/container/read-network.ts";
+
+export type AskedBuild = Omit<BuildRequest, "progress">;
+
+export function refusal(message: string): SwarmError {
+  return new SwarmError("InvalidArgument", message);
+}
+
+export function listOf(text = ""): string[] {
+  return text.split(",").filter((item) => item !== "");
+}
+
+export function imageOutput(tags: readonly string[]): BuildOutput {
+  for (const tag of tags) parseImageReference(tag);
+  return { kind: "image", tags };
+}
+
+/** Of "name:address" or "name=address". */
+export function readHosts(entries: readonly string[]): NonNullable<RunOptions["hosts"]> {
+  return entries.map((entry) => {
+    const [, name = "", address = ""] = /^([^\s:=]+)[:=]\[?([^\]]+)\]?$/.exec(entry) ?? [];
+    if (address === HOST_GATEWAY || isIP(address) !== 0) return { name, address };
+    throw refusal(`invalid extra host "${entry}": it must be NAME:ADDRESS`);
+  });
+}
+
+/** 0 where it is empty. */
+export function readBytes(given: { readonly name: string; readonly text: string }): number {
+  if (/^\d{0,15}$/.test(given.text)) return Number(given.text);
+  throw refusal(`invalid ${given.name} "${given.text}": it must be a number of bytes`);
+}

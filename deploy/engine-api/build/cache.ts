@@ -1,0 +1,52 @@
+// Listing and pruning the build cache by Docker's filters and bounds on space.
+
+import { statfs } from "node:fs/promises";
+import type { CacheRecord } from "../../../agent/index.ts";
+import { type FilterTable, type FilterTest, oneOf } from "../../../proto/model/filters.ts";
+import type { Backend } from "../route.ts";
+
+function flag(key: string, holds: (record: CacheRecord) => boolean): FilterTest<CacheRecord> {
+  return (value) => oneOf(key, ["true", "false"], (record: CacheRecord) => String(holds(record)))(value || "true");
+}
+
+export const CACHE_FILTERS: FilterTable<CacheRecord> = {
+  id: (value) => (record) => record.id.startsWith(value),
+  type: (value) => (record) => record.type === value,
+  description: (value) => (record) => record.description.includes(value),
+  inuse: flag("inuse", (record) => record.isInUse),
+  shared: flag("shared", (record) => record.isShared),
+  private: flag("private", (record) => !record.isShared),
+  mutable: flag("mutable", (record) => record.type !== "regular"),
+  immutable: flag("immutable", (record) => record.type === "regular"),
+};
+
+/** A size of 0 is none. */
+export interface Pruning {
+  readonly all: boolean;
+  readonly matches: (record: CacheRecord) => boolean;
+  readonly reservedBytes: number;
+  readonly maxUsedBytes: number;
+  readonly minFreeBytes: number;
+}
+
+export async function cacheRecords({ machine }: Backend): Promise<readonly CacheRecord[]> {
+  return (await machine.builder()).cacheRecords();
+}
+
+/** Answers what went. */
+export async function pruneCache(pruning: Pruning, backend: Backend): Promise<readonly CacheRecord[]> {
+  const records = await cacheRecords(backend);
+  if (records.length === 0) return [];
+  const { all, matches, reservedBytes, maxUsedBytes, minFreeBytes } = pruning;
+  const bounds = maxUsedBytes > 0 ? [maxUsedBytes] : [];
+  if (minFreeBytes > 0) {
+    const { bavail, bsize } = await statfs(backend.options.stateDir);
+    bounds.push(sumBytes(records) + bavail * bsize - minFreeBytes);
+  }
+  const keepBytes = Math.max(reservedBytes, bounds.length > 0 ? Math.min(...bounds) : 0);
+  return (await backend.machine.builder()).prune({ all, matches, ...(keepBytes > 0 && { keepBytes }) });
+}
+
+export function sumBytes(records: readonly CacheRecord[]): number {
+  return records.reduce((sum, record) => sum + record.sizeBytes, 0);
+}

@@ -1,0 +1,52 @@
+// POST /build. What fails before the first line of progress is answered with a status, what fails later is the last message.
+
+import { AssertionError } from "../../../../proto/base/assert.ts";
+import { isSwarmError } from "../../../../proto/base/errors.ts";
+import { type Answer, begun, progressStream } from "../../http/answer.ts";
+import type { ApiRequest } from "../../http/request.ts";
+import { withStatuses } from "../../http/statuses.ts";
+import type { Backend, Route } from "../../route.ts";
+import { type AskedBuild, refusal } from "../asked.ts";
+import { Progress, type TimedEvent } from "../progress.ts";
+import { type RunningBuild, classicMessages, failureMessage, quietMessages } from "./lines.ts";
+import { leftOut, readBuild } from "./query.ts";
+
+/** To clients, 404 would mean that there is no such route. */
+export const build: Route = withStatuses({ NotFound: 500, FailedPrecondition: 500 }, async (request, backend) => {
+  const { query } = request;
+  const version = query.string("version") || "1";
+  if (version === "2") return buildTraced(request, backend);
+  if (version !== "1") throw refusal(`invalid version "${version}": it must be 1 or 2`);
+  const running = start(readBuild(request), backend, request.signal);
+  const messages = query.boolean("q") ? quietMessages(running) : classicMessages(running, leftOut(query));
+  return progressStream(withExitCode(await begun(messages)));
+});
+
+async function buildTraced(request: ApiRequest, backend: Backend): Promise<Answer> {
+  const { withSession, tracedMessages } = await import("./traced.ts");
+  const running = start(await withSession(readBuild(request), request, backend), backend, request.signal);
+  return progressStream(await begun(request.query.boolean("q") ? quietMessages(running) : tracedMessages(running)));
+}
+
+function start(asked: AskedBuild, { machine, clock }: Backend, signal: AbortSignal): RunningBuild<TimedEvent> {
+  const progress = new Progress(clock);
+  const result = machine
+    .builder()
+    .then((builder) => builder.build({ ...asked, progress: (event) => progress.tell(event, signal) }, signal));
+  // Its reader may have gone.
+  void result
+    .finally(() => progress.end())
+    .catch((error: unknown) => {
+      if (error instanceof AssertionError) throw error;
+    });
+  return { events: progress.read(signal), result };
+}
+
+async function* withExitCode(messages: AsyncIterable<unknown>): AsyncGenerator {
+  try {
+    yield* messages;
+  } catch (error) {
+    if (!isSwarmError(error)) throw error;
+    yield failureMessage(error);
+  }
+}

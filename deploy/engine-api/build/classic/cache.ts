@@ -1,0 +1,45 @@
+// The build cache in Docker's JSON: POST /build/prune, and its part of GET /system/df.
+
+import type { CacheRecord } from "../../../../agent/index.ts";
+import { type FilterTest, compileFilters } from "../../../../proto/model/filters.ts";
+import { untilMs } from "../../../../proto/model/until.ts";
+import { json } from "../../http/answer.ts";
+import type { Backend, Route } from "../../route.ts";
+import { readBytes } from "../asked.ts";
+import { CACHE_FILTERS, cacheRecords, pruneCache, sumBytes } from "../cache.ts";
+
+export const prune: Route = async ({ query }, backend) => {
+  const until: FilterTest<CacheRecord> = (value) => {
+    const endMs = untilMs(value, backend.clock.now());
+    return (record) => record.lastUsedAtMs <= endMs;
+  };
+  // `docker system prune` passes its filters on, and no record has labels.
+  const labels = { label: () => () => false, "label!": () => () => true };
+  const bytes = (name: string): number => readBytes({ name, text: query.string(name) });
+  const pruning = {
+    all: query.boolean("all"),
+    matches: compileFilters(query.filters(), { ...CACHE_FILTERS, ...labels, until, "unused-for": until }),
+    reservedBytes: bytes("reserved-space") || bytes("keep-storage"),
+    maxUsedBytes: bytes("max-used-space"),
+    minFreeBytes: bytes("min-free-space"),
+  };
+  const gone = await pruneCache(pruning, backend);
+  return json({
+    CachesDeleted: gone.length === 0 ? null : gone.map(({ id }) => id),
+    SpaceReclaimed: sumBytes(gone.filter(({ isShared }) => !isShared)),
+  });
+};
+
+export async function cacheUsage(backend: Backend): Promise<unknown[]> {
+  return (await cacheRecords(backend)).map((record) => ({
+    ID: record.id,
+    Type: record.type,
+    Description: record.description,
+    InUse: record.isInUse,
+    Shared: record.isShared,
+    Size: record.sizeBytes,
+    CreatedAt: new Date(record.createdAtMs).toISOString(),
+    LastUsedAt: new Date(record.lastUsedAtMs).toISOString(),
+    UsageCount: record.uses,
+  }));
+}

@@ -1,0 +1,67 @@
+// What POST /build asks for, from its query, header and body.
+
+import type { RunOptions } from "../../../../agent/index.ts";
+import type { RegistryLogin } from "../../../../proto/gen/specs.ts";
+import { registryOf } from "../../../credentials/registry-name.ts";
+import { readUlimit } from "../../../docker/container/read-process.ts";
+import { Fields } from "../../../docker/fields.ts";
+import { parseJson } from "../../http/body.ts";
+import type { Query } from "../../http/query.ts";
+import type { ApiRequest } from "../../http/request.ts";
+import { platformOf, readLogin } from "../../images/asked.ts";
+import { type AskedBuild, imageOutput, readBytes, readHosts, refusal } from "../asked.ts";
+
+const IN_JSON = ["buildargs", "labels", "cachefrom", "ulimits", "outputs"];
+const LEFT_OUT = ["cpushares", "cpuperiod", "cpuquota", "cpusetcpus", "cpusetmems", "memswap"];
+
+export function readBuild(request: ApiRequest): AskedBuild {
+  const { query } = request;
+  const given = Fields.of(Object.fromEntries(IN_JSON.map((key) => [key, parseJson(query.string(key), key)])));
+  if (query.boolean("squash"))
+    throw refusal("--squash is not supported: copy the files into a last stage that is FROM scratch");
+  if (given.objects("outputs").some((output) => output.string("Type") !== "moby"))
+    throw refusal("POST /build makes images only: use buildx for --output");
+  const url = query.string("remote");
+  const logins = readLogins(request);
+  // Null is an argument that the client's environment has no value for.
+  const args = given.object("buildargs").json;
+  return {
+    context: url === "" ? { kind: "tar", stream: request.body } : { kind: "url", url },
+    dockerfile: { name: query.string("dockerfile") || "Dockerfile" },
+    output: imageOutput(query.strings("t").filter((tag) => tag !== "")),
+    target: query.string("target"),
+    platform: platformOf(request),
+    args: new Map(Object.entries(given.stringMap("buildargs")).filter(([name]) => args[name] !== null)),
+    labels: new Map(Object.entries(given.stringMap("labels"))),
+    noCache: query.boolean("nocache"),
+    pull: query.boolean("pull"),
+    cacheFrom: given.strings("cachefrom"),
+    run: readRun(query, given),
+    login: (registry) => Promise.resolve(logins.find((login) => login.registry === registry)),
+  };
+}
+
+/** The limits that are asked for and not set. */
+export function leftOut(query: Query): string[] {
+  return LEFT_OUT.filter((key) => query.string(key) !== "" && (key.startsWith("cpuset") || query.string(key) !== "0"));
+}
+
+function readRun(query: Query, given: Fields): RunOptions {
+  return {
+    network: query.string("networkmode") || "default",
+    hosts: readHosts(query.strings("extrahosts").filter((entry) => entry !== "")),
+    shmBytes: readBytes({ name: "shmsize", text: query.string("shmsize") }),
+    memoryBytes: readBytes({ name: "memory", text: query.string("memory") }),
+    ulimits: given.objects("ulimits").map(readUlimit),
+    cgroupParent: query.string("cgroupparent"),
+    entitlements: query.string("networkmode") === "host" ? ["network.host"] : [],
+  };
+}
+
+function readLogins(request: ApiRequest): RegistryLogin[] {
+  const name = "X-Registry-Config";
+  return Fields.of({ [name]: parseJson(Buffer.from(request.header(name), "base64").toString(), name) })
+    .objectEntries(name)
+    .map(([address, fields]) => ({ ...readLogin(fields), registry: registryOf(address) }))
+    .filter((login) => login.password + login.identityToken + login.registryToken !== "");
+}

@@ -1,0 +1,37 @@
+// Version 2 of POST /build, by which libraries and docker commands before 23 ask for BuildKit: a session beside the request, and BuildKit's
+// progress inside the JSON messages.
+
+import { StatusResponse } from "../../../../proto/gen/buildkit.ts";
+import type { ApiRequest } from "../../http/request.ts";
+import type { Backend } from "../../route.ts";
+import { type AskedBuild, refusal } from "../asked.ts";
+import { statusMessages } from "../grpc/status.ts";
+import type { TimedEvent } from "../progress.ts";
+import { clientFolder } from "../session/folder.ts";
+import { clientSecrets } from "../session/secrets.ts";
+import { sessionsOf } from "../session/sessions.ts";
+import type { RunningBuild } from "./lines.ts";
+
+export async function withSession(asked: AskedBuild, request: ApiRequest, backend: Backend): Promise<AskedBuild> {
+  const { query } = request;
+  if (query.string("remote") === "upload-request" || query.string("buildid").startsWith("upload-request:"))
+    throw refusal("a context in a request of its own is not supported: install buildx, or set DOCKER_BUILDKIT=0");
+  if (query.string("session") === "") return asked;
+  const session = await sessionsOf(backend).find(query.string("session"), request.signal);
+  const secrets = clientSecrets(session);
+  return {
+    ...asked,
+    ...secrets,
+    login: async (registry, signal) => (await asked.login?.(registry, signal)) ?? secrets.login(registry, signal),
+    ...(query.string("remote") === "client-session" && {
+      context: clientFolder(session, "context"),
+      dockerfile: { ...asked.dockerfile, from: clientFolder(session, "dockerfile") },
+    }),
+  };
+}
+
+export async function* tracedMessages({ events, result }: RunningBuild<TimedEvent>): AsyncGenerator {
+  for await (const status of statusMessages(events))
+    yield { id: "moby.buildkit.trace", aux: Buffer.from(StatusResponse.encode(status).finish()).toString("base64") };
+  yield { id: "moby.image.id", aux: { ID: (await result).imageId } };
+}

@@ -1,0 +1,32 @@
+// POST /grpc: BuildKit's control service, as buildx's docker driver and `tsswarm build` call it.
+
+import { architecture } from "../../../../agent/index.ts";
+import { CONTROL } from "../../../../proto/buildkit/methods.ts";
+import { serveGrpc, streaming, unary } from "../../../../proto/buildkit/server.ts";
+import type { Workers } from "../../../../proto/gen/buildkit.ts";
+import { architectureOf } from "../../../../proto/model/architecture.ts";
+import { VERSION } from "../../../version.ts";
+import { http2 } from "../../http/answer.ts";
+import type { Backend, Route } from "../../route.ts";
+import { solveHandlers } from "./solve.ts";
+import { usageHandlers } from "./usage.ts";
+
+const version = { package: "tsswarm", version: `tsswarm-${VERSION}` };
+
+export const control: Route = (request, backend) =>
+  http2(request, (socket) =>
+    serveGrpc(socket, [
+      unary(CONTROL.info, () => ({ version })),
+      unary(CONTROL.listWorkers, () => listWorkers(backend)),
+      // No history is kept. A refusal would fail --metadata-file, which Compose uses.
+      streaming(CONTROL.history, () => Promise.resolve()),
+      ...solveHandlers(backend),
+      ...usageHandlers(backend),
+    ]),
+  );
+
+async function listWorkers({ machine }: Backend): Promise<Workers> {
+  const labels = { "org.mobyproject.buildkit.worker.moby.host-gateway-ip": await machine.networks.hostGateway() };
+  const platforms = [{ os: "linux", architecture: architectureOf(architecture()) }];
+  return { workers: [{ id: "tsswarm", labels, platforms, version }] };
+}

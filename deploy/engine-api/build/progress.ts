@@ -1,0 +1,66 @@
+// The events of one build on their way to its client. When too many wait, the steps wait for the reader; without a reader their output is
+// dropped. Beginnings and ends of steps are always kept: the Dockerfile bounds them.
+
+import type { BuildEvent } from "../../../agent/index.ts";
+import { abortable } from "../../../proto/base/abort.ts";
+import type { Clock } from "../../../proto/base/clock.ts";
+import { SwarmError } from "../../../proto/base/errors.ts";
+import { Notice } from "../../../proto/base/notice.ts";
+
+const HELD_BYTES_MAX = 512 * 1024;
+const EVENT_BYTES = 256;
+
+export type TimedEvent = BuildEvent & { readonly atMs: number };
+
+export class Progress {
+  readonly #clock: Clock;
+  readonly #news = new Notice();
+  #held: TimedEvent[] = [];
+  #heldBytes = 0;
+  #room = Promise.withResolvers<void>();
+  #hasReader = false;
+  #hasEnded = false;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** What it answers settles when there is room, or the signal aborts. */
+  tell(event: BuildEvent, signal: AbortSignal): Promise<void> | undefined {
+    const isFull = this.#heldBytes > HELD_BYTES_MAX;
+    const canWait = this.#hasReader && !signal.aborted;
+    if (isFull && ((event.kind === "log" && !canWait) || (event.kind === "status" && !event.isDone))) return undefined;
+    this.#held.push({ ...event, atMs: this.#clock.now() });
+    this.#heldBytes += EVENT_BYTES + (event.kind === "log" ? event.bytes.length : 0);
+    this.#news.raise();
+    return isFull && canWait ? abortable(this.#room.promise, signal).catch(() => undefined) : undefined;
+  }
+
+  end(): void {
+    this.#hasEnded = true;
+    this.#news.raise();
+  }
+
+  async *read(signal: AbortSignal): AsyncGenerator<TimedEvent> {
+    if (this.#hasReader) throw new SwarmError("FailedPrecondition", "another call follows this build already");
+    this.#hasReader = true;
+    try {
+      while (this.#held.length > 0 || !this.#hasEnded) {
+        if (this.#held.length === 0) await this.#news.wait(signal);
+        yield* this.#take();
+      }
+    } finally {
+      this.#hasReader = false;
+      this.#take();
+    }
+  }
+
+  #take(): TimedEvent[] {
+    const events = this.#held;
+    this.#held = [];
+    this.#heldBytes = 0;
+    this.#room.resolve();
+    this.#room = Promise.withResolvers();
+    return events;
+  }
+}

@@ -1,0 +1,99 @@
+// A context that lies at the client: a folder, of which it lists what is selected and sends what is asked for, or an archive.
+
+import type { ContextSource, FolderTransfer, RemoteEntry } from "../../../../agent/index.ts";
+import { SwarmError } from "../../../../proto/base/errors.ts";
+import type { ClientCall } from "../../../../proto/buildkit/client.ts";
+import { unixMode } from "../../../../proto/buildkit/file-mode.ts";
+import { SESSION } from "../../../../proto/buildkit/methods.ts";
+import { Packet, PacketType } from "../../../../proto/gen/buildkit.ts";
+import { refusal } from "../asked.ts";
+import type { Session } from "./sessions.ts";
+
+/** Some 1,000,000 entries with names of usual length. */
+const LIST_BYTES_MAX = 256 * 1024 * 1024;
+const ENTRY_BYTES = 160;
+
+type Call = ClientCall<Packet, Packet>;
+
+export function clientArchive({ client }: Session, url: URL, signal: AbortSignal): ContextSource {
+  async function* pieces(): AsyncGenerator<Uint8Array> {
+    using call = client.open(SESSION.readArchive, {
+      signal,
+      metadata: { urlpath: [url.pathname], urlhost: [url.host] },
+    });
+    call.end();
+    for await (const { data } of call) yield data;
+  }
+  return { kind: "tar", stream: pieces() };
+}
+
+export function clientFolder({ client, sharedKey }: Session, name: string): ContextSource {
+  return {
+    kind: "remote",
+    sharedKey: sharedKey === "" ? "" : `${sharedKey}:${name}`,
+    async open({ paths, excludes }, signal) {
+      const metadata = { "dir-name": [name], followpaths: paths, "exclude-patterns": excludes };
+      const call = client.open(SESSION.readFolder, { signal, metadata });
+      try {
+        return transfer(call, await readList(call));
+      } catch (error) {
+        call[Symbol.dispose]();
+        throw error;
+      }
+    },
+  };
+}
+
+async function readList(call: Call): Promise<RemoteEntry[]> {
+  const entries: RemoteEntry[] = [];
+  let listBytes = 0;
+  for (;;) {
+    const { stat } = await next(call, PacketType.STAT);
+    if (stat === undefined) return entries;
+    listBytes += ENTRY_BYTES + stat.path.length + stat.linkPath.length;
+    for (const [name, value] of Object.entries(stat.xattrs)) listBytes += ENTRY_BYTES + name.length + value.length;
+    if (listBytes > LIST_BYTES_MAX)
+      throw refusal(`the build context has too many files (over ${entries.length}): list some in .dockerignore`);
+    entries.push({ ...stat, mode: unixMode(stat.mode), mtimeNs: BigInt(stat.mtimeNs) });
+  }
+}
+
+function transfer(call: Call, entries: readonly RemoteEntry[]): FolderTransfer {
+  let awaited = new Set<number>();
+  return {
+    entries,
+    async *fetch(indexes) {
+      awaited = new Set(indexes);
+      // The client reads no more requests while its files are not read. Sending does not fail.
+      void ask(call, [...awaited]);
+      while (awaited.size > 0) {
+        const { index, data } = await next(call, PacketType.DATA);
+        if (!awaited.has(index)) throw refusal(`the client sent entry ${index}, which was not asked for`);
+        if (data.length === 0) awaited.delete(index);
+        yield { index, data };
+      }
+    },
+    async [Symbol.asyncDispose]() {
+      // All that was needed is here, however the client takes its leave.
+      if (awaited.size === 0) await finish(call).catch(() => undefined);
+      call[Symbol.dispose]();
+    },
+  };
+}
+
+async function ask(call: Call, indexes: readonly number[]): Promise<void> {
+  for (const index of indexes) await call.send(Packet.create({ type: PacketType.REQUEST, index }));
+}
+
+async function finish(call: Call): Promise<void> {
+  await call.send(Packet.create({ type: PacketType.FINISH }));
+  await call.finish();
+}
+
+async function next(call: Call, type: PacketType): Promise<Packet> {
+  const read = await call[Symbol.asyncIterator]().next();
+  if (read.done === true) throw new SwarmError("Unavailable", "the client broke off the transfer of its files");
+  if (read.value.type === type) return read.value;
+  const why = read.value.type === PacketType.ERROR ? Buffer.from(read.value.data).toString() : "a packet out of order";
+  throw refusal(`error from sender: ${why}`);
+}
