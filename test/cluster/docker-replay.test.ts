@@ -3,12 +3,19 @@
 
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
-import { test } from "node:test";
+import { before, describe, test } from "node:test";
 import { placesOf } from "../../deploy/lab/lab.ts";
 import { startNodes } from "../../deploy/lab/up-down.ts";
 import { testEachFile } from "../raft/support/conformance.ts";
 import { ApiClient } from "../support/api-client.ts";
-import { playCompose, playContainers, playOldContainers, playOldObjects } from "./replay/machine-script.ts";
+import { checkRawBuild, playBuilds } from "./replay/build-script.ts";
+import {
+  busyboxFiles,
+  playCompose,
+  playContainers,
+  playOldContainers,
+  playOldObjects,
+} from "./replay/machine-script.ts";
 import { Player } from "./replay/player.ts";
 import { type Exchange, readExchanges } from "./replay/recordings.ts";
 import { playEvents, playRegistry, playSecondNode, playServices, playSwarm } from "./replay/swarm-script.ts";
@@ -17,12 +24,18 @@ import { bound } from "./support/bound.ts";
 import { startLabRegistry } from "./support/lab-registry.ts";
 import { openTestLab } from "./support/test-lab.ts";
 
-/** Those of builds and of unlocking. */
-const LEFT_OUT = 35;
+/** Those of buildx, which turn into HTTP/2, and of unlocking. */
+const LEFT_OUT = 31;
 
 const lab = await openTestLab({ name: "replay", workers: 1, up: (plan) => startNodes(plan, bound()) });
 
 testEachFile("docker-api", replay, { ending: "recordings.jsonl" });
+
+describe("raw answers of POST /build", () => {
+  const api = new ApiClient(placesOf(lab.lab.name, "m1").socket);
+  before(() => api.call("POST /images/create?fromSrc=-&repo=base/busybox:1", busyboxFiles()));
+  testEachFile("build/api", (file) => checkRawBuild(api, file));
+});
 
 test("each wanted difference has its reason in the list of limits", () => {
   const page = readFileSync(new URL("../../docs/LIMITS.md", import.meta.url), "utf8");
@@ -52,6 +65,7 @@ async function playMachine(player: Player): Promise<void> {
   await playOldContainers(player);
   await playOldObjects(player);
   await playContainers(player);
+  await playBuilds(player);
 }
 
 async function playManager(player: Player): Promise<void> {

@@ -1,10 +1,13 @@
 // testcontainers, unchanged, runs a real Redis on a machine that is in no cluster.
 
 import assert from "node:assert/strict";
+import { writeFileSync } from "node:fs";
 import { connect } from "node:net";
+import { join } from "node:path";
 import { test } from "node:test";
 import { RawConnection } from "../support/raw-connection.ts";
 import { REDIS_IMAGE, REDIS_PORT, importRedis } from "../support/redis-image.ts";
+import { folderOf } from "../unit/engine-api/served.ts";
 import { eventually } from "./support/bound.ts";
 import { openTestcontainers } from "./support/testcontainers.ts";
 
@@ -45,4 +48,16 @@ test("one container finds another by its alias, with a file copied in, after wai
   assert.equal((await client.exec(["redis-cli", "-h", "cache", "-a", "sesame", "ping"])).stdout, "PONG\n");
   await Promise.all([client.stop(), redis.stop()]);
   await network.stop();
+});
+
+test("an image is built from a Dockerfile, with and without BuildKit", async (t) => {
+  const dir = folderOf(t);
+  writeFileSync(join(dir, "Dockerfile"), `FROM ${REDIS_IMAGE}\nARG WAY\nCOPY said /\nRUN echo $WAY >> /said\n`);
+  writeFileSync(join(dir, "said"), "built ");
+  for (const WAY of ["classic", "buildkit"]) {
+    const builder = GenericContainer.fromDockerfile(dir).withBuildArgs({ WAY });
+    const redis = await (await (WAY === "classic" ? builder : builder.withBuildkit()).build()).start();
+    assert.equal((await redis.exec(["cat", "/said"])).stdout, `built ${WAY}\n`);
+    await redis.stop();
+  }
 });

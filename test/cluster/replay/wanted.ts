@@ -2,11 +2,10 @@
 
 import { type Exchange, callOf } from "./recordings.ts";
 
-const BUILDS = /^(build|build_legacy|s28_buildx_build)$/;
 const UNLOCKING = /^s28_(swarm_unlock_key|locked_|unlock_)/;
 
 export function isLeftOut({ rec, req }: Exchange): boolean {
-  return BUILDS.test(rec) || UNLOCKING.test(rec) || req.endsWith("/swarm/unlockkey");
+  return rec === "s28_buildx_build" || UNLOCKING.test(rec) || req.endsWith("/swarm/unlockkey");
 }
 
 /** By their reasons. A pattern is held against "LABEL METHOD /path DIFFERENCE". */

@@ -22,10 +22,16 @@ export async function served(
   t: TestContext,
   routes: Routes,
   flags: readonly string[] = [],
+  parts: object = {},
 ): Promise<{ readonly api: ApiClient; readonly clock: ManualClock }> {
   const options = parseDaemonOptions(["--run-dir", folderOf(t), ...flags]).api;
   const clock = new ManualClock();
-  const server = new ApiServer({ routes, clock, logger, backend: Promise.resolve({} as Backend) });
+  const server = new ApiServer({
+    routes,
+    clock,
+    logger,
+    backend: Promise.resolve({ clock, logger, ...parts } as unknown as Backend),
+  });
   const listeners = await ApiListeners.open({
     ...options,
     handed: [],

@@ -1,0 +1,65 @@
+// The recorded classic builds: two of the docker command, and the raw answers of POST /build.
+
+import assert from "node:assert/strict";
+import { readFileSync, readdirSync } from "node:fs";
+import { basename, dirname, join } from "node:path";
+import { gzipSync } from "node:zlib";
+import { writeTar } from "../../../deploy/demo-image/tar-writer.ts";
+import type { ApiClient } from "../../support/api-client.ts";
+import type { Player } from "./player.ts";
+
+const DOCKERFILE = "FROM busybox\nARG X=1\nCOPY hello /hello\nRUN echo $X > /x && cat /hello\nLABEL a=b\n";
+
+/** By the recordings' numbers. They are in BuildKit's words, and all have the status 400, where Docker has 500 for some. */
+const REFUSALS: Readonly<Record<string, RegExp>> = {
+  "07": /line 2: unknown instruction: FOO/,
+  "09": /open nope: no such file/,
+  "10": /invalid reference format/,
+  "11": /invalid buildargs/,
+  "12": /open Dockerfile: no such file/,
+  "13": /tar archive is damaged/,
+  "14": /target stage "zz" could not be found/,
+  "15": /invalid version "3"/,
+};
+
+/** Only RUN has a container here, labels are no step, and BuildKit does not warn of unused arguments. */
+const NOT_COMPARED = /^( ---> |Removing intermediate|Step \d : LABEL l=v|\[Warning\] One or more build-args)/;
+
+export async function playBuilds(player: Player): Promise<void> {
+  const files = Object.entries({ Dockerfile: DOCKERFILE, hello: "hey\n" });
+  await player.play("build build_legacy", {
+    archive: writeTar(files.map(([path, text]) => ({ path, data: Buffer.from(text) }))),
+  });
+}
+
+export async function checkRawBuild(api: ApiClient, file: string): Promise<void> {
+  const recorded = readFileSync(file, "utf8");
+  const [, target = "", body = ""] = /^> (POST \S+) +\(body: (\S+)\)/.exec(recorded) ?? [];
+  const { status, text } = await api.call(target, contextOf(join(dirname(file), "contexts", body)));
+  const refusal = REFUSALS[basename(file).slice(0, 2)];
+  assert.equal(status, refusal === undefined ? 200 : 400, text);
+  if (refusal === undefined) assert.deepEqual(linesOf(text), linesOf(recorded));
+  else assert.match((JSON.parse(text) as { message: string }).message, refusal);
+}
+
+function contextOf(path: string): Buffer {
+  if (path.endsWith(".gz")) return gzipSync(contextOf(path.slice(0, -".gz".length)));
+  if (path.endsWith("empty.tar")) return Buffer.alloc(0);
+  if (path.endsWith("cut.tar")) return contextOf(join(dirname(path), "ok.tar")).subarray(0, 520);
+  const dir = path.slice(0, -".tar".length);
+  return writeTar(readdirSync(dir).map((name) => ({ path: name, data: readFileSync(join(dir, name)) })));
+}
+
+/** Sorted, as a step's two streams have no order. */
+function linesOf(answer: string): string[] {
+  const messages = (answer.match(/^\{.*/gm) ?? []).map((line) => JSON.parse(line) as { stream?: string });
+  const text = messages.map((message) => message.stream ?? `${JSON.stringify(message)}\n`).join("");
+  const plain = text
+    .replaceAll("\u001b[0m", "")
+    .replace(/[0-9a-f]{12,64}/g, "ID")
+    .replace(/^(Step \d)\/\d/gm, "$1");
+  return plain
+    .split("\n")
+    .filter((line) => !NOT_COMPARED.test(line))
+    .sort();
+}
