@@ -20,6 +20,7 @@ export const CONTROL: Readonly<{
   status: Method<wire.Named, wire.StatusResponse>;
   diskUsage: Method<wire.UsageRequest, wire.UsageResponse>;
   prune: Method<wire.PruneRequest, wire.UsageRecord>;
+  session: Method<wire.Chunk, wire.Chunk>;
   history: Method<wire.Nothing, wire.Nothing>;
 }> = {
   info: method("buildkit.v1.Control/Info", wire.Nothing, wire.BuilderInfo),
@@ -28,6 +29,7 @@ export const CONTROL: Readonly<{
   status: method("buildkit.v1.Control/Status", wire.Named, wire.StatusResponse),
   diskUsage: method("buildkit.v1.Control/DiskUsage", wire.UsageRequest, wire.UsageResponse),
   prune: method("buildkit.v1.Control/Prune", wire.PruneRequest, wire.UsageRecord),
+  session: method("buildkit.v1.Control/Session", wire.Chunk, wire.Chunk),
   history: method("buildkit.v1.Control/ListenBuildHistory", wire.Nothing, wire.Nothing),
 };
 

@@ -17,7 +17,7 @@ export class Progress {
   readonly #news = new Notice();
   #held: TimedEvent[] = [];
   #heldBytes = 0;
-  #room = Promise.withResolvers<void>();
+  #room: PromiseWithResolvers<void> = Promise.withResolvers();
   #hasReader = false;
   #hasEnded = false;
 

@@ -70,7 +70,7 @@ async function replay(t: TestContext, file: string): Promise<void> {
     assert.partialDeepStrictEqual(requests.at(-1), MEANT[name] ?? { output: { kind: "image" } });
     seen.add(name);
   }
-  assert.ok(seen.isSupersetOf(new Set(Object.keys(MEANT))));
+  assert.ok(Object.keys(MEANT).every((name) => seen.has(name)));
 }
 
 test("a probe builds nothing and needs no session", async (t) => {

@@ -6,10 +6,11 @@ import { text } from "node:stream/consumers";
 import { test } from "node:test";
 import type { BuildRequest } from "../../../agent/index.ts";
 import { writeTar } from "../../../deploy/demo-image/tar-writer.ts";
+import { tunnel } from "../../../deploy/engine-api/build/session/tunnel.ts";
 import { aborted } from "../../../proto/base/abort.ts";
-import { SESSION } from "../../../proto/buildkit/methods.ts";
+import { CONTROL, SESSION } from "../../../proto/buildkit/methods.ts";
 import { sendFolder } from "../../../proto/buildkit/send-folder.ts";
-import { streaming, unary } from "../../../proto/buildkit/server.ts";
+import { serveGrpc, streaming, unary } from "../../../proto/buildkit/server.ts";
 import { GrpcError, STATUS } from "../../../proto/buildkit/status.ts";
 import { Packet, PacketType, Stat } from "../../../proto/gen/buildkit.ts";
 import { BUILT, scriptedBuilder } from "./scripted-builder.ts";
@@ -93,6 +94,19 @@ test("secrets, logins and the SSH agent are the client's, by both ways to build"
     id: "moby.image.id",
     aux: { ID: BUILT.imageId },
   });
+});
+
+test("a session may travel inside a call", async (t) => {
+  const { client, requests, solve } = await scriptedBuilder(t);
+  using call = client.open(CONTROL.session, { signal: t.signal, metadata: { "x-docker-expose-session-uuid": ["s"] } });
+  const [near, far] = duplexPair();
+  void serveGrpc(near, [unary(SESSION.secret, () => ({ data: Buffer.alloc(500_000) }))]);
+  const tunnelled = tunnel(far, call);
+  await solve();
+  assert.equal((await requests[0]?.secret?.("a", t.signal))?.length, 500_000);
+  call.end();
+  await tunnelled;
+  await assert.rejects(async () => requests[0]?.secret?.("a", t.signal), /the build's connection/);
 });
 
 test("POST /build gives each registry its own login, and leaves out arguments without a value", async (t) => {

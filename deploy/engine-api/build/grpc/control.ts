@@ -8,6 +8,7 @@ import { architectureOf } from "../../../../proto/model/architecture.ts";
 import { VERSION } from "../../../version.ts";
 import { http2 } from "../../http/answer.ts";
 import type { Backend, Route } from "../../route.ts";
+import { sessionHandler } from "../session/sessions.ts";
 import { solveHandlers } from "./solve.ts";
 import { usageHandlers } from "./usage.ts";
 
@@ -20,6 +21,7 @@ export const control: Route = (request, backend) =>
       unary(CONTROL.listWorkers, () => listWorkers(backend)),
       // No history is kept. A refusal would fail --metadata-file, which Compose uses.
       streaming(CONTROL.history, () => Promise.resolve()),
+      sessionHandler(backend),
       ...solveHandlers(backend),
       ...usageHandlers(backend),
     ]),

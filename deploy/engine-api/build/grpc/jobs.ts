@@ -18,6 +18,8 @@ export interface Job {
   readonly ended: PromiseWithResolvers<{ readonly imageId: string } | { readonly error: unknown }>;
   /** What is built when the client has returned. */
   plan?: PlanRequest;
+  /** Another build needs its image, even if its client wants none. */
+  isContext?: boolean;
   state: "named" | "solving" | "ended";
 }
 

@@ -10,11 +10,11 @@ import { GrpcError, STATUS, excerptIn } from "../../../../proto/buildkit/status.
 import type { Plan, PlanRequest, Pong, SolveRequest, SolveResponse } from "../../../../proto/gen/buildkit.ts";
 import { fullReference, parseImageReference } from "../../../../proto/model/image-reference.ts";
 import type { Backend } from "../../route.ts";
-import { refusal } from "../asked.ts";
+import { imageOutput, refusal } from "../asked.ts";
 import { sessionsOf } from "../session/sessions.ts";
 import { type Warning, checkResult } from "./check.ts";
 import { type Job, Jobs } from "./jobs.ts";
-import { planOf, withLinkedImages } from "./linked.ts";
+import { linkedJobs, planOf, withLinkedImages } from "./linked.ts";
 import { readSolve } from "./options.ts";
 import { statusMessages, withExcerpt } from "./status.ts";
 
@@ -94,6 +94,7 @@ async function makePlan(plan: PlanRequest, scope: Scope): Promise<Plan> {
   const { job, signal } = scope;
   if (plan.options["requestid"] === undefined) {
     job.plan = plan;
+    for (const [, linked] of linkedJobs(plan, scope.jobs)) linked.isContext = true;
     return planOf(job);
   }
   const warnings: Warning[] = [];
@@ -113,8 +114,9 @@ async function build(
   const session = await sessionsOf(backend).find(request.session, signal);
   const client = { session, signal, spoolDir: backend.options.stateDir };
   const asked = readSolve(request, await withLinkedImages(plan, jobs, signal), client);
+  const output = job.isContext === true && asked.output.kind === "cache" ? imageOutput([]) : asked.output;
   try {
-    return await (await backend.machine.builder()).build({ ...asked, progress }, signal);
+    return await (await backend.machine.builder()).build({ ...asked, output, progress }, signal);
   } catch (error) {
     throw withExcerpt(error);
   }

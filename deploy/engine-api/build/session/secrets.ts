@@ -1,14 +1,11 @@
 // What a client keeps to itself until a step needs it: secrets, SSH agents, logins to registries.
 
-import type { Duplex } from "node:stream";
-import { pipeline } from "node:stream/promises";
 import type { BuildRequest } from "../../../../agent/index.ts";
-import type { ClientCall } from "../../../../proto/buildkit/client.ts";
 import { SESSION } from "../../../../proto/buildkit/methods.ts";
 import { GrpcError, STATUS } from "../../../../proto/buildkit/status.ts";
-import type { Chunk } from "../../../../proto/gen/buildkit.ts";
 import { RegistryLogin } from "../../../../proto/gen/specs.ts";
 import type { Session } from "./sessions.ts";
+import { tunnel } from "./tunnel.ts";
 
 export function clientSecrets({ client }: Session): Required<Pick<BuildRequest, "secret" | "ssh" | "login">> {
   return {
@@ -19,7 +16,7 @@ export function clientSecrets({ client }: Session): Required<Pick<BuildRequest, 
       if (found === undefined) return undefined;
       return async (connection, until) => {
         using call = client.open(SESSION.forwardAgent, { signal: until, metadata: { "buildkit.ssh.id": [name] } });
-        await forward(connection, call);
+        await tunnel(connection, call, () => call.end());
       };
     },
     async login(registry, signal) {
@@ -43,16 +40,4 @@ async function offered<T>(answer: Promise<T>, ...alsoNone: number[]): Promise<T 
     if (error instanceof GrpcError && none.includes(error.status)) return undefined;
     throw error;
   }
-}
-
-async function forward(connection: Duplex, call: ClientCall<Chunk, Chunk>): Promise<void> {
-  async function ask(): Promise<void> {
-    for await (const data of connection.iterator({ destroyOnReturn: false })) await call.send({ data: data as Buffer });
-    call.end();
-  }
-  async function* answers(): AsyncGenerator<Uint8Array> {
-    for await (const { data } of call) yield data;
-  }
-  // The program in the step learns of a failure by its connection, which closes.
-  await Promise.all([ask(), pipeline(answers(), connection)]).catch(() => connection.destroy());
 }

@@ -1,15 +1,19 @@
 // POST /session: connections on which a client serves its files and secrets, and builds are the callers.
 
 import { EventEmitter, once } from "node:events";
+import { type Duplex, duplexPair } from "node:stream";
 import { abortable, withDeadline } from "../../../../proto/base/abort.ts";
 import type { Clock } from "../../../../proto/base/clock.ts";
 import { SwarmError } from "../../../../proto/base/errors.ts";
 import { GrpcClient } from "../../../../proto/buildkit/client.ts";
+import { CONTROL } from "../../../../proto/buildkit/methods.ts";
+import { type Handler, streaming } from "../../../../proto/buildkit/server.ts";
 import { http2 } from "../../http/answer.ts";
 import type { Backend, Route } from "../../route.ts";
 import { refusal } from "../asked.ts";
+import { tunnel } from "./tunnel.ts";
 
-export const ARRIVAL_MS = 60_000;
+const ARRIVAL_MS = 60_000;
 
 export interface Session {
   readonly client: GrpcClient;
@@ -58,11 +62,27 @@ export function sessionsOf(backend: Backend): Sessions {
   return sessions;
 }
 
-export const acceptSession: Route = (request, backend) => {
+export const acceptSession: Route = (request, backend) =>
+  http2(
+    request,
+    keeperOf((name) => request.header(name), backend),
+  );
+
+/** A session inside a call. buildx opens one besides where builds share a folder. */
+export function sessionHandler(backend: Backend): Handler {
+  return streaming(CONTROL.session, async (call) => {
+    const [ours, theirs] = duplexPair();
+    const kept = keeperOf((name) => call.metadata(name).join(), backend)(ours);
+    await Promise.race([kept, tunnel(theirs, call)]);
+    ours.destroy();
+  });
+}
+
+function keeperOf(header: (name: string) => string, backend: Backend): (connection: Duplex) => Promise<void> {
   const sessions = sessionsOf(backend);
-  const id = request.header("X-Docker-Expose-Session-Uuid");
+  const id = header("x-docker-expose-session-uuid");
   if (id === "") throw refusal("a session needs the header X-Docker-Expose-Session-Uuid");
   if (sessions.has(id)) throw new SwarmError("AlreadyExists", `session ${id} already exists`);
-  const sharedKey = request.header("X-Docker-Expose-Session-Sharedkey");
-  return http2(request, (socket) => sessions.keep(id, { client: new GrpcClient(socket), sharedKey }));
-};
+  const sharedKey = header("x-docker-expose-session-sharedkey");
+  return (connection) => sessions.keep(id, { client: new GrpcClient(connection), sharedKey });
+}
