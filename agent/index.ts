@@ -55,3 +55,4 @@ export { CacheRecords } from "./build/cache/records.ts";
 export { openBuilder } from "./build/open.ts";
 export { BuildError } from "./build/error.ts";
 export type * from "./build/types.ts";
+export { bytesAt } from "./build/context/download.ts";

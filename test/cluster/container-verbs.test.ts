@@ -114,3 +114,18 @@ test("more processors than there are, and a detached command that is not there, 
     tsswarm exec -d idle nope || echo $?`);
   assert.deepEqual(said, ["range of CPUs", "range of CPUs", "1"]);
 });
+
+test("an image is imported from a URL, and none of a page that is not there", async () => {
+  const said = await typed(`
+    mkdir www; tsswarm export $(tsswarm create $DEMO) > www/root.tar
+    tsswarm run -d -p 127.0.0.1:8081:80 -v $PWD/www:/www $DEMO busybox httpd -f -h /www > /dev/null
+    for _ in $(seq 100); do (: < /dev/tcp/127.0.0.1/8081) && break; sleep 0.1; done
+    tsswarm import -c 'CMD echo fetched' http://127.0.0.1:8081/root.tar fetched:1 | cut -d: -f1
+    tsswarm run --rm fetched:1
+    tsswarm import http://127.0.0.1:8081/absent.tar 2>&1 | grep -o 'failed to download.*'`);
+  assert.deepEqual(said, [
+    "sha256",
+    "fetched",
+    "failed to download http://127.0.0.1:8081/absent.tar: invalid response status 404",
+  ]);
+});

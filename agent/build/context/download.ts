@@ -1,4 +1,4 @@
-// Fetches a URL for ADD or as a context, with the daemon's proxies and the system's authorities.
+// Fetches a URL for ADD, for import or as a context, with the daemon's proxies and the system's authorities.
 
 import { createHash } from "node:crypto";
 import { unescape } from "node:querystring";
@@ -46,12 +46,36 @@ export async function download(
       mtimeS: Math.floor(Date.parse(answer.headers["last-modified"] ?? "") / 1000) || 0,
     };
   } catch (error) {
-    if (fetching.signal.aborted || !(error instanceof RegistryFault || error instanceof SwarmError)) throw error;
-    const code = error instanceof SwarmError ? error.code : "Unavailable";
-    throw new SwarmError(code, `failed to download ${shown}: ${withoutLogins(error.message)}`, { cause: error });
+    throw fetching.signal.aborted ? error : failure(asked.url, error);
   } finally {
     transport.close();
   }
+}
+
+/** What a URL has, as it comes. */
+export async function* bytesAt(
+  text: string,
+  { clock, signal }: Pick<Fetching, "clock" | "signal">,
+): AsyncGenerator<Uint8Array> {
+  const url = URL.parse(text);
+  if (url === null || !/^https?:$/.test(url.protocol))
+    throw invalid(`${withoutLogins(text)} is no URL of http or https`);
+  const transport = new Transport({ clock, environment: process.env });
+  try {
+    yield* (await follow(transport, url, signal)).body();
+  } catch (error) {
+    throw signal.aborted ? error : failure(text, error);
+  } finally {
+    transport.close();
+  }
+}
+
+function failure(url: string, error: unknown): unknown {
+  if (!(error instanceof RegistryFault || error instanceof SwarmError)) return error;
+  const code = error instanceof SwarmError ? error.code : "Unavailable";
+  return new SwarmError(code, `failed to download ${withoutLogins(url)}: ${withoutLogins(error.message)}`, {
+    cause: error,
+  });
 }
 
 /** A login in the URL stays with its server. */

@@ -1,5 +1,6 @@
 // The routes that speak to registries, and import, which shares its path with pull.
 
+import { bytesAt } from "../../../agent/index.ts";
 import { withDeadline } from "../../../proto/base/abort.ts";
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import type { ImageProgress, PushImageRequest } from "../../../proto/gen/local.ts";
@@ -58,19 +59,18 @@ function pull(request: ApiRequest, { local }: Backend): AsyncIterable<ImageProgr
   );
 }
 
-function importImage(request: ApiRequest, { local }: Backend): AsyncIterable<ImageProgress> {
-  const { query } = request;
+function importImage(request: ApiRequest, { clock, local }: Backend): AsyncIterable<ImageProgress> {
+  const { query, signal } = request;
   const source = query.string("fromSrc");
   if (source === "")
     throw new SwarmError("InvalidArgument", "name an image to pull (fromImage), or send one to import (fromSrc=-)");
-  if (source !== "-")
-    throw new HttpError(501, "importing from a URL is not supported: download the archive, and import the file");
+  const archive = source === "-" ? request.body : bytesAt(source, { clock, signal });
   const header = {
     reference: withTag(query.string("repo"), request),
     changes: query.strings("changes"),
     message: query.string("message"),
   };
-  return local.importImage(imageUpload(header, request.body), request);
+  return local.importImage(imageUpload(header, archive), request);
 }
 
 async function search(request: ApiRequest, { local }: Backend): Promise<Answer> {

@@ -13,7 +13,14 @@ const EXCHANGE = { ...REQUEST, status: 200, resHeaders: HEADERS, resBody: JSON.s
 
 function found(fields: object, other: Partial<LiveAnswer> = {}): string {
   const bytes = (): Buffer => Buffer.from(JSON.stringify({ ...BODY, ...fields }));
-  const ours = { status: 200, headers: HEADERS, bytes, closed: Promise.resolve(), isWhole: () => true, close: () => undefined };
+  const ours = {
+    status: 200,
+    headers: HEADERS,
+    bytes,
+    closed: Promise.resolve(),
+    isWhole: () => true,
+    close: () => undefined,
+  };
   return differences(EXCHANGE, { ...ours, ...other }, (one) => isWanted(EXCHANGE, one)).join();
 }
 
