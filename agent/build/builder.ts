@@ -59,11 +59,11 @@ export class ImageBuilder implements Builder {
   }
 
   cacheRecords(): Promise<readonly CacheRecord[]> {
-    return Promise.resolve(this.#cache.list());
+    return this.#cache.measured().then(() => this.#cache.list());
   }
 
   prune(options: CachePruning): Promise<readonly CacheRecord[]> {
-    return this.#cache.prune(options);
+    return this.#cache.measured().then(() => this.#cache.prune(options));
   }
 
   async #withJob<T>(request: BuildRequest, signal: AbortSignal, action: (job: Job) => Promise<T>): Promise<T> {

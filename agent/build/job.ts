@@ -10,12 +10,11 @@ import type { ImageStore } from "../image/image-store.ts";
 import type { Platform } from "../image/platform.ts";
 import type { ImageProviderOptions } from "../image/provide.ts";
 import type { BuildCache, CacheOptions, CacheUse } from "./cache/cache.ts";
-import type { RecordsOptions } from "./cache/records.ts";
 import type { Progress } from "./progress.ts";
 import type { BuildFiles, BuildRequest } from "./types.ts";
 import type { Work } from "./work.ts";
 
-export interface BuilderOptions extends RecordsOptions, Omit<CacheOptions, "store"> {
+export interface BuilderOptions extends Omit<CacheOptions, "store"> {
   /** `<run>/build`, for secrets and sockets. */
   readonly runDir: string;
   readonly images: Pick<ImageStore, "building" | "inspect" | "pull">;

@@ -91,7 +91,8 @@ test("the longest unused goes beyond its bound, and pruning spares images", asyn
   for (const name of "abac")
     await build(`FROM scratch\nCOPY f /${name}`, { files: { f: "x".repeat(100_000) }, output: { kind: "cache" } });
   assert.deepEqual(await kept(), ["COPY f /c", "COPY f /a"]);
-  await build(`FROM ${BASE}\nRUN --mount=type=cache,dst=/c touch /c/f /f`);
+  await build(`FROM ${BASE}\nRUN --mount=type=cache,dst=/c echo four | tee /c/f /f`);
+  assert.equal((await builder.cacheRecords()).find(({ type }) => type === "exec.cachemount")?.sizeBytes, 5);
   assert.deepEqual(await builder.prune({ all: true, unusedForMs: 3_600_000 }), []);
   assert.equal((await builder.prune({ all: false })).length, 3);
   assert.equal((await builder.prune({ all: true })).length, 1);

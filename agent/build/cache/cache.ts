@@ -3,23 +3,21 @@
 import { statfs } from "node:fs/promises";
 import { join } from "node:path";
 import { removeTree } from "../../../native/index.ts";
-import type { Clock } from "../../../proto/base/clock.ts";
+import { errorText } from "../../../proto/base/errors.ts";
 import { Slots } from "../../../proto/base/slots.ts";
 import type { BuildStore } from "../../image/build-store.ts";
+import { folderBytes } from "../../volume/size.ts";
 import type { CachePruning, CacheRecord } from "../types.ts";
-import type { CacheRecords, StoredRecord } from "./records.ts";
+import type { CacheRecords, RecordsOptions, StoredRecord } from "./records.ts";
 
 const RECORDS_MAX = 10_000;
 const DESCRIPTION_MAX = 200;
 /** Of the disk, unless the operator says otherwise. */
 const USUAL_SHARE = 0.1;
 
-export interface CacheOptions {
-  /** `<state>/build` */
-  readonly dir: string;
+export interface CacheOptions extends RecordsOptions {
   readonly records: CacheRecords;
   readonly store: Pick<BuildStore, "inImages" | "release" | "sizeBytes">;
-  readonly clock: Clock;
   /** For what no image shares. */
   readonly cacheBytes: number | undefined;
 }
@@ -36,6 +34,8 @@ export class BuildCache {
   readonly #uses = new Set<Set<string>>();
   readonly #turns = new Map<string, { readonly slot: Slots; users: number }>();
   readonly #removals = new Map<string, Promise<void>>();
+  readonly #unmeasured = new Set<string>();
+  #measuring: Promise<void> = Promise.resolve();
 
   constructor(options: CacheOptions) {
     this.records = options.records;
@@ -52,12 +52,13 @@ export class BuildCache {
       note: (record) => {
         const before = this.records.get(record.id);
         const uses = (before?.uses ?? 0) + (ids.has(record.id) ? 0 : 1);
-        hasGrown ||= before?.createdAtMs !== record.createdAtMs || before.sizeBytes !== record.sizeBytes;
+        hasGrown ||= before?.createdAtMs !== record.createdAtMs;
         ids.add(record.id);
         this.records.put({ ...record, description: record.description.slice(0, DESCRIPTION_MAX), lastUsedAtMs, uses });
       },
       [Symbol.asyncDispose]: async () => {
         this.#uses.delete(ids);
+        for (const id of ids) if (this.records.get(id)?.type === "exec.cachemount") this.#measureSoon(id);
         if (hasGrown) await this.#trim();
       },
     };
@@ -79,6 +80,11 @@ export class BuildCache {
   async folder(id: string): Promise<string> {
     await this.#removals.get(id);
     return join(this.#options.dir, "mounts", id);
+  }
+
+  /** Settles when the sizes of the cache mounts that builds have used are known. */
+  measured(): Promise<void> {
+    return this.#measuring;
   }
 
   /** What is most worth keeping comes first. */
@@ -104,6 +110,25 @@ export class BuildCache {
       bytes += record.sizeBytes;
       return (keepBytes === 0 || bytes > keepBytes) && record.lastUsedAtMs <= untilMs && matches(record);
     });
+  }
+
+  /** No build waits for it: a compiler's cache has files by the hundred thousand. */
+  #measureSoon(id: string): void {
+    if (this.#unmeasured.has(id)) return;
+    this.#unmeasured.add(id);
+    const measure = async (): Promise<void> => {
+      this.#unmeasured.delete(id);
+      const sizeBytes = await folderBytes(await this.folder(id), new AbortController().signal);
+      const record = this.records.get(id);
+      if (record === undefined || record.sizeBytes === sizeBytes) return;
+      this.records.put({ ...record, sizeBytes });
+      await this.#trim();
+    };
+    this.#measuring = this.#measuring
+      .then(measure)
+      .catch((error: unknown) =>
+        this.#options.logger.warn("cannot keep the build cache within its size", { error: errorText(error) }),
+      );
   }
 
   async #trim(): Promise<void> {

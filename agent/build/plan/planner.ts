@@ -1,6 +1,7 @@
 // From a Dockerfile to the stages that its target needs. A stage may name only those before it, so that no two wait for each other.
 // Base images are asked for side by side, since their variables and ONBUILD triggers are part of the plan.
 
+import type { Clock } from "../../../proto/base/clock.ts";
 import { invalid } from "../../engine/errors.ts";
 import { DEFAULT_PATH } from "../../container/spec-process.ts";
 import { strings } from "../../image/image-config.ts";
@@ -16,6 +17,9 @@ import { planStep } from "./steps.ts";
 import type { BaseImage, Plan, PlannedStage, PlannedStep, Settings, Source } from "./types.ts";
 import { Budget, wordsOf } from "./words.ts";
 
+/** Of the budget, before the daemon's other work gets a turn. */
+const CHARACTERS_AT_ONCE = 500_000;
+
 export interface PlannerOptions {
   readonly dockerfile: Dockerfile;
   readonly request: Pick<BuildRequest, "args" | "namedContexts" | "noCache" | "platform" | "target">;
@@ -23,6 +27,7 @@ export interface PlannerOptions {
   readonly image: (ref: string) => Promise<BaseImage>;
   readonly blame: Blame;
   readonly work: Work;
+  readonly clock: Clock;
 }
 
 export class Planner {
@@ -32,6 +37,8 @@ export class Planner {
   readonly #planned = new Map<Stage, PlannedStage>();
   readonly #images = new Map<string, Promise<BaseImage>>();
   readonly #stage: (stage: Stage) => Promise<PlannedStage>;
+  #spentAtRest = 0;
+  #resting: Promise<void> | undefined;
 
   constructor(options: PlannerOptions) {
     const { blame, dockerfile, request, work } = options;
@@ -70,6 +77,7 @@ export class Planner {
     const start = typeof base === "string" ? await this.#ofContext(base, stage) : base;
     const parent = start.from === stage ? undefined : start;
     const { OnBuild, ...config } = start.settings.config;
+    this.#args.budget.spend(JSON.stringify(OnBuild ?? []).length);
     const triggers = strings(OnBuild ?? [], '"config.OnBuild"').map((text) => ({
       ...parseInstruction(text),
       lines: stage.lines,
@@ -99,6 +107,7 @@ export class Planner {
     const steps: PlannedStep<string>[] = [];
     let settings = first;
     for (const instruction of instructions) {
+      while (this.#args.budget.spent > this.#spentAtRest + CHARACTERS_AT_ONCE) await (this.#resting ??= this.#rest());
       const before = settings;
       const planned = await blame(instruction, () => planStep(before, instruction, this.#args));
       steps.push(planned.step);
@@ -112,6 +121,12 @@ export class Planner {
       return { ...step, inputs: await Promise.all(inputs) };
     };
     return { settings, steps: await Promise.all(steps.map((step) => blame(step, () => withSources(step)))) };
+  }
+
+  async #rest(): Promise<void> {
+    await this.#options.clock.sleep(1, this.#options.work.signal);
+    this.#spentAtRest = this.#args.budget.spent;
+    this.#resting = undefined;
   }
 
   #base(stage: Stage): Promise<Source> {

@@ -10,11 +10,11 @@ export const ENTRY_COST = 32;
 
 /** Of one build. */
 export class Budget {
-  #left = CHARACTERS_MAX;
+  spent = 0;
 
   spend(characters: number): void {
-    this.#left -= characters;
-    if (this.#left < 0)
+    this.spent += characters;
+    if (this.spent > CHARACTERS_MAX)
       throw invalid(
         "the Dockerfile is too large with its variables, labels and ports filled in; keep long values in files",
       );

@@ -4,18 +4,13 @@ import { existsSync } from "node:fs";
 import { chmod, chown, lstat, mkdir, rename } from "node:fs/promises";
 import { dirname } from "node:path";
 import { invalid } from "../../engine/errors.ts";
-import { folderBytes } from "../../volume/size.ts";
 import { mountKey } from "../cache/keys.ts";
 import type { Job } from "../job.ts";
 import type { Access, MountOf, RunMount } from "../plan/types.ts";
 import type { Selected } from "../types.ts";
 
-/** `seed` fills a new one. It is measured when it is disposed of. */
-export async function openCacheMount(
-  job: Job,
-  mount: MountOf<"cache">,
-  seed: Selected | undefined,
-): Promise<{ readonly path: string } & AsyncDisposable> {
+/** Answers its folder. `seed` fills a new one. */
+export async function openCacheMount(job: Job, mount: MountOf<"cache">, seed: Selected | undefined): Promise<string> {
   const { cache, clock, records, signal, used } = job;
   const id = mountKey(mount);
   const description = `cached mount ${mount.target} with id "${mount.id}"`;
@@ -34,9 +29,7 @@ export async function openCacheMount(
     await rename(made, path);
   };
   await cache.inTurn(path, make, signal);
-  const measure = async (): Promise<void> =>
-    used.note({ ...record, sizeBytes: await folderBytes(path, new AbortController().signal) });
-  return { path, [Symbol.asyncDispose]: measure };
+  return path;
 }
 
 /** Those that are not shared are taken in one order by all, so that no two steps wait for each other. */

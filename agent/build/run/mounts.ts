@@ -62,7 +62,7 @@ export async function mountAll(job: Job, asked: Asked): Promise<Mounted> {
 }
 
 async function fieldsOf(mount: RunMount, mounting: Mounting): Promise<Partial<Mount> | undefined> {
-  const { held, inputs, job, mounts } = mounting;
+  const { inputs, job, mounts } = mounting;
   switch (mount.kind) {
     case "tmpfs":
       return { type: Mount_Type.TMPFS, tmpfsSizeBytes: mount.sizeBytes };
@@ -76,7 +76,7 @@ async function fieldsOf(mount: RunMount, mounting: Mounting): Promise<Partial<Mo
     }
     case "cache":
       return {
-        source: held.use(await openCacheMount(job, mount, inputs[mount.input ?? -1])).path,
+        source: await openCacheMount(job, mount, inputs[mount.input ?? -1]),
         readOnly: !mount.isWritable,
       };
     case "script":

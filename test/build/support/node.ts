@@ -86,6 +86,7 @@ export async function openBuildNode(name: string, cacheBytes?: number): Promise<
   const close = async (): Promise<void> => {
     open.delete(close);
     closeEngine();
+    await builder.cacheRecords();
     await records.save();
     await images.close();
   };

@@ -8,6 +8,7 @@ import { Planner, type PlannerOptions } from "../../../agent/build/plan/planner.
 import type { Plan } from "../../../agent/build/plan/types.ts";
 import { titlesOf } from "../../../agent/build/solve/titles.ts";
 import { together } from "../../../agent/build/work.ts";
+import { systemClock as clock } from "../../../proto/base/clock.ts";
 
 const machine = { os: "linux", architecture: "arm64", variant: "" };
 
@@ -32,6 +33,7 @@ function plan(text: string, request: PlannerOptions["request"] = {}): Promise<Pl
     new Planner({
       dockerfile: parseDockerfile(file.bytes, file.name),
       blame: blameIn(file),
+      clock,
       image,
       machine,
       request,
