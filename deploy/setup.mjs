@@ -40,6 +40,7 @@ const PACKAGES = {
 const UNPACKED = {
   "registry-tools": ["docker-registry", "skopeo", "libgpgme11", "libassuan0", "libdevmapper1.02.1"],
   "image-peers": ["docker.io", "containerd", "runc", "umoci"],
+  "build-peers": ["podman", "buildah", "conmon", "runc", "libsubid4", "libglib2.0-0"],
 };
 
 /** The last line undoes what the npm that runs us ("prepare") was told for itself: `npm pack --dry-run`, `npm install --global`. */

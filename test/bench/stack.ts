@@ -13,7 +13,7 @@ import { ApiClient } from "../support/api-client.ts";
 import type { Bench, BenchRow } from "./main.ts";
 import { BenchLab } from "./support/bench-lab.ts";
 import { Docker } from "./support/docker.ts";
-import { median, ratioOf, rounded } from "./support/figures.ts";
+import { inTurns } from "./support/in-turns.ts";
 import { run } from "./support/run.ts";
 
 const IMAGE = "tsswarm/demo:1";
@@ -96,16 +96,4 @@ async function deployMs(cluster: Cluster, name: string, signal: AbortSignal): Pr
   for (const list of ["GET /tasks", "GET /containers/json?all=1"])
     while ((await api.ok<unknown[]>(list)).length > 0) await systemClock.sleep(POLL_MS, bounded);
   return tookMs;
-}
-
-/** Ours, then the peer; round 0 warms up. */
-async function inTurns(
-  row: Pick<BenchRow, "what" | "peer_name" | "runs">,
-  rivals: readonly ((round: number) => Promise<number>)[],
-): Promise<BenchRow> {
-  const times = rivals.map((): number[] => []);
-  for (let round = 0; round <= row.runs; round++)
-    for (const [index, rival] of rivals.entries()) times[index]?.push(await rival(round));
-  const [ours = NaN, peer] = times.map((each) => rounded(median(each.slice(1))));
-  return { ...row, unit: "ms", ours, ...(peer === undefined ? {} : { peer, ratio: ratioOf({ ours, peer }) }) };
 }

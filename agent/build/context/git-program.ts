@@ -19,7 +19,8 @@ const SETTINGS = {
   GIT_ALLOW_PROTOCOL: "http:https:git:ssh",
   GIT_HTTP_LOW_SPEED_LIMIT: "1",
   GIT_HTTP_LOW_SPEED_TIME: "120",
-  GIT_SSH_COMMAND: "ssh -F /dev/null -o BatchMode=yes -o ConnectTimeout=15 -o IdentityFile=none",
+  GIT_SSH_COMMAND:
+    "ssh -F /dev/null -o BatchMode=yes -o ConnectTimeout=15 -o IdentityFile=none -o LogLevel=ERROR -o UserKnownHostsFile=/dev/null -o StrictHostKeyChecking=accept-new",
 };
 
 export interface GitPlace {

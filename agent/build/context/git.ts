@@ -6,7 +6,8 @@ import { join } from "node:path";
 import { withDeadline } from "../../../proto/base/abort.ts";
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import { invalid } from "../../engine/errors.ts";
-import { type Repository, loginOf, withoutLogins } from "./address.ts";
+import { type Repository, withoutLogins } from "./address.ts";
+import { gitLogin } from "./git-login.ts";
 import { type GitPlace, git, gitOutput } from "./git-program.ts";
 import type { Fetching } from "./transfer.ts";
 
@@ -28,7 +29,8 @@ export async function checkOut(
   const text = `fetching ${withoutLogins(wanted.remote)}`;
   tell({ text, isDone: false });
   await mkdir(thread.dir, { recursive: true, mode: 0o700 });
-  const env = await tokenFor(wanted.remote, fetching);
+  await using held = new AsyncDisposableStack();
+  const env = await gitLogin(wanted.remote, held, fetching);
   const commit = await withDeadline({ clock, parent, ms: CHECKOUT_MS, what: "it" }, async (signal) => {
     await git(["init", "-q", "--template=", dir], { dir: thread.dir, env, signal });
     return fill(wanted, { dir, env, signal });
@@ -84,26 +86,4 @@ async function checkSize(commit: string, place: GitPlace): Promise<void> {
         "it has more than a million files, or would take more than half of the free disk",
       );
   }
-}
-
-/** The login of the URL, or BuildKit's secrets for it, as git's environment: so it is in no file and no command line. */
-async function tokenFor(remote: string, { secret, signal }: Fetching): Promise<Record<string, string>> {
-  const url = /^https?:/.test(remote) ? URL.parse(remote) : null;
-  if (url === null) return {};
-  const header = (value: string): Record<string, string> => ({
-    GIT_CONFIG_COUNT: "1",
-    GIT_CONFIG_KEY_0: `http.${url.origin}/.extraheader`,
-    GIT_CONFIG_VALUE_0: `Authorization: ${value}`,
-  });
-  const login = loginOf(url);
-  if (login !== undefined) return header(login);
-  for (const id of [`.${url.host}`, ""].flatMap((host) => [`GIT_AUTH_HEADER${host}`, `GIT_AUTH_TOKEN${host}`])) {
-    const value = Buffer.from((await secret?.(id, signal)) ?? [])
-      .toString()
-      .trim();
-    if (/[^ -~]/.test(value)) throw invalid(`the secret ${id} must be one line of ASCII text`);
-    if (value !== "")
-      return header(id.startsWith("GIT_AUTH_HEADER") ? value : `Basic ${btoa(`x-access-token:${value}`)}`);
-  }
-  return {};
 }

@@ -3,6 +3,7 @@
 import { freePieces } from "../../../native/index.ts";
 import { abortable } from "../../../proto/base/abort.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
+import type { Logger } from "../../../proto/base/log.ts";
 import type { CopyThread } from "../copy/thread.ts";
 import type { BuildRequest, FolderTransfer, Tell } from "../types.ts";
 import type { Piece } from "./received.ts";
@@ -16,6 +17,7 @@ export const TRANSFERRING = "transferring context:";
 export interface Fetching extends Pick<BuildRequest, "secret" | "ssh"> {
   readonly thread: CopyThread;
   readonly clock: Clock;
+  readonly logger: Logger;
   readonly tell: Tell;
   readonly signal: AbortSignal;
 }

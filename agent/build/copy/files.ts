@@ -12,7 +12,7 @@ import type { BuildFiles, Copy, LayerTar, Onto, Tree } from "../types.ts";
 import { CopyThread, type CopyWorkers } from "./thread.ts";
 import type { Source, TreeRef } from "./workspace.ts";
 
-export interface FilesOptions extends Pick<Fetching, "clock" | "secret" | "ssh"> {
+export interface FilesOptions extends Pick<Fetching, "clock" | "logger" | "secret" | "ssh"> {
   /** The build's own; made when it is needed. */
   readonly dir: string;
   readonly workers: CopyWorkers;

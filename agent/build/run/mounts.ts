@@ -1,24 +1,18 @@
 // Readies what a RUN mounts. Secrets and the sockets of SSH agents lie on a tmpfs of the step's own, and reach no disk.
 
-import { once } from "node:events";
 import { mkdir, writeFile } from "node:fs/promises";
-import { createServer } from "node:net";
 import { join } from "node:path";
 import { mountMemory } from "../../../native/index.ts";
-import { abortable } from "../../../proto/base/abort.ts";
 import { defined } from "../../../proto/base/assert.ts";
-import { errorText } from "../../../proto/base/errors.ts";
-import { Group } from "../../../proto/base/group.ts";
 import { Mount, Mount_Type } from "../../../proto/gen/specs.ts";
 import { invalid } from "../../engine/errors.ts";
 import { longId } from "../../engine/parts.ts";
 import type { Job } from "../job.ts";
 import type { Access, MountOf, RunMount } from "../plan/types.ts";
+import { serveAgent } from "../ssh-socket.ts";
 import { removeMemory } from "../sweep.ts";
 import type { Selected } from "../types.ts";
 import { openCacheMount, setAccess } from "./cache-mounts.ts";
-
-const SSH_CONNECTIONS_MAX = 128;
 
 export interface Mounted {
   readonly mounts: readonly Mount[];
@@ -120,24 +114,7 @@ async function sshSocket(
     throw invalid(`no SSH key "${id}" forwarded from the client; build with --ssh ${id}`);
   if (agent === undefined) return undefined;
   const source = await inMemory();
-  const connections = new Group(job.signal);
-  const broke = (error: unknown): void =>
-    job.logger.debug("a connection to an SSH agent broke", { error: errorText(error) });
-  const server = createServer({ allowHalfOpen: true }, (socket) => {
-    socket.on("error", broke);
-    connections.spawn((signal) =>
-      abortable(agent(socket, signal), signal)
-        .catch(broke)
-        .finally(() => socket.destroySoon()),
-    );
-  });
-  server.maxConnections = SSH_CONNECTIONS_MAX;
-  held.defer(() => {
-    server.close();
-    connections.stop();
-    return connections.join();
-  });
-  await once(server.on("error", broke).listen(source), "listening");
+  held.use(await serveAgent(agent, source, job));
   await setAccess(source, access);
   // The first agent's wins.
   env.unshift(`SSH_AUTH_SOCK=${target}`);

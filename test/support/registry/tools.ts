@@ -5,14 +5,17 @@ import { existsSync, readdirSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { fileURLToPath } from "node:url";
 
-const UNPACKED = ["registry-tools", "image-peers"].map((name) =>
+const UNPACKED = ["registry-tools", "image-peers", "build-peers"].map((name) =>
   fileURLToPath(new URL(`../../../node_modules/.cache/tsswarm/${name}`, import.meta.url)),
 );
 
-export function toolPath(name: "docker-registry" | "skopeo" | "dockerd" | "docker" | "umoci"): string {
+export function toolPath(
+  name: "docker-registry" | "skopeo" | "dockerd" | "docker" | "umoci" | "podman" | "buildah" | "conmon" | "runc",
+): string {
   const folders = [...programFolders(), ...(process.env["PATH"] ?? "").split(delimiter)];
   const found = folders.map((folder) => join(folder, name)).find((path) => existsSync(path));
-  if (found === undefined) throw new Error(`no ${name} here: run "node deploy/setup.mjs images"`);
+  if (found === undefined)
+    throw new Error(`no ${name} here: run "node deploy/setup.mjs images", or "bench" for a benchmark`);
   return found;
 }
 

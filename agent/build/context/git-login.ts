@@ -1,0 +1,45 @@
+// Who git is at a server: the login of the URL, a secret of the build, or the client's SSH agent. All go by git's environment, so that
+// they are in no file and no command line.
+
+import { open } from "node:fs/promises";
+import { invalid } from "../../engine/errors.ts";
+import { serveAgent } from "../ssh-socket.ts";
+import { loginOf } from "./address.ts";
+import type { Fetching } from "./transfer.ts";
+
+/** The build's folder exists. */
+export async function gitLogin(
+  remote: string,
+  held: AsyncDisposableStack,
+  fetching: Fetching,
+): Promise<Record<string, string>> {
+  if (/^(?:https?|git):/.test(remote)) return tokenFor(remote, fetching);
+  const { signal, ssh, thread } = fetching;
+  const agent = await ssh?.("default", signal);
+  if (agent === undefined) throw invalid(`${remote} needs your SSH agent: build with --ssh default`);
+  // The path of a socket is short.
+  const path = `/proc/${process.pid}/fd/${held.use(await open(thread.dir)).fd}/agent-${thread.newId()}`;
+  held.use(await serveAgent(agent, path, fetching));
+  return { SSH_AUTH_SOCK: path };
+}
+
+async function tokenFor(remote: string, { secret, signal }: Fetching): Promise<Record<string, string>> {
+  const url = /^https?:/.test(remote) ? URL.parse(remote) : null;
+  if (url === null) return {};
+  const header = (value: string): Record<string, string> => ({
+    GIT_CONFIG_COUNT: "1",
+    GIT_CONFIG_KEY_0: `http.${url.origin}/.extraheader`,
+    GIT_CONFIG_VALUE_0: `Authorization: ${value}`,
+  });
+  const login = loginOf(url);
+  if (login !== undefined) return header(login);
+  for (const id of [`.${url.host}`, ""].flatMap((host) => [`GIT_AUTH_HEADER${host}`, `GIT_AUTH_TOKEN${host}`])) {
+    const value = Buffer.from((await secret?.(id, signal)) ?? [])
+      .toString()
+      .trim();
+    if (/[^ -~]/.test(value)) throw invalid(`the secret ${id} must be one line of ASCII text`);
+    if (value !== "")
+      return header(id.startsWith("GIT_AUTH_HEADER") ? value : `Basic ${btoa(`x-access-token:${value}`)}`);
+  }
+  return {};
+}

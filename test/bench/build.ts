@@ -1,0 +1,95 @@
+// POST /build here and at the classic builder of Debian's dockerd, and Debian's buildah, in the same rounds. buildah reads a folder, so
+// our time beside it includes packing that folder with tar.
+
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { DEMO_IMAGE } from "../../deploy/demo-image/shipped.ts";
+import { writeTar } from "../../deploy/demo-image/tar-writer.ts";
+import { placesOf } from "../../deploy/lab/lab.ts";
+import { containersTool } from "../build/support/podman.ts";
+import { ApiClient } from "../support/api-client.ts";
+import type { Bench, BenchRow } from "./main.ts";
+import { BenchLab } from "./support/bench-lab.ts";
+import { Docker } from "./support/docker.ts";
+import { inTurns } from "./support/in-turns.ts";
+
+const STEPS = 10;
+const FILES = 10_000;
+const FOLDERS = 100;
+const FROM = "FROM tsswarm/demo:1\n";
+const MIXED = [
+  "ENV A=b",
+  "WORKDIR /app",
+  "COPY a .",
+  "RUN cp a c",
+  "COPY b .",
+  "RUN cp b d",
+  "RUN touch e",
+  "LABEL a=b",
+  "EXPOSE 80",
+  'CMD ["true"]',
+];
+
+export const bench: Bench = (signal) =>
+  BenchLab.with(
+    { name: "build", workers: 0 },
+    async (lab) => {
+      const ours = new ApiClient(placesOf(lab.lab.name, "m1").socket);
+      const rows = await Docker.with((docker) => steps(ours, docker, signal), signal, { runsContainers: true });
+      const folder = mkdtempSync(join(tmpdir(), "tsswarm-bench-build-"));
+      return [...rows, await manyFiles(ours, folder).finally(() => rmSync(folder, { recursive: true }))];
+    },
+    signal,
+  );
+
+async function steps(ours: ApiClient, docker: Docker, signal: AbortSignal): Promise<readonly BenchRow[]> {
+  await docker.run(["load", "--input", DEMO_IMAGE], signal);
+  const both = [ours, new ApiClient(docker.socket)];
+  const rivals = (lines: string, usesCache: boolean): ((round: number) => Promise<number>)[] => {
+    const tar = writeTar([{ path: "Dockerfile", data: Buffer.from(FROM + lines) }, { path: "a" }, { path: "b" }]);
+    return both.map(
+      (api) => (round) =>
+        timed(async () => {
+          const ran = await build(api, tar, usesCache);
+          if (round > 0) assert.equal(ran, usesCache ? 0 : STEPS);
+        }),
+    );
+  };
+  const peer_name = "dockerd";
+  return [
+    await inTurns({ what: "ten steps, all cached", peer_name, runs: 31 }, rivals(MIXED.join("\n"), true)),
+    await inTurns({ what: "ten RUN true", peer_name, runs: 7 }, rivals("RUN true\n".repeat(STEPS), false)),
+  ];
+}
+
+function manyFiles(ours: ApiClient, folder: string): Promise<BenchRow> {
+  const context = join(folder, "context");
+  for (let n = 0; n < FOLDERS; n++) mkdirSync(join(context, `d${n}`), { recursive: true });
+  for (let n = 0; n < FILES; n++) writeFileSync(join(context, `d${n % FOLDERS}/f${n}`), `${n}\n`.repeat(20));
+  const rivals = [
+    () => build(ours, execFileSync("tar", ["-cC", context, "."], { maxBuffer: Infinity }), false),
+    () => containersTool("buildah", join(folder, "buildah"), ["bud", "--no-cache", "-t", "app", context]),
+  ].map((action) => (round: number) => {
+    // Another layer each time, which neither has in its store.
+    writeFileSync(join(context, "Dockerfile"), `FROM scratch\nCOPY . /round${round}\n`);
+    execFileSync("sync");
+    return timed(action);
+  });
+  return inTurns({ what: "COPY of 10,000 small files", peer_name: "buildah", runs: 5 }, rivals);
+}
+
+/** Answers how many steps were carried out in containers. */
+async function build(api: ApiClient, tar: Uint8Array, usesCache: boolean): Promise<number> {
+  const { text } = await api.call(`POST /build?t=app&nocache=${!usesCache}`, tar);
+  assert.match(text, /Successfully tagged/);
+  return text.split("Running in").length - 1;
+}
+
+async function timed(action: () => Promise<unknown>): Promise<number> {
+  const startedMs = performance.now();
+  await action();
+  return performance.now() - startedMs;
+}

@@ -1,0 +1,40 @@
+// Runs Debian's podman or buildah with a storage of its own, without a network, and leaves nothing outside its folder.
+
+import { execFile } from "node:child_process";
+import { mkdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { promisify } from "node:util";
+import { toolEnvironment, toolPath } from "../../support/registry/tools.ts";
+
+const RUN_MS_MAX = 120_000;
+/** Whatever they are told, they keep locks and caches in these. */
+const APART = 'for dir in /run /var/lib /dev/shm; do mount -t tmpfs own $dir || exit; done; exec "$@"';
+
+/** What it printed; rejects with what it said when it fails. */
+export async function containersTool(
+  name: "podman" | "buildah",
+  dir: string,
+  [verb = "", ...words]: readonly string[],
+): Promise<string> {
+  mkdirSync(dir, { recursive: true });
+  const policy = join(dir, "policy.json");
+  writeFileSync(policy, JSON.stringify({ default: [{ type: "insecureAcceptAnything" }] }));
+  const storage = [`--root=${join(dir, "root")}`, "--runroot=/run/storage", "--storage-driver=overlay"];
+  const runtime = [
+    `--conmon=${toolPath("conmon")}`,
+    `--runtime=${toolPath("runc")}`,
+    "--cgroup-manager=cgroupfs",
+    "--events-backend=none",
+  ];
+  const command = [
+    toolPath(name),
+    ...storage,
+    ...(name === "podman" ? runtime : []),
+    verb,
+    `--signature-policy=${policy}`,
+    ...words,
+  ];
+  const options = { env: { ...toolEnvironment(), TMPDIR: dir }, timeout: RUN_MS_MAX };
+  return (await promisify(execFile)("unshare", ["--net", "--mount", "sh", "-c", APART, "sh", ...command], options))
+    .stdout;
+}

@@ -1,0 +1,159 @@
+// URLs and git repositories, for ADD and as contexts, from a server of the test's own on the loopback interface.
+
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { hash } from "node:crypto";
+import { once } from "node:events";
+import { mkdirSync, writeFileSync } from "node:fs";
+import { type IncomingMessage, type ServerResponse, createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { join } from "node:path";
+import { buffer } from "node:stream/consumers";
+import { after, test } from "node:test";
+import { gzipSync } from "node:zlib";
+import type { SshAgent } from "../../agent/build/types.ts";
+import { access, copied, copy, scratch, tarOf } from "../build/support/copying.ts";
+
+const REPOSITORY = join(scratch, "r.git");
+const [HOST, OTHER] = [await serve(), await serve()];
+const BASE = `http://${HOST}`;
+const REDIRECTS: Readonly<Record<string, string>> = {
+  "/near": "/login",
+  "/far": `http://${OTHER}/login`,
+  "/loop": "/loop",
+  "/local": `file://${scratch}`,
+};
+
+async function serve(): Promise<string> {
+  const server = createServer((request, response) => void answer(request, response)).listen(0, "127.0.0.1");
+  await once(server, "listening");
+  after(() => server.close().closeAllConnections());
+  return `127.0.0.1:${(server.address() as AddressInfo).port}`;
+}
+
+async function answer(request: IncomingMessage, response: ServerResponse): Promise<unknown> {
+  const { url = "" } = request;
+  const login = atob(request.headers.authorization?.slice("Basic ".length) ?? "");
+  if (url in REDIRECTS) return response.writeHead(302, { location: REDIRECTS[url] }).end();
+  if (url.startsWith("/stalls")) return undefined;
+  if (url.startsWith("/private") && !login.endsWith(":sesame")) return response.writeHead(403).end();
+  if (url === "/login") return response.end(login);
+  if (url === "/a.tgz") return response.end(gzipSync(tarOf({ inner: "1" })));
+  if (url === "/short") return response.writeHead(200, { "content-length": 9 }).write("a", () => response.destroy());
+  if (!url.includes(".git/"))
+    return response.writeHead(200, { "last-modified": new Date(7_000).toUTCString() }).end("text");
+  const isFirst = request.method === "GET";
+  response.setHeader("content-type", `application/x-git-upload-pack-${isFirst ? "advertisement" : "result"}`);
+  const words = ["upload-pack", "--stateless-rpc", ...(isFirst ? ["--advertise-refs"] : []), REPOSITORY];
+  return response.end(
+    execFileSync("git", words, { input: await buffer(request), env: { ...process.env, GIT_PROTOCOL: "version=2" } }),
+  );
+}
+
+function git(line: string, input = ""): string {
+  const words = [`--git-dir=${REPOSITORY}`, "-c", "user.name=t", "-c", "user.email=t@example.com", ...line.split(" ")];
+  return execFileSync("git", words, { input, encoding: "utf8" }).trim();
+}
+
+const blob = (text: string, mode = "100644"): string => `${mode} blob ${git("hash-object -w --stdin", text)}`;
+const tree = (entries: Readonly<Record<string, string>>): string =>
+  `040000 tree ${git(
+    "mktree",
+    Object.entries(entries)
+      .map(([name, object]) => `${object}\t${name}\n`)
+      .join(""),
+  )}`;
+
+function commit(ref: string, root: string): string {
+  const id = git(`commit-tree -m m ${root.slice(-40)}`);
+  git(`update-ref refs/${ref} ${id}`);
+  return id;
+}
+
+git("init -q --bare -b main");
+const V1 = commit("tags/v1", tree({ a: blob("1") }));
+commit("heads/main", tree({ a: blob("2"), d: tree({ run: blob("x", "100755") }), out: blob(scratch, "120000") }));
+
+test("a URL is a file of mode 600 with the server's time, unpacked only when asked", async () => {
+  const { entries } = await copy(`ADD ${BASE}/d/a%20b?x=1 /`);
+  assert.partialDeepStrictEqual(entries, [{ path: "a b", mode: 0o600, mtimeNs: 7_000_000_000n }]);
+  assert.equal(await copied(`ADD ${BASE}/ ${BASE}/..%2f..%2fup /d/`), "d/ d/__unnamed__=text d/up=text");
+  assert.equal(await copied(`ADD ${BASE}/a.tgz /`, { chmod: "644" }, access), "a.tgz(644 0:0)");
+  assert.equal(await copied(`ADD ${BASE}/a.tgz /`, { unpack: true }), "inner=1");
+});
+
+test("--checksum is checked", async () => {
+  const checksum = `sha256:${hash("sha256", "text")}`;
+  assert.equal(await copied(`ADD ${BASE}/a /`, { checksum }), "a=text");
+  await assert.rejects(copy(`ADD ${BASE}/a.tgz /`, { checksum }), /digest mismatch/);
+  await assert.rejects(copy(`ADD ${BASE}/a /`, { checksum: "md5:1" }), /invalid --checksum/);
+  await assert.rejects(copy("ADD a /", { checksum }), /which is a URL/);
+  assert.equal(await copied(`ADD ${BASE}/r.git#v1 /`, { checksum: V1.slice(0, 8) }), "a=1");
+  await assert.rejects(copy(`ADD ${BASE}/r.git /`, { checksum: V1 }), /expected checksum to match/);
+});
+
+test("a login goes to its own server alone, and into no message", async () => {
+  assert.equal(await copied(`ADD http://me:p%40w@${HOST}/near http://me:pw@${HOST}/far /`), "far near=me:p@w");
+  for (const path of ["private", "private.git", "loop", "local", "short"])
+    await assert.rejects(copy(`ADD http://me:hidden@${HOST}/${path} /`), /^SwarmError(?!.*hidden).*xxxxx@/s);
+});
+
+test("a repository is taken at a branch, tag or commit, whole or a folder of it", async () => {
+  assert.equal(await copied(`ADD ${BASE}/r.git /`), `a=2 d/ d/run=x out->${scratch}`);
+  assert.equal(await copied(`ADD ${BASE}/r.git#main:d /`, {}, access), "run(755 0:0)");
+  for (const ref of [V1, V1.slice(0, 10)]) assert.equal(await copied(`ADD ${BASE}/r.git#${ref} /`), "a=1");
+  await assert.rejects(copy(`ADD ${BASE}/r.git#none /`), /find remote ref none/);
+  await assert.rejects(copy(`ADD ${BASE}/r.git#:out /`), /has no directory "out"/);
+  await assert.rejects(copy(`ADD ${BASE}/r.git#--all /`), /no name of a branch/);
+});
+
+test("a kept .git has the tag and no login", async () => {
+  const line = `ADD http://me:sesame@${HOST}/private.git#v1 /`;
+  const kept = await copied(line, { keepGitDir: true });
+  assert.ok(kept.includes(`.git/refs/tags/v1=${V1}`) && !kept.includes("sesame"));
+  assert.equal((await copy(line, { keepGitDir: true })).key, (await copy(line, { keepGitDir: true })).key);
+});
+
+test("submodules come with the build's token, and not from the node's disk", async () => {
+  const secret = (id: string): Promise<Buffer | undefined> =>
+    Promise.resolve(id === "GIT_AUTH_TOKEN" ? Buffer.from("sesame\r\n") : undefined);
+  for (const [name, url] of Object.entries({ near: "../private2.git", disk: REPOSITORY }))
+    commit(
+      `heads/${name}`,
+      tree({ ".gitmodules": blob(`[submodule "s"]\npath=s\nurl=${url}\n`), s: `160000 commit ${V1}` }),
+    );
+  assert.equal(await copied(`ADD ${BASE}/private.git#near:s /`, { secret }), "a=1");
+  await assert.rejects(copy(`ADD ${BASE}/r.git#disk /`), /'file' not allowed/);
+});
+
+test("a repository of a billion files is refused before it is checked out", async () => {
+  let level = blob("x".repeat(2 ** 20));
+  for (let depth = 0; depth < 3; depth++) {
+    const inner = level;
+    level = tree(Object.fromEntries(Array.from({ length: 1_000 }, (_, name) => [name, inner])));
+  }
+  commit("heads/bomb", level);
+  await assert.rejects(copy(`ADD ${BASE}/r.git#bomb /`), /more than a million files/);
+});
+
+test("git's ssh is given the client's agent", async () => {
+  // In place of ssh: asks the agent where the repository is, and serves it.
+  const ask = `"${process.execPath}" -e 'net.connect(process.env.SSH_AUTH_SOCK).pipe(process.stdout)' </dev/null`;
+  mkdirSync(join(scratch, "bin"));
+  writeFileSync(join(scratch, "bin/ssh"), `#!/bin/sh\nexec git upload-pack "$(${ask})"\n`, { mode: 0o755 });
+  process.env["PATH"] = `${join(scratch, "bin")}:${process.env["PATH"]}`;
+  const agent: SshAgent = (connection) => new Promise((resolve) => void connection.end(REPOSITORY, resolve));
+  assert.equal(await copied(`ADD ssh://git@${HOST}/r#v1 /`, { ssh: () => Promise.resolve(agent) }), "a=1");
+  await assert.rejects(copy(`ADD ssh://git@${HOST}/r /`), /--ssh default/);
+});
+
+test("a context is an archive, a Dockerfile or a repository", async () => {
+  for (const [path, files] of Object.entries({ "a.tgz": "inner=1", plain: "Dockerfile=text", "r.git#:d": "run=x" }))
+    assert.equal(await copied("COPY . /", { context: { kind: "url", url: `${BASE}/${path}` } }), files);
+  await assert.rejects(copy("COPY . /", { context: { kind: "url", url: REPOSITORY } }), /is no URL/);
+});
+
+test("a server that stalls can be left", async () => {
+  for (const path of ["stalls", "stalls.git"])
+    await assert.rejects(copy(`ADD ${BASE}/${path} /`, { signal: AbortSignal.timeout(300) }), { name: "TimeoutError" });
+});
