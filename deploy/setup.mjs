@@ -75,7 +75,7 @@ function filesBelow(folders, matches) {
     for (const entry of readdirSync(join(ROOT, folder), { withFileTypes: true })) {
       const path = `${folder}/${entry.name}`;
       if (entry.isDirectory()) {
-        if (!["node_modules", "build", "gen"].includes(entry.name)) walk(path);
+        if (!["node_modules", "gen"].includes(entry.name) && path !== "native/build") walk(path);
       } else if (matches(path)) found.push(path);
     }
   };
@@ -207,5 +207,5 @@ step({
   outputs: ["dist/tsswarm.js", "dist/tsswarmd.js", "dist/demo-image.tar"],
   make: () => run(join(ROOT, NODE), ["deploy/bundle.mjs"]),
 });
-if (["images", "bench"].includes(profile)) unpackTools("registry-tools");
+if (["images", "bench"].includes(profile)) for (const name of ["registry-tools", "build-peers"]) unpackTools(name);
 if (profile === "bench") unpackTools("image-peers");

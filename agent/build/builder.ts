@@ -67,7 +67,7 @@ export class ImageBuilder implements Builder {
   }
 
   async #withJob<T>(request: BuildRequest, signal: AbortSignal, action: (job: Job) => Promise<T>): Promise<T> {
-    const { clock, images, random } = this.#options;
+    const { clock, images, logger, random } = this.#options;
     const id = longId(random);
     const dir = join(this.#options.dir, "tmp", id.slice(0, 16));
     const workers = this.#workers;
@@ -75,7 +75,9 @@ export class ImageBuilder implements Builder {
     const used = held.use(this.#cache.use());
     const lease = held.use(await images.building.lease(signal));
     held.defer(() => removeTree(dir));
-    const files = held.use(openBuildFiles({ ...request, dir: join(dir, "files"), workers: this.#copiers, clock }));
+    const files = held.use(
+      openBuildFiles({ ...request, dir: join(dir, "files"), workers: this.#copiers, clock, logger }),
+    );
     let folders = 0;
     const newFolder = async (): Promise<string> => {
       const path = join(dir, String(folders++));

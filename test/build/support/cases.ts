@@ -49,7 +49,8 @@ async function check(node: BuildNode, dir: string): Promise<void> {
   const changed = [...new Set([...before.keys(), ...after.keys()])].filter(
     (path) => before.get(path) !== after.get(path),
   );
-  const expected = new Map([...lines, ...(wanted?.files ?? [])].map((line) => [line.split("\t")[5], line]));
+  const owned = lines.map((line) => line.replace(/\d+:\d+/, wanted?.owner ?? "$&"));
+  const expected = new Map([...owned, ...(wanted?.files ?? [])].map((line) => [line.split("\t")[5], line]));
   for (const path of wanted?.without ?? []) expected.delete(path);
   assert.deepEqual(
     changed.map((path) => after.get(path) ?? `gone\t\t\t\t\t${path}`).sort(),

@@ -13,6 +13,8 @@ interface Wanted {
   /** In place of the recorded lines of these paths, or beside them. */
   readonly files?: readonly string[];
   readonly without?: readonly string[];
+  /** Of all recorded files. */
+  readonly owner?: string;
   /** Where nothing was recorded, and it is not busybox. */
   readonly base?: string;
 }
@@ -26,6 +28,14 @@ export const WANTED: Readonly<Record<string, Wanted>> = {
   "002-from-scratch-alone": { why: "an empty image is an image", base: "nothing", config: env() },
   "013-from-platform-variable": { why: "BUILDPLATFORM is set", config: env("a=b") },
   "016-stages-from-stage-inherits": { why: "a stage has the ARGs of its base stage", config: env("A=1", "B=21arg") },
+  "036-copy-wildcard-no-match": { why: "a wildcard may fit nothing" },
+  "053-copy-chown-number": {
+    why: "--chown counts for all directories that are made",
+    files: [folder("/new", "1000:2000")],
+  },
+  "060-copy-chmod-flag": { why: "COPY has --chmod", files: [file("/f", "f\n", "755\t0:0")] },
+  "061-copy-link-flag": { why: "COPY has --link", files: [file("/f", "f\n")] },
+  "075-add-tar-chown": { why: "--chown counts for what an archive holds", owner: "3:4" },
   "085-workdir-empty": { why: "an empty WORKDIR stays where it is", config: { WorkingDir: "/" } },
   "096-expand-dash-without-colon": { why: "${name-word} is known", config: env("a=x") },
   "103-arg-and-env-order": {
