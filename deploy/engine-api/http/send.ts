@@ -54,14 +54,11 @@ export async function sendRaw(
   await pour(answer.kind === "stream" ? answer.body : answer.talk(input), socket, signal);
 }
 
-/** `head`: what has been read after the request. */
-export async function switchToHttp2({ serve }: Http2Answer, socket: Socket, head: Buffer): Promise<void> {
+/** What came with the header is dropped, as Docker does: dockerode sends an empty body in chunks. */
+export async function switchToHttp2({ serve }: Http2Answer, socket: Socket): Promise<void> {
   const text = headText("101 Switching Protocols", { Connection: "Upgrade", Upgrade: "h2c" });
   await new Promise((resolve) => socket.write(text, resolve));
-  if (socket.readable) {
-    socket.unshift(head);
-    await serve(socket.setKeepAlive(true, KEEP_ALIVE_MS).once("end", () => socket.destroy()));
-  }
+  if (socket.readable) await serve(socket.setKeepAlive(true, KEEP_ALIVE_MS).once("end", () => socket.destroy()));
   socket.destroy();
 }
 

@@ -80,7 +80,7 @@ export class ApiServer {
     const raw = new RawInput(message, head);
     const to = { socket, input: raw.input(), isUpgrade: headers.upgrade !== undefined };
     const sendOn: Exchange["send"] = (answer, signal) => {
-      if (answer.kind === "http2") return switchToHttp2(answer, socket, head);
+      if (answer.kind === "http2") return switchToHttp2(answer, socket);
       if (!socket.destroyed) tend(socket, this.#options.clock);
       return sendRaw(answer, to, signal);
     };
