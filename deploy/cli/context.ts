@@ -21,7 +21,7 @@ export interface Context {
   takeSignals(hear: (name: string) => void): void;
   readonly stdin: Readable & { readonly isTTY?: boolean; setRawMode?(raw: boolean): unknown };
   readonly stdout: Writable & { readonly isTTY?: boolean; readonly columns?: number; readonly rows?: number };
-  readonly stderr: Writable & { readonly isTTY?: boolean };
+  readonly stderr: Context["stdout"];
   readonly env: Readonly<Record<string, string | undefined>>;
   /** Unix time in milliseconds. */
   now(): number;

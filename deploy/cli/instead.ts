@@ -1,11 +1,10 @@
 // Docker's commands that are not here, and what does their work. Sentences only.
 
 const STACK = "Compose files are deployed as stacks: `tsswarm stack deploy -c compose.yml NAME`";
-const BUILD = "Images are built elsewhere: `tsswarm load` takes what `docker save` or an OCI tool wrote";
+const BUILD = "`tsswarm build` takes the flags of `docker buildx build`, and `tsswarm builder` manages its cache";
 
 /** By the command that was typed. */
 export const INSTEAD: ReadonlyMap<string, string> = new Map([
-  ["build", BUILD],
   ["buildx", BUILD],
   ["compose", STACK],
 ]);

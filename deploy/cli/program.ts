@@ -80,6 +80,12 @@ export const NOUNS: readonly Noun[] = [
     description: "Manage this node's images",
     load: async () => (await import("./image/image.ts")).addImage,
   },
+  {
+    name: "builder",
+    group: MANAGEMENT,
+    description: "Manage builds",
+    load: async () => (await import("./build/builder.ts")).addBuilder,
+  },
   ...SHORT_FORMS,
   {
     name: "login",

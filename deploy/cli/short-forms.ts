@@ -11,6 +11,12 @@ export interface ShortForm extends Noun {
 export const SHORT_FORMS: readonly ShortForm[] = [
   ...CONTAINER_VERBS,
   {
+    name: "build",
+    is: ["image build", "builder build"],
+    description: "Build an image from a Dockerfile",
+    load: async () => (await import("./build/flags.ts")).addBuild,
+  },
+  {
     name: "events",
     is: ["system events"],
     description: "Show what happens, and what has happened",

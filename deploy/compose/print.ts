@@ -28,6 +28,7 @@ const WITH_COMPOSE =
   /\.(command|entrypoint|required|content|scale|soft|hard|mem_swappiness|create_host_path|enable_ipv[46])$/;
 /** What a deploy heeds, and `docker stack config` leaves out. */
 const ONLY_WITH_COMPOSE = /\.(host_ip|bind\.(create_host_path|recursive|selinux)|volume\.labels|tmpfs\.mode)$/;
+const BUILD_ONLY_WITH_COMPOSE = /\.build\.(?!(context|dockerfile|args|labels|cache_from|extra_hosts|network|target)$)/;
 
 export function printProject({ model, reading }: Project): string {
   const services = mapNamed(model.services, (service: Service) =>
@@ -61,7 +62,7 @@ function shown(value: unknown, path: string, reading: Reading): unknown {
   const kept = new Map<string, unknown>();
   for (const [key, each] of entries) {
     const at = `${path}.${key}`;
-    if (!isCompose && ONLY_WITH_COMPOSE.test(at)) continue;
+    if (!isCompose && (ONLY_WITH_COMPOSE.test(at) || BUILD_ONLY_WITH_COMPOSE.test(at))) continue;
     const inner = shown(each, at, reading);
     if (!isEmpty(inner, key) || ALWAYS.test(at) || (isCompose && WITH_COMPOSE.test(at))) kept.set(key, inner);
   }

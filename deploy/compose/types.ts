@@ -30,7 +30,7 @@ export type Service = Said<
     Record<"profiles" | "security_opt" | "tmpfs" | "volumes_from", Texts> &
     Record<"mem_swappiness" | "oom_score_adj" | "pids_limit" | "scale", number> &
     Record<"init" | "read_only" | "tty" | "x-pre-deploy", boolean> & {
-      build: unknown;
+      build: Build;
       provider: unknown;
       command: Texts | null;
       entrypoint: Texts | null;
@@ -62,6 +62,17 @@ export type Dependency = Said<{
 }>;
 export type EnvFile = Said<{ path: string; required: boolean; format: "raw" }> & { readonly absolute: string };
 export type FileUse = Said<{ source: string; target: string; uid: string; gid: string; mode: number }>;
+export type Build = Said<
+  Record<"context" | "dockerfile" | "dockerfile_inline" | "network" | "target" | "shm_size", string> &
+    Record<"cache_from" | "cache_to" | "entitlements" | "extra_hosts" | "platforms" | "ssh" | "tags", Texts> &
+    Record<"no_cache" | "pull" | "privileged", boolean> &
+    Record<"labels" | "additional_contexts", Named<string>> & {
+      args: Named<string | null>;
+      secrets: readonly FileUse[];
+      ulimits: Named<Ulimit>;
+    }
+>;
+
 export type Ulimit = number | Said<{ soft: number; hard: number }>;
 
 type Health = Said<

@@ -57,8 +57,8 @@ export class EngineClient {
   }
 
   /** The connection itself, for bytes both ways. */
-  async hijack(route: Route, call: Call): Promise<Socket> {
-    const sent = this.#send(route, call, { Connection: "Upgrade", Upgrade: "tcp" });
+  async hijack(route: Route, call: Call, headers: Readonly<Record<string, string>> = {}): Promise<Socket> {
+    const sent = this.#send(route, call, { Connection: "Upgrade", Upgrade: "tcp", ...headers });
     const { socket } = await this.#answerTo(sent);
     this.#signal.addEventListener("abort", () => socket.destroy(), { once: true });
     return socket;

@@ -1,6 +1,7 @@
 // `tsswarm image`: the images of this node. Each verb is a file; most are commands of their own as well (short-forms.ts).
 
 import type { Command } from "commander";
+import { addBuild } from "../build/flags.ts";
 import type { Context } from "../context.ts";
 import { addHistory } from "./history.ts";
 import { addImport, addLoad } from "./load.ts";
@@ -12,6 +13,7 @@ import { addPush } from "./push.ts";
 import { addSave } from "./save.ts";
 
 export function addImage(command: Command, context: Context): void {
+  addBuild(command.command("build"), context);
   addHistory(command.command("history"), context);
   addImport(command.command("import"), context);
   addInspect(command.command("inspect"), context);

@@ -26,6 +26,12 @@ export function addPush(command: Command, context: Context): void {
         await pushToNodes(context, text, { nodes, quiet: options.quiet === true });
         return;
       }
+      await pushImage(context, text, options);
+    });
+  addContentTrust(command);
+}
+
+export async function pushImage(context: Context, text: string, options: TransferOptions): Promise<void> {
       const name = namedImage(context, text, options);
       if (name.digest !== undefined) throw new SwarmError("InvalidArgument", "cannot push a digest reference");
       const { allTags = false, platform, quiet = false } = options;
@@ -33,6 +39,4 @@ export function addPush(command: Command, context: Context): void {
       const login = await storedLogin(context, name.domain);
       const steps = (await context.local()).pushImage({ reference: text, login, allTags }, { signal: context.signal });
       await showTransfer(context, steps, { isQuiet: quiet, name: quiet ? name : undefined });
-    });
-  addContentTrust(command);
 }

@@ -10,6 +10,7 @@ import type { FollowOptions } from "./follow.ts";
 const RESOLVE_MODES: readonly string[] = ["always", "changed", "never"];
 
 export interface Flags extends FileOptions, FollowOptions {
+  readonly build?: boolean;
   readonly prune?: boolean;
   readonly resolveImage: string;
   readonly plan?: boolean;
@@ -44,6 +45,7 @@ function addPlanOptions(command: Command): Command {
   const resolveHelp =
     'Query the registry to resolve image digest and supported platforms ("always", "changed", "never")';
   return addFileOptions(command)
+    .option("--build", "Build the images of services that have a build section first")
     .option("--prune", "Prune services that are no longer referenced")
     .option("--resolve-image <string>", resolveHelp, resolveModeOf, "always")
     .argument("<stack>");

@@ -6,10 +6,12 @@ import { addAbortSignal } from "node:stream";
 import type { Command } from "commander";
 import type { StackSpec } from "../../../proto/gen/stacks.ts";
 import type { Project } from "../../compose/load.ts";
+import type { ServiceBuild } from "../../compose/stack/builds.ts";
 import { type Context, warn } from "../context.ts";
 import { keepOutOfCoreFiles } from "../core-files.ts";
 import { collect } from "../options.ts";
-import { diskFiles, readInput } from "./disk.ts";
+import { readInput } from "../small-files.ts";
+import { diskFiles } from "./disk.ts";
 
 export interface FileOptions {
   readonly composeFile?: readonly string[];
@@ -43,13 +45,13 @@ export async function readProject(context: Context, options: FileOptions, name?:
 }
 
 /** Prints what cannot be honoured. Throws SwarmError, which names the file and the line. */
-export async function readStack(context: Context, name: string, options: FileOptions): Promise<StackSpec> {
+export async function readStack(context: Context, name: string, options: FileOptions & { readonly build?: boolean }): Promise<{ readonly spec: StackSpec; readonly builds: readonly ServiceBuild[] }> {
   keepOutOfCoreFiles();
   const project = await readProject(context, options, name);
   // First: a variable that is not set is often why the rest fails.
   for (const line of [...project.reading.warnings.lines(), ...project.reading.doubts.lines()]) warn(context, line);
   const { stackOf } = await import("../../compose/stack/stack.ts");
-  const { spec, notes } = stackOf(project, name);
+  const { spec, builds, notes } = stackOf(project, name, options);
   for (const note of notes) warn(context, note);
-  return spec;
+  return { spec, builds };
 }

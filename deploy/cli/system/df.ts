@@ -1,9 +1,10 @@
-// `tsswarm system df`: what images, containers and volumes take of this machine's disk.
+// `tsswarm system df`: what images, containers, volumes and the build cache take of this machine's disk.
 
 import type { Command } from "commander";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import { humanDuration, printDecimalBytes } from "../../../proto/base/units.ts";
 import type { ContainerUsage, ImageUsage, VolumeUsage } from "../../../proto/gen/local.ts";
+import { CACHE_COLUMNS, type CacheRecord, cacheRecords, cacheRow } from "../build/cache.ts";
 import type { Context } from "../context.ts";
 import { ellipsis } from "../format/ellipsis.ts";
 import { type Columns, type Row, formatList } from "../format/list.ts";
@@ -14,6 +15,7 @@ interface Usage {
   readonly images: readonly ImageUsage[];
   readonly containers: readonly ContainerUsage[];
   readonly volumes: readonly VolumeUsage[];
+  readonly cache: readonly CacheRecord[];
   readonly imagesBytes: number;
   readonly imagesReclaimableBytes: number;
 }
@@ -81,12 +83,18 @@ async function gatherUsage(context: Context): Promise<Usage> {
     imagesBytes += part.imagesBytes;
     imagesReclaimableBytes += part.imagesReclaimableBytes;
   }
-  return { images, containers, volumes, imagesBytes, imagesReclaimableBytes };
+  const cache = await cacheRecords(context).catch((error: unknown) => {
+    // An older daemon has no HTTP API, and builds nothing.
+    if (isSwarmError(error, "Unavailable")) return [];
+    throw error;
+  });
+  return { images, containers, volumes, cache, imagesBytes, imagesReclaimableBytes };
 }
 
-function summary({ containers, images, imagesBytes, imagesReclaimableBytes, volumes }: Usage): readonly Row[] {
+function summary({ cache, containers, images, imagesBytes, imagesReclaimableBytes, volumes }: Usage): readonly Row[] {
   const ended = containers.filter(({ isRunning }) => !isRunning);
   const unused = volumes.filter(({ volume }) => volume?.containers === 0);
+  const ownCache = cache.filter(({ Shared }) => !Shared).map(({ Size, InUse }) => ({ sizeBytes: Size, InUse }));
   const usedImages = images.filter(({ image }) => (image?.containers ?? 0) > 0);
   return [
     rowOf("Images", {
@@ -106,6 +114,12 @@ function summary({ containers, images, imagesBytes, imagesReclaimableBytes, volu
       active: volumes.length - unused.length,
       bytes: sum(volumes),
       free: sum(unused),
+    }),
+    rowOf("Build Cache", {
+      total: cache.length,
+      active: cache.filter(({ InUse }) => InUse).length,
+      bytes: sum(ownCache),
+      free: sum(ownCache.filter(({ InUse }) => !InUse)),
     }),
   ];
 }
@@ -136,12 +150,14 @@ function detailed(usage: Usage, now: number, isJson: boolean): string {
     Links: String(volume?.containers ?? 0),
     Size: printDecimalBytes(sizeBytes, 4),
   }));
-  if (isJson) return `${JSON.stringify({ Images: images, Containers: containers, Volumes: volumes })}\n`;
+  const cache = usage.cache.map((record) => cacheRow(record, now));
+  if (isJson) return `${JSON.stringify({ Images: images, Containers: containers, Volumes: volumes, BuildCache: cache })}\n`;
   const list = (rows: readonly Row[], columns: Columns): string => formatList({ rows, columns, id: "ID" }, {});
   return [
     `Images space usage:\n\n${list(images, IMAGES)}`,
     `Containers space usage:\n\n${list(containers, CONTAINERS)}`,
     `Local Volumes space usage:\n\n${list(volumes, VOLUMES)}`,
+    `Build cache usage:\n\n${list(cache, CACHE_COLUMNS)}`,
   ].join("\n");
 }
 

@@ -3,6 +3,7 @@
 import type { Command } from "commander";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { printDecimalBytes } from "../../../proto/base/units.ts";
+import { pruneCache } from "../build/cache.ts";
 import { confirmed } from "../confirm.ts";
 import { pruneContainers } from "../container/prune.ts";
 import { type Context, print } from "../context.ts";
@@ -33,11 +34,14 @@ async function prune(context: Context, options: PruneOptions): Promise<void> {
   if (volumes && filtersOf(filter).some(({ key }) => key === "until"))
     throw new SwarmError("InvalidArgument", 'The "until" filter is not supported with "--volumes"');
   const { isManager } = await (await context.local()).info({}, { signal: context.signal });
+  // The cache has no labels to choose by.
+  const takesCache = filtersOf(filter).every(({ key }) => key === "until");
   const what = [
     "all stopped containers",
     `all networks not used by at least one ${isManager ? "service or " : ""}container`,
     ...(volumes ? ["all anonymous volumes not used by at least one container"] : []),
     all ? "all images without at least one container associated to them" : "all dangling images",
+    ...(takesCache ? [all ? "all build cache" : "unused build cache"] : []),
   ];
   const warning = `WARNING! This will remove:\n${what.map((each) => `  - ${each}\n`).join("")}`;
   if (options.force !== true && !(await confirmed(context, warning))) return;
@@ -46,5 +50,6 @@ async function prune(context: Context, options: PruneOptions): Promise<void> {
   await pruneNetworks(context, { ...filters, force: true });
   const volumeBytes = volumes ? await removeUnusedVolumes(context, filters) : 0;
   const imageBytes = await pruneImages(context, { ...filters, all });
-  print(context, `Total reclaimed space: ${printDecimalBytes(containerBytes + volumeBytes + imageBytes, 4)}`);
+  const cacheBytes = takesCache ? await pruneCache(context, { ...filters, all }) : 0;
+  print(context, `Total reclaimed space: ${printDecimalBytes(containerBytes + volumeBytes + imageBytes + cacheBytes, 4)}`);
 }

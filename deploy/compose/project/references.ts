@@ -65,7 +65,7 @@ export function checkProject(model: Model): void {
 export function settleResources(model: Model, { keepsUnused }: { readonly keepsUnused: boolean }): Model {
   const used = new Set(
     Object.values(model.services ?? {})
-      .flatMap(referencesOf)
+      .flatMap((service) => [...referencesOf(service), ...referencesOf({ secrets: service.build?.secrets })])
       .map(({ kind, key }) => `${kind} ${key}`),
   );
   const settled = <T extends Resource>(kind: Kind, all: Named<T> | undefined): Named<T> =>

@@ -18,15 +18,12 @@ import {
   oneOrList,
   pathOf,
   placed,
-  skippedByStack,
   wrong,
 } from "./field.ts";
 import {
-  anything,
   fileMode,
   flag,
   integer,
-  labels,
   listed,
   number,
   oneOf,
@@ -34,7 +31,6 @@ import {
   passedOver,
   text,
   texts,
-  variables,
 } from "./values.ts";
 
 /** A mapping, or a text that stands for one of its keys. */
@@ -73,29 +69,6 @@ export function hosts(field: Field): readonly string[] {
   const all = byName.flatMap(([name, addresses]) => addresses.flatMap((address) => entry(`${name}=${address}`)));
   return sortedBy(all, String);
 }
-
-/** Compose makes a path absolute, for each included file has a folder of its own. */
-function context(field: Field): string {
-  const written = text(field);
-  return field.reading.dialect === "stack" || written.includes(":") ? written : absolutePath(written, field.reading);
-}
-
-export const build: Reader<unknown> = shortFor(
-  "context",
-  fields(
-    {
-      context,
-      dockerfile: text,
-      args: variables,
-      labels,
-      cache_from: texts,
-      extra_hosts: hosts,
-      network: text,
-      target: text,
-    },
-    skippedByStack(anything),
-  ),
-);
 
 export const fileReference: Reader<FileUse> = shortFor(
   "source",

@@ -2,13 +2,13 @@
 // A new key also needs a use in stack/, or a line in stack/unsupported.ts.
 
 import type { Service } from "../types.ts";
+import { build } from "./build.ts";
 import { deploy } from "./deploy.ts";
 import { type Reader, composeOnly, extension, fields, list, named, oneOrList, orNull } from "./field.ts";
 import { mount } from "./mounts.ts";
 import { ports } from "./ports.ts";
 import {
   attachments,
-  build,
   command,
   dependsOn,
   envFile,

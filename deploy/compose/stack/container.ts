@@ -50,10 +50,10 @@ export function containerOf(key: string, service: Service, scope: Scope): Contai
 }
 
 /** As the docker command sends it: "nginx:latest" for "docker.io/library/nginx". */
-function imageOf(key: string, service: Service): string {
+export function imageOf(key: string, service: Service): string {
   const { image = "" } = service;
   return within(placeOf(service, "image"), `invalid image reference for service ${key}`, () => {
-    if (image === "") throw refusal(undefined, "no image specified");
+    if (image === "") throw refusal(undefined, `no image specified${service.build === undefined ? "" : ": name one, or deploy with --build"}`);
     return familiarReference(parseImageReference(image));
   });
 }

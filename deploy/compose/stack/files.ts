@@ -12,7 +12,7 @@ type Kind = "secret" | "config";
 
 export function stackFiles(kind: Kind, scope: Scope): readonly StackFile[] {
   const declared = Object.entries<FileObject>(scope.model[`${kind}s`] ?? {}).filter(
-    ([, { external }]) => external !== true,
+    ([key, { external }]) => external !== true && !(kind === "secret" && isForBuildsAlone(key, scope)),
   );
   return sortedBy(declared, ([key]) => key).map(([key, each]) =>
     make(StackFile, {
@@ -24,7 +24,14 @@ export function stackFiles(kind: Kind, scope: Scope): readonly StackFile[] {
   );
 }
 
-function contentOf({ file, environment, content, driver }: FileObject, { env, files, folder }: Reading): Uint8Array {
+/** Such a secret stays on the machine that builds. */
+function isForBuildsAlone(key: string, { model }: Scope): boolean {
+  const services = Object.values(model.services ?? {});
+  const usesIt = ({ secrets = [] }: Pick<Service, "secrets"> = {}): boolean => secrets.some(({ source }) => source === key);
+  return services.some(({ build }) => usesIt(build)) && !services.some(usesIt);
+}
+
+export function contentOf({ file, environment, content, driver }: FileObject, { env, files, folder }: Reading): Uint8Array {
   if (isSaid(driver)) throw refusal(undefined, "drivers are not supported: give a file, or make it external");
   if (file === folder || [file, environment, content].filter((each) => each !== undefined).length !== 1)
     throw refusal(undefined, "it needs exactly one of file, environment, external and, for a config, content");

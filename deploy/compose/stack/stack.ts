@@ -8,6 +8,7 @@ import { Notes } from "../notes.ts";
 import { sortedBy } from "../place.ts";
 import { checkReferences } from "../project/references.ts";
 import type { Service } from "../types.ts";
+import { type ServiceBuild, asBuilt, buildsOf } from "./builds.ts";
 import { containerOf } from "./container.ts";
 import { endpointOf } from "./endpoint.ts";
 import { stackFiles } from "./files.ts";
@@ -23,21 +24,23 @@ const IMAGE_LABEL = "com.docker.stack.image";
 export function stackOf(
   project: Project,
   name: string,
-): { readonly spec: StackSpec; readonly notes: readonly string[] } {
+  { build = false }: { readonly build?: boolean } = {},
+): { readonly spec: StackSpec; readonly builds: readonly ServiceBuild[]; readonly notes: readonly string[] } {
   const { model } = project;
   const scope = { ...project, stack: name, notes: new Notes() };
   checkReferences(model);
   const awaited = awaitedServices(model);
   const waits = dependencies(scope);
   const services = sortedBy(Object.entries(model.services ?? {}), ([key]) => key).map(([key, service]) => ({
-    spec: serviceSpec({ key, service, isAwaited: awaited.has(key) }, scope),
+    spec: serviceSpec({ key, service: build ? asBuilt(key, service, scope) : service, isAwaited: awaited.has(key) }, scope),
     dependsOn: waits.get(key),
     preDeploy: service["x-pre-deploy"],
   }));
   const used = new Set(services.flatMap(({ spec }) => spec.task?.networks ?? []).map(({ target }) => target));
   const networks = networkSpecs(used, scope);
   const files = { secrets: stackFiles("secret", scope), configs: stackFiles("config", scope) };
-  return { spec: make(StackSpec, { name, services, networks, ...files }), notes: scope.notes.lines() };
+  const builds = build ? buildsOf(scope) : [];
+  return { spec: make(StackSpec, { name, services, networks, ...files }), builds, notes: scope.notes.lines() };
 }
 
 function serviceSpec(

@@ -16,7 +16,7 @@ const PULL = "images are pulled when they are missing or their digest has change
 const IGNORED: Readonly<Record<string, string>> = {
   annotations: "use labels",
   blkio_config: NOT_FOR_SERVICES,
-  build: "a stack runs images that are built already",
+  build: "--build builds the image",
   cgroup: NAMESPACE,
   cgroup_parent: NOT_FOR_SERVICES,
   cgroupns_mode: NAMESPACE,

@@ -7,7 +7,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Readable } from "node:stream";
 import { after, test } from "node:test";
-import { diskFiles, readInput } from "../../../deploy/cli/stack/disk.ts";
+import { readInput } from "../../../deploy/cli/small-files.ts";
+import { diskFiles } from "../../../deploy/cli/stack/disk.ts";
 import { printedWeb, web } from "./support/project.ts";
 
 const cwd = mkdtempSync(join(tmpdir(), "tsswarm-compose-"));

@@ -131,7 +131,7 @@ test("what cannot be honoured is named once, in the files that say it", () => {
     "compose.dev.yml": web("build: ."),
   };
   assert.deepEqual(shop(files).notes, [
-    "compose.yml:5: build is ignored: a stack runs images that are built already (also compose.dev.yml:4)",
+    "compose.yml:5: build is ignored: --build builds the image (also compose.dev.yml:4)",
   ]);
 });
 

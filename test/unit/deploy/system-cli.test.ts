@@ -44,8 +44,12 @@ const parts: readonly DiskUsageResponse[] = [
   { ...EMPTY, volumes: [{ volume: Volume.create({ name: "old" }), sizeBytes: 1 }] },
 ];
 
+const step = { ID: "d".repeat(25), Type: "regular", Description: "RUN make", Size: 2_000, UsageCount: 3, InUse: false };
+const times = { CreatedAt: "1970-01-01T00:00:00Z", LastUsedAt: "1970-01-01T01:55:00Z" };
+const BuildCache = [false, true].map((Shared) => ({ ...step, ...times, Shared }));
+
 const df = (...words: readonly string[]): Promise<Ran> =>
-  runCommand(["system", "df", ...words], { local: { diskUsage: () => Readable.from(parts) }, now: 7_200_000 });
+  runCommand(["system", "df", ...words], { local: { diskUsage: () => Readable.from(parts) }, engine: () => ({ BuildCache }), now: 7_200_000 });
 
 test("what the disk holds, in sum and in detail", async () => {
   assert.equal(
@@ -54,6 +58,7 @@ test("what the disk holds, in sum and in detail", async () => {
 Images          2         1         50MB      12.35MB (24%)
 Containers      2         1         4kB       1kB (25%)
 Local Volumes   2         1         4B        1B (25%)
+Build Cache     2         0         2kB       2kB (100%)
 `,
   );
   assert.equal((await df("--format", "{{.Type}}: {{.Size}}")).out.split("\n")[0], "Images: 50MB");
@@ -76,6 +81,12 @@ Local Volumes space usage:
 VOLUME NAME   LINKS     SIZE
 data          1         3B
 old           0         1B
+
+Build cache usage:
+
+CACHE ID       CACHE TYPE   SIZE      CREATED       LAST USED       USAGE     SHARED
+dddddddddddd   regular      2kB       2 hours ago   5 minutes ago   3         false
+dddddddddddd   regular      2kB       2 hours ago   5 minutes ago   3         true
 `,
   );
   const { Volumes } = JSON.parse((await df("-v", "--format", "json")).out) as { Volumes: readonly unknown[] };
@@ -95,7 +106,7 @@ test("a worker prunes what is its own, and says so before", async () => {
       return Promise.resolve({ untagged: [], deleted: ["sha256:1"], reclaimedBytes: 500 });
     },
   };
-  const engine: Stage["engine"] = () => ({ ContainersDeleted: ["c1"], SpaceReclaimed: 1_000 });
+  const engine: Stage["engine"] = () => ({ ContainersDeleted: ["c1"], CachesDeleted: ["b1"], SpaceReclaimed: 1_000 });
   const { err, out } = await runCommand(["system", "prune", "--volumes"], { local, engine, input: "y\n" });
   assert.match(
     err,
@@ -103,7 +114,7 @@ test("a worker prunes what is its own, and says so before", async () => {
   );
   assert.equal(
     out,
-    "Deleted Containers:\nc1\n\nDeleted Volumes:\nold\n\nDeleted Images:\ndeleted: sha256:1\n\nTotal reclaimed space: 2.5kB\n",
+    "Deleted Containers:\nc1\n\nDeleted Volumes:\nold\n\nDeleted Images:\ndeleted: sha256:1\n\nDeleted build cache objects:\nb1\n\nTotal reclaimed space: 3.5kB\n",
   );
   assert.equal(asked.length, 2);
   const refused = await runCommand(["system", "prune", "-f", "--volumes", "--filter", "until=1h"], { local });

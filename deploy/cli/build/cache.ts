@@ -1,0 +1,63 @@
+// The build cache of this node, for `builder` and `system`.
+
+import { humanDuration, printDecimalBytes } from "../../../proto/base/units.ts";
+import { type Context, print } from "../context.ts";
+import { filtersQuery } from "../engine/query.ts";
+import { ellipsis } from "../format/ellipsis.ts";
+import type { Columns, Row } from "../format/list.ts";
+
+/** As Docker's API has it. */
+export type CacheRecord = Readonly<
+  Record<"ID" | "Type" | "Description" | "CreatedAt" | "LastUsedAt", string> &
+    Record<"InUse" | "Shared", boolean> &
+    Record<"Size" | "UsageCount", number>
+>;
+
+export interface CachePruning {
+  readonly all?: boolean;
+  readonly filter?: readonly string[];
+  /** In bytes. */
+  readonly keepStorage?: number;
+}
+
+export const CACHE_COLUMNS: Columns = [
+  ["CACHE ID", "ID"],
+  ["CACHE TYPE", "CacheType"],
+  ["SIZE", "Size"],
+  ["CREATED", "CreatedSince"],
+  ["LAST USED", "LastUsedSince"],
+  ["USAGE", "UsageCount"],
+  ["SHARED", "Shared"],
+];
+const DESCRIPTION_MAX = 60;
+
+export async function cacheRecords(context: Context): Promise<readonly CacheRecord[]> {
+  const engine = await context.engine();
+  const query = { type: "build-cache" };
+  return (await engine.call<{ BuildCache: readonly CacheRecord[] }>("GET /system/df", { query })).BuildCache;
+}
+
+export function cacheRow(record: CacheRecord, nowMs: number): Row {
+  const since = (time: string): string => `${humanDuration(nowMs - Date.parse(time))} ago`;
+  return {
+    ID: `${record.ID.slice(0, 12)}${record.InUse ? "*" : ""}`,
+    CacheType: record.Type,
+    Description: ellipsis(record.Description, DESCRIPTION_MAX),
+    Size: printDecimalBytes(record.Size),
+    CreatedSince: since(record.CreatedAt),
+    LastUsedSince: since(record.LastUsedAt),
+    UsageCount: String(record.UsageCount),
+    InUse: String(record.InUse),
+    Shared: String(record.Shared),
+  };
+}
+
+/** Prints what went, and answers its bytes. */
+export async function pruneCache(context: Context, { all, filter, keepStorage }: CachePruning): Promise<number> {
+  const engine = await context.engine();
+  const query = { all, filters: filtersQuery(filter), "keep-storage": keepStorage };
+  const pruned = await engine.call<{ CachesDeleted: readonly string[] | null; SpaceReclaimed: number }>("POST /build/prune", { query });
+  const ids = pruned.CachesDeleted ?? [];
+  if (ids.length > 0) print(context, `Deleted build cache objects:\n${ids.join("\n")}\n\n`);
+  return pruned.SpaceReclaimed;
+}

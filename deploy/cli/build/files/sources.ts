@@ -1,0 +1,104 @@
+// Where a build's files come from: its context, its Dockerfile, and further contexts by name.
+
+import { createHash } from "node:crypto";
+import { existsSync, realpathSync, statSync } from "node:fs";
+import { basename, isAbsolute, join, resolve } from "node:path";
+import { addAbortSignal } from "node:stream";
+import { Stat } from "../../../../proto/gen/buildkit.ts";
+import { type BuildJob, isRemoteContext } from "../../../../proto/model/build-job.ts";
+import type { Context } from "../../context.ts";
+import { readBounded, readInput } from "../../small-files.ts";
+import { invalid } from "../values.ts";
+import { type Folder, folderAt } from "./walk.ts";
+
+export interface Sources {
+  /** Tell the daemon what to ask for. */
+  readonly options: Readonly<Record<string, string>>;
+  readonly folders: ReadonlyMap<string, Folder>;
+  readonly archive: AsyncIterable<Buffer> | undefined;
+  /** By it the daemon knows the files that it has had from here before. */
+  readonly sharedKey: string;
+}
+
+/** By their names; the first is the Dockerfile. */
+type Files = readonly (readonly [string, Uint8Array])[];
+
+const TAR_HEADER_BYTES = 512;
+/** gzip, bzip2, xz, zstd. */
+const COMPRESSED = /^(?:1f8b08|425a68|fd377a585a00|28b52ffd)/;
+
+export async function openSources(context: Context, job: BuildJob): Promise<Sources> {
+  const { file = "" } = job;
+  if (job.context === "-" && file === "-") throw invalid("can't use stdin for both build context and dockerfile");
+  const options: Record<string, string> = {};
+  const folders = new Map<string, Folder>();
+  const input = job.context === "-" ? await sniffed(addAbortSignal(context.signal, context.stdin)) : undefined;
+  const archive = input?.isArchive === true ? input.pieces : undefined;
+  if (archive !== undefined) options["context"] = "http://buildkit-session/stdin";
+  else if (isRemoteContext(job.context)) options["context"] = job.context;
+  else folders.set("context", input === undefined ? localFolder(job.context) : inMemory([]));
+
+  let files: Files = [];
+  if (input?.isArchive === false) {
+    if (file !== "") throw invalid("ambiguous Dockerfile source: both stdin and flag correspond to Dockerfiles");
+    files = [["Dockerfile", await readInput(input.pieces)]];
+  } else if (job.dockerfileText !== undefined) files = [["Dockerfile", Buffer.from(job.dockerfileText)]];
+  else if (file === "-") files = [["Dockerfile", await readInput(addAbortSignal(context.signal, context.stdin))]];
+  else if (folders.has("context") || isAbsolute(file)) files = withIgnoreFile(file || usualDockerfile(job.context));
+  options["filename"] = files[0]?.[0] ?? (file || "Dockerfile");
+  if (files.length > 0) options["dockerfilekey"] = "dockerfile";
+  folders.set("dockerfile", inMemory(files));
+
+  for (const [name, place] of Object.entries(job.contexts)) {
+    const key = `named-${hashOf(place)}`;
+    options[`context:${name}`] = isRemoteContext(place) ? place : `local:${key}`;
+    if (!isRemoteContext(place)) folders.set(key, localFolder(place));
+  }
+  return { options, folders, archive, sharedKey: hashOf(job.context) };
+}
+
+function hashOf(path: string): string {
+  return createHash("sha256").update(existsSync(path) ? realpathSync(path) : resolve(path)).digest("hex");
+}
+
+function localFolder(path: string): Folder {
+  const found = statSync(path, { throwIfNoEntry: false });
+  if (found?.isDirectory() === true) return folderAt(realpathSync(path));
+  const why = found === undefined ? "not found" : 'is not a directory: name a Dockerfile with -f, and give an archive as "- < FILE"';
+  throw invalid(`unable to prepare context: path ${JSON.stringify(path)} ${why}`);
+}
+
+function usualDockerfile(folder: string): string {
+  const found = ["Dockerfile", "dockerfile"].map((name) => join(folder, name)).find((path) => existsSync(path));
+  if (found !== undefined) return found;
+  throw invalid(`failed to read dockerfile: open ${join(folder, "Dockerfile")}: no such file or directory (-f names another)`);
+}
+
+/** Read here and at once, for it may be a pipe, or a link that leads out of its folder. */
+function withIgnoreFile(path: string): Files {
+  const ignoreFile = `${path}.dockerignore`;
+  return [path, ...(existsSync(ignoreFile) ? [ignoreFile] : [])].map((each) => [basename(each), readBounded(each)]);
+}
+
+function inMemory(files: Files): Folder {
+  // The daemon may keep a file whose size and time it knows.
+  const mtimeNs = `${Date.now()}000000`;
+  return () => files.map(([path, bytes]) => ({ stat: Stat.create({ path, mode: 0o644, sizeBytes: bytes.length, mtimeNs }), read: () => [bytes] }));
+}
+
+async function sniffed(input: AsyncIterable<Buffer>): Promise<{ readonly isArchive: boolean; readonly pieces: AsyncIterable<Buffer> }> {
+  const rest = input[Symbol.asyncIterator]();
+  let head = Buffer.alloc(0);
+  while (head.length < TAR_HEADER_BYTES) {
+    const next = await rest.next();
+    if (next.done === true) break;
+    head = Buffer.concat([head, next.value]);
+  }
+  async function* pieces(): AsyncGenerator<Buffer> {
+    yield head;
+    yield* { [Symbol.asyncIterator]: () => rest };
+  }
+  // No text has four zero bytes in a row, and every tar header has.
+  const isTar = head.subarray(0, TAR_HEADER_BYTES).includes("\0\0\0\0");
+  return { isArchive: isTar || COMPRESSED.test(head.toString("hex", 0, 6)), pieces: pieces() };
+}

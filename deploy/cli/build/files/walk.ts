@@ -1,0 +1,91 @@
+// Lists a context's folder for the daemon: what is asked for and not ignored, a folder before what is in it. No link is followed.
+
+import * as fs from "node:fs";
+import { diskErrorCode } from "../../../../proto/base/disk.ts";
+import { errorText } from "../../../../proto/base/errors.ts";
+import { goMode } from "../../../../proto/buildkit/file-mode.ts";
+import type { FolderEntry } from "../../../../proto/buildkit/send-folder.ts";
+import { type Ignore, compileIgnore } from "../../../../proto/model/dockerignore.ts";
+import { invalid } from "../values.ts";
+import { type Wanted, wantedIn } from "./wanted.ts";
+
+export type Folder = (selection: Readonly<Record<"paths" | "excludes", readonly string[]>>) => Iterable<FolderEntry>;
+
+const PIECE_BYTES = 256 * 1024;
+
+interface Walk {
+  readonly root: string;
+  readonly ignore: Ignore;
+  /** The first path of each file that has several. */
+  readonly linked: Map<string, string>;
+  /** Ignored folders on the way, which are listed once an exception lets something in them through. */
+  readonly pending: FolderEntry[];
+}
+
+export function folderAt(root: string): Folder {
+  return ({ paths, excludes }) => {
+    const ignore = compileIgnore(excludes);
+    return below({ root, ignore, linked: new Map(), pending: [] }, "", wantedIn(root, paths, ignore));
+  };
+}
+
+function* below(walk: Walk, prefix: string, wanted: Wanted): Generator<FolderEntry> {
+  const { root, ignore, pending } = walk;
+  for (const name of (wanted.isWhole ? namesIn(walk, prefix) : [...wanted.inside.keys()]).sort()) {
+    const path = prefix + name;
+    const isIgnored = ignore.ignores(path);
+    if (isIgnored && ignore.skipsFolder(path)) continue;
+    const stat = fs.lstatSync(`${root}/${path}`, { bigint: true, throwIfNoEntry: false });
+    if (stat === undefined && !isIgnored && name.includes("\uFFFD")) throw unreadable(path, "its name is not UTF-8");
+    if (stat === undefined || stat.isSocket() || (isIgnored && !stat.isDirectory())) continue;
+    pending.push(entryOf(walk, path, stat));
+    if (!isIgnored) yield* pending.splice(0);
+    if (stat.isDirectory()) yield* below(walk, `${path}/`, wanted.isWhole ? wanted : (wanted.inside.get(name) ?? wanted));
+    pending.pop();
+  }
+}
+
+function namesIn({ root, ignore }: Walk, prefix: string): string[] {
+  try {
+    return fs.readdirSync(`${root}/${prefix}`);
+  } catch (error) {
+    if (diskErrorCode(error) === "ENOENT" || ignore.ignores(prefix.slice(0, -1))) return [];
+    throw unreadable(prefix, error);
+  }
+}
+
+function entryOf({ root, linked }: Walk, path: string, found: fs.BigIntStats): FolderEntry {
+  const file = `${root}/${path}`;
+  let linkPath = found.isSymbolicLink() ? fs.readlinkSync(file) : "";
+  if (found.isFile() && found.nlink > 1n) {
+    const inode = `${found.dev}:${found.ino}`;
+    linkPath = linked.get(inode) ?? "";
+    if (linkPath === "") linked.set(inode, path);
+  }
+  const sizeBytes = found.isFile() ? Number(found.size) : 0;
+  const stat = { path, mode: goMode(Number(found.mode)), sizeBytes, mtimeNs: String(found.mtimeNs), linkPath, xattrs: {} };
+  return { stat, read: () => contentOf(file, sizeBytes) };
+}
+
+/** As much as was listed, of a file that grows meanwhile. */
+function* contentOf(file: string, sizeBytes: number): Generator<Uint8Array> {
+  let descriptor: number | undefined;
+  try {
+    descriptor = fs.openSync(file, fs.constants.O_RDONLY | fs.constants.O_NOFOLLOW | fs.constants.O_NONBLOCK);
+    for (let left = sizeBytes; left > 0; ) {
+      const piece = Buffer.allocUnsafe(Math.min(left, PIECE_BYTES));
+      const length = fs.readSync(descriptor, piece);
+      if (length === 0) throw invalid("it became shorter during the build");
+      left -= length;
+      yield piece.subarray(0, length);
+    }
+  } catch (error) {
+    throw unreadable(file, error);
+  } finally {
+    if (descriptor !== undefined) fs.closeSync(descriptor);
+  }
+}
+
+function unreadable(path: string, why: unknown): Error {
+  return invalid(`cannot send ${JSON.stringify(path)}: ${errorText(why)}; .dockerignore can leave it out`);
+}

@@ -1,0 +1,56 @@
+// Which parts of a context the sources of COPY name, with what their links lead to. A link is read as if the context were the root.
+
+import { lstatSync, readdirSync, readlinkSync } from "node:fs";
+import { join } from "node:path";
+import type { Ignore } from "../../../../proto/model/dockerignore.ts";
+import { compilePattern, hasWildcards } from "../../../../proto/model/path-pattern.ts";
+
+const LINKS_MAX = 40;
+
+export interface Wanted {
+  /** With all that is in it. */
+  isWhole: boolean;
+  readonly inside: Map<string, Wanted>;
+}
+
+interface Place extends Wanted {
+  readonly inside: Map<string, Place>;
+  readonly path: string;
+  readonly parent: Place | undefined;
+}
+
+/** No patterns: everything. */
+export function wantedIn(root: string, patterns: readonly string[], ignore: Ignore): Wanted {
+  const top: Place = { isWhole: patterns.length === 0, inside: new Map(), path: "", parent: undefined };
+  const statOf = (path: string): ReturnType<typeof lstatSync> => lstatSync(join(root, path), { throwIfNoEntry: false });
+  const isFolder = ({ path }: Place): boolean => statOf(path)?.isDirectory() === true;
+
+  /** Notes the way, and answers where it ends: never at a link. */
+  const enter = (from: Place, name: string, links = { left: LINKS_MAX }): Place | undefined => {
+    if (name === "" || name === ".") return from;
+    if (name === "..") return from.parent ?? top;
+    const path = join(from.path, name);
+    const stat = ignore.skipsFolder(path) || !isFolder(from) ? undefined : statOf(path);
+    if (stat === undefined) return undefined;
+    const place = from.inside.get(name) ?? { isWhole: false, inside: new Map<string, Place>(), path, parent: from };
+    from.inside.set(name, place);
+    if (!stat.isSymbolicLink()) return place;
+    if (links.left-- === 0) return undefined;
+    const target = readlinkSync(join(root, path));
+    return target.split("/").reduce<Place | undefined>((at, step) => at && enter(at, step, links), target.startsWith("/") ? top : from);
+  };
+  const namesIn = (place: Place, pattern: string): readonly string[] => {
+    if (!hasWildcards(pattern)) return [pattern, pattern.replaceAll(/\\(.)/gs, "$1")];
+    return isFolder(place) ? [pattern, ...readdirSync(join(root, place.path)).filter(compilePattern(pattern))] : [];
+  };
+
+  for (const pattern of patterns) {
+    let places = [top];
+    for (const step of pattern.split("/")) {
+      if (step.includes("**")) break;
+      places = [...new Set(places.flatMap((place) => namesIn(place, step).flatMap((name) => enter(place, name) ?? [])))];
+    }
+    for (const place of places) place.isWhole = true;
+  }
+  return top;
+}

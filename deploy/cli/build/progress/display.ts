@@ -1,0 +1,101 @@
+// Shows one build on the standard error, in the way that was asked for or that fits.
+
+import type { Excerpt } from "../../../../proto/buildkit/status.ts";
+import type { StatusResponse, VertexWarning } from "../../../../proto/gen/buildkit.ts";
+import { type Context, writeAll } from "../../context.ts";
+import { invalid } from "../values.ts";
+import { frameOf } from "./frame.ts";
+import { PlainProgress } from "./plain.ts";
+import { Step } from "./steps.ts";
+import { excerptLines, failedStepLines, warningLines } from "./summary.ts";
+
+const FRAME_MS = 100;
+const MODES = ["plain", "tty", "quiet", "none"] as const;
+
+/** After "quiet" the image's id is printed, after "none" not. */
+export type Mode = (typeof MODES)[number];
+
+type Surroundings = Pick<Context, "env" | "stderr" | "now">;
+
+export function progressMode({ env, stderr }: Surroundings, { progress = "auto", quiet = false }: { readonly progress?: string; readonly quiet?: boolean }): Mode {
+  if (quiet && progress !== "auto" && progress !== "quiet") throw invalid(`progress=${progress} and quiet cannot be used together`);
+  if (quiet) return "quiet";
+  const asked = progress === "auto" ? (env["BUILDKIT_PROGRESS"] ?? "") : progress;
+  if (asked === "" || asked === "auto") return stderr.isTTY === true && env["TERM"] !== "dumb" ? "tty" : "plain";
+  const mode = MODES.find((each) => each === asked);
+  if (mode === undefined) throw invalid(`invalid progress mode ${asked}: there are auto, ${MODES.join(", ")}`);
+  return mode;
+}
+
+export class Display {
+  readonly #context: Surroundings;
+  readonly #steps = new Map<string, Step>();
+  readonly #warnings: VertexWarning[] = [];
+  readonly #plain: PlainProgress | undefined;
+  readonly #frames: NodeJS.Timeout | undefined;
+  readonly #startedAtMs: number;
+  #rowsDrawn = 0;
+
+  constructor(context: Surroundings, mode: Mode) {
+    this.#context = context;
+    this.#startedAtMs = context.now();
+    if (mode === "plain") this.#plain = new PlainProgress();
+    if (mode === "tty") this.#frames = setInterval(() => this.#draw(false), FRAME_MS);
+  }
+
+  get warnings(): number {
+    return this.#warnings.length;
+  }
+
+  /** Settles when the reader is ready for more. */
+  async show({ vertexes, statuses, logs, warnings }: StatusResponse): Promise<void> {
+    for (const vertex of vertexes.filter(({ started }) => started !== undefined)) {
+      const step = this.#steps.get(vertex.digest) ?? new Step(this.#steps.size + 1, vertex);
+      step.vertex = vertex;
+      this.#steps.set(vertex.digest, step);
+    }
+    this.#warnings.push(...warnings);
+    const ids = new Set([...vertexes.map(({ digest }) => digest), ...[...statuses, ...logs, ...warnings].map(({ vertex }) => vertex)]);
+    let text = "";
+    for (const step of [...ids].flatMap((id) => this.#steps.get(id) ?? [])) {
+      const isOwn = ({ vertex }: { readonly vertex: string }): boolean => vertex === step.vertex.digest;
+      const news = {
+        statuses: statuses.filter(isOwn),
+        lines: logs.filter(isOwn).flatMap((log) => step.addLog(log)),
+        warnings: warnings.filter(isOwn).map((warning) => warning.text),
+      };
+      for (const status of news.statuses) step.statuses.set(status.id, status);
+      text += this.#plain?.textOf(step, news, this.#context.now()) ?? "";
+    }
+    if (text !== "") await writeAll(this.#context.stderr, text);
+  }
+
+  end(blamed?: Excerpt): void {
+    clearInterval(this.#frames);
+    if (this.#frames !== undefined) this.#draw(true);
+    const lines = [
+      ...warningLines(this.#warnings),
+      ...[...this.#steps.values()].flatMap(failedStepLines),
+      ...(blamed === undefined ? [] : excerptLines(blamed)),
+    ];
+    this.#context.stderr.write(lines.map((line) => `${line}\n`).join(""));
+  }
+
+  #draw(isLast: boolean): void {
+    const { env, stderr } = this.#context;
+    // A terminal that does not know its size says 0.
+    const { columns = 0, rows = 0 } = stderr;
+    const lines = frameOf([...this.#steps.values()], {
+      columns: columns || 80,
+      rows: rows || 24,
+      hasColours: (env["NO_COLOR"] ?? "") === "",
+      startedAtMs: this.#startedAtMs,
+      nowMs: this.#context.now(),
+      isLast,
+    });
+    const up = this.#rowsDrawn > 0 ? `\x1b[${this.#rowsDrawn}F` : "";
+    // Wrapping is off meanwhile: a line of wide letters is one row too.
+    stderr.write(`\x1b[?7l${up}${lines.map((line) => `${line}\x1b[K\n`).join("")}\x1b[J\x1b[?7h`);
+    this.#rowsDrawn = lines.length;
+  }
+}

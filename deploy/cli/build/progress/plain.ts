@@ -1,0 +1,53 @@
+// Progress for logs, as buildx writes it: each line has its step's number, and a step is named again when another came between.
+
+import { plainLine } from "../../../../proto/base/plain-text.ts";
+import type { VertexStatus } from "../../../../proto/gen/buildkit.ts";
+import { type LogLine, type Step, statusText, timeTaken } from "./steps.ts";
+
+/** How often a transfer that goes on is told of. */
+const STATUS_EVERY_MS = 5_000;
+
+export interface News {
+  readonly statuses: readonly VertexStatus[];
+  readonly lines: readonly LogLine[];
+  readonly warnings: readonly string[];
+}
+
+export class PlainProgress {
+  readonly #toldAtMs = new Map<Step, number>();
+  readonly #ended = new Set<Step>();
+  #open: Step | undefined;
+
+  /** What is to be printed for it. */
+  textOf(step: Step, news: News, nowMs: number): string {
+    const toldAtMs = this.#toldAtMs.get(step);
+    const isDue = nowMs - (toldAtMs ?? nowMs) >= STATUS_EVERY_MS;
+    const ends = step.state !== "RUNNING" && !this.#ended.has(step);
+    const lines = [
+      ...news.statuses
+        .filter(({ completed }) => isDue || completed !== undefined)
+        .map((status) => plainLine(statusLine(status, nowMs))),
+      ...[...news.lines, ...(ends ? step.openLines : [])].map(({ stamp, text }) => `${stamp} ${text}`),
+      ...news.warnings.map((text) => `WARN: ${plainLine(text)}`),
+      ...(ends ? [endLine(step, nowMs)] : []),
+    ];
+    if (lines.length === 0 && toldAtMs !== undefined) return "";
+    const before = this.#open;
+    if (before !== step) lines.unshift(plainLine(step.vertex.name));
+    this.#toldAtMs.set(step, nowMs);
+    if (ends) this.#ended.add(step);
+    this.#open = this.#ended.has(step) ? undefined : step;
+    const pause = before === undefined || before === step ? "" : `#${before.number} ...\n\n`;
+    return `${pause}${lines.map((line) => `#${step.number} ${line}\n`).join("")}${this.#open === undefined ? "\n" : ""}`;
+  }
+}
+
+function statusLine(status: VertexStatus, nowMs: number): string {
+  const time = timeTaken(status, nowMs);
+  return `${statusText(status)}${time === "0.0s" ? "" : ` ${time}`}${status.completed === undefined ? "" : " done"}`;
+}
+
+function endLine({ state, vertex }: Step, nowMs: number): string {
+  if (state === "ERROR") return `ERROR: ${plainLine(vertex.error)}`;
+  return state === "DONE" ? `DONE ${timeTaken(vertex, nowMs)}` : state;
+}

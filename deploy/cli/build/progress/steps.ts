@@ -1,0 +1,80 @@
+// What is known of a build's steps from the daemon's reports. Of a step's output only the last lines are kept.
+
+import { StringDecoder } from "node:string_decoder";
+import { stripVTControlCharacters } from "node:util";
+import { plainText } from "../../../../proto/base/plain-text.ts";
+import { printDecimalBytes } from "../../../../proto/base/units.ts";
+import type { Moment, Vertex, VertexLog, VertexStatus } from "../../../../proto/gen/buildkit.ts";
+
+const LINES_KEPT = 10;
+/** Output without line ends is broken into lines of about this. */
+const LINE_LENGTH_MAX = 65_536;
+
+export interface LogLine {
+  /** Seconds since the step began: "0.215". */
+  readonly stamp: string;
+  readonly text: string;
+}
+
+export class Step {
+  readonly number: number;
+  readonly statuses: Map<string, VertexStatus> = new Map();
+  vertex: Vertex;
+  readonly #streams = new Map<number, { readonly decoder: StringDecoder; rest: string }>();
+  #last: readonly LogLine[] = [];
+  #stamp = "";
+
+  constructor(number: number, vertex: Vertex) {
+    this.number = number;
+    this.vertex = vertex;
+  }
+
+  get state(): "RUNNING" | "DONE" | "CACHED" | "CANCELED" | "ERROR" {
+    const { error, completed, cached } = this.vertex;
+    if (error !== "") return error.endsWith("context canceled") ? "CANCELED" : "ERROR";
+    if (completed === undefined) return "RUNNING";
+    return cached ? "CACHED" : "DONE";
+  }
+
+  /** Lines whose end has not come. */
+  get openLines(): readonly LogLine[] {
+    return [...this.#streams.values()].filter(({ rest }) => rest !== "").map(({ rest }) => this.#line(rest));
+  }
+
+  get lastLines(): readonly LogLine[] {
+    return [...this.#last, ...this.openLines].slice(-LINES_KEPT);
+  }
+
+  /** Answers the lines that it completes. */
+  addLog({ stream, data, timestamp }: VertexLog): readonly LogLine[] {
+    const open = this.#streams.get(stream) ?? { decoder: new StringDecoder(), rest: "" };
+    this.#streams.set(stream, open);
+    const seconds = Math.max(0, msOf(timestamp) - msOf(this.vertex.started)) / 1_000;
+    this.#stamp = seconds.toFixed(Math.max(1, 4 - String(Math.floor(seconds)).length));
+    const texts = (open.rest + open.decoder.write(data)).split("\n");
+    open.rest = (texts.at(-1) ?? "").length > LINE_LENGTH_MAX ? "" : (texts.pop() ?? "");
+    const lines = texts.map((text) => this.#line(text));
+    this.#last = [...this.#last, ...lines].slice(-LINES_KEPT);
+    return lines;
+  }
+
+  /** Of a line that overwrites itself, what stood there last. */
+  #line(written: string): LogLine {
+    const text = stripVTControlCharacters(written).split("\r").findLast((part) => part !== "") ?? "";
+    return { stamp: this.#stamp, text: plainText(text) };
+  }
+}
+
+function msOf(moment: Moment | undefined, otherwise = 0): number {
+  return moment === undefined ? otherwise : moment.seconds * 1_000 + moment.nanos / 1e6;
+}
+
+/** "1.2s" */
+export function timeTaken({ started, completed }: Vertex | VertexStatus, nowMs: number): string {
+  return `${(Math.max(0, msOf(completed, nowMs) - msOf(started, nowMs)) / 1_000).toFixed(1)}s`;
+}
+
+export function statusText({ id, current, total }: VertexStatus): string {
+  if (total > 0) return `${id} ${printDecimalBytes(current)} / ${printDecimalBytes(total)}`;
+  return current > 0 ? `${id} ${printDecimalBytes(current)}` : id;
+}

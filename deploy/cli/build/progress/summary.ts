@@ -1,0 +1,30 @@
+// What stands at the end of a build: its warnings, the last output of the step that failed, and the lines of the Dockerfile.
+
+import { plainLine, plainText } from "../../../../proto/base/plain-text.ts";
+import type { Excerpt } from "../../../../proto/buildkit/status.ts";
+import type { VertexWarning } from "../../../../proto/gen/buildkit.ts";
+import type { Step } from "./steps.ts";
+
+const LINES_AROUND = 2;
+
+export function failedStepLines({ state, vertex, lastLines }: Step): readonly string[] {
+  if (state !== "ERROR") return [];
+  return ["------", ` > ${plainLine(vertex.name)}:`, ...lastLines.map(({ stamp, text }) => `${stamp} ${text}`), "------"];
+}
+
+export function warningLines(warnings: readonly VertexWarning[]): readonly string[] {
+  if (warnings.length === 0) return [];
+  const title = ` ${warnings.length} warning${warnings.length === 1 ? "" : "s"} found:`;
+  return [title, ...warnings.map(({ text }) => ` - ${plainLine(text)}`)];
+}
+
+export function excerptLines({ name, text, firstLine, lastLine }: Excerpt): readonly string[] {
+  const from = Math.max(1, firstLine - LINES_AROUND);
+  const lines = text.split(/\r?\n/).slice(from - 1, lastLine + LINES_AROUND);
+  const rows = lines.map((line, at) => {
+    const number = from + at;
+    return `${String(number).padStart(4)} | ${number >= firstLine && number <= lastLine ? ">>>" : "   "} ${plainText(line)}`;
+  });
+  const rule = "-".repeat(20);
+  return [`${plainLine(name)}:${firstLine}`, rule, ...rows, rule];
+}

@@ -1,0 +1,59 @@
+// What the daemon may ask of the command during a build: the contexts and secrets that were named, logins, and to take the result.
+
+import { mkdirSync, realpathSync } from "node:fs";
+import { SESSION } from "../../../proto/buildkit/methods.ts";
+import { sendFolder } from "../../../proto/buildkit/send-folder.ts";
+import { type Handler, streaming, unary } from "../../../proto/buildkit/server.ts";
+import { GrpcError, STATUS } from "../../../proto/buildkit/status.ts";
+import type { Chunk } from "../../../proto/gen/buildkit.ts";
+import { registryOf } from "../../credentials/registry-name.ts";
+import { saveArchive } from "../archive-file.ts";
+import type { Context } from "../context.ts";
+import { storedLogin } from "../registry/stored-login.ts";
+import type { Sources } from "./files/sources.ts";
+import { type Output, invalid } from "./values.ts";
+
+export function sessionHandlers(context: Context, sources: Sources, secrets: ReadonlyMap<string, Uint8Array>): readonly Handler[] {
+  return [
+    streaming(SESSION.readFolder, async (call) => {
+      const [name = ""] = call.metadata("dir-name");
+      const list = offered(sources.folders.get(name), `context ${name}`);
+      await sendFolder(call, list({ paths: call.metadata("followpaths"), excludes: call.metadata("exclude-patterns") }));
+    }),
+    streaming(SESSION.readArchive, async (call) => {
+      for await (const data of offered(sources.archive, "an archive")) {
+        call.signal.throwIfAborted();
+        await call.send({ data });
+      }
+    }),
+    unary(SESSION.secret, ({ name }) => ({ data: offered(secrets.get(name), `secret ${name}`) })),
+    unary(SESSION.credentials, async ({ name }) => {
+      const { username = "", password = "", identityToken = "" } = (await storedLogin(context, registryOf(name))) ?? {};
+      return identityToken === "" ? { username, secret: password } : { username: "", secret: identityToken };
+    }),
+  ];
+}
+
+export function outputHandlers(context: Context, output: Output): readonly Handler[] {
+  if (output.kind !== "archive" && output.kind !== "folder") return [];
+  const { kind, path } = output;
+  if (path === "" && context.stdout.isTTY === true) throw invalid("refusing to write an archive to a terminal: add dest=PATH or redirect");
+  const handler = streaming(SESSION.writeArchive, async (call) => {
+    if (kind === "archive") return saveArchive(context, { path, doing: "write the output" }, bytesOf(call));
+    const { unpack } = await import("../container/copy/unpack.ts");
+    mkdirSync(path, { recursive: true });
+    await unpack(bytesOf(call), { path: realpathSync(path), hasTop: false, keepsOwners: false });
+  });
+  return [handler];
+}
+
+export function offered<T>(value: T | undefined, what: string): T {
+  if (value === undefined) throw new GrpcError(STATUS.notFound, `${what} was not given to this build`);
+  return value;
+}
+
+/** Rejects where the call was broken off, so that a part is never taken for the whole. */
+export async function* bytesOf(call: AsyncIterable<Chunk> & { readonly signal: AbortSignal }): AsyncGenerator<Uint8Array> {
+  for await (const { data } of call) yield data;
+  call.signal.throwIfAborted();
+}

@@ -1,0 +1,74 @@
+// Runs one build in the daemon, as buildx does: one connection asks for it and follows it, on another the daemon asks for what it needs.
+
+import { SwarmError, errorText } from "../../../proto/base/errors.ts";
+import { systemRandom } from "../../../proto/base/random.ts";
+import { GrpcClient } from "../../../proto/buildkit/client.ts";
+import { CONTROL } from "../../../proto/buildkit/methods.ts";
+import { serveGrpc } from "../../../proto/buildkit/server.ts";
+import { GrpcError } from "../../../proto/buildkit/status.ts";
+import type { SolveRequest } from "../../../proto/gen/buildkit.ts";
+import type { BuildJob } from "../../../proto/model/build-job.ts";
+import { newId } from "../../../proto/model/ids.ts";
+import type { Context } from "../context.ts";
+import { raceTimer } from "../screen.ts";
+import { openSources } from "./files/sources.ts";
+import { Display, type Mode } from "./progress/display.ts";
+import { requestOf } from "./request.ts";
+import { outputHandlers, sessionHandlers } from "./session.ts";
+import { sshHandlers } from "./ssh.ts";
+import type { Output } from "./values.ts";
+
+/** Progress ends with its build, unless that was refused before it began. */
+const LAST_PROGRESS_MS = 5_000;
+
+export interface Built {
+  /** Empty where the output is no image. */
+  readonly imageId: string;
+  readonly exported: Readonly<Record<string, string>>;
+  readonly warnings: number;
+}
+
+/** Shows progress, and of a failure all but the sentence that it rejects with. */
+export async function solve(context: Context, job: BuildJob, { mode, output }: { readonly mode: Mode; readonly output: Output }): Promise<Built> {
+  using held = new DisposableStack();
+  const request = await requestOf(context, job, output);
+  const sources = await openSources(context, job);
+  if (sources.archive !== undefined) held.defer(() => context.stdin.destroy());
+  const handlers = [
+    ...sessionHandlers(context, sources, job.secrets),
+    ...outputHandlers(context, output),
+    ...(await sshHandlers(context, job.ssh ?? [], held)),
+  ];
+  const engine = await context.engine();
+  const id = newId(systemRandom);
+  const session = await engine.hijack("POST /session", {}, {
+    Upgrade: "h2c",
+    "X-Docker-Expose-Session-Uuid": id,
+    "X-Docker-Expose-Session-Sharedkey": sources.sharedKey,
+  });
+  held.defer(() => session.destroy());
+  void serveGrpc(session, handlers);
+  const client = new GrpcClient(await engine.hijack("POST /grpc", {}, { Upgrade: "h2c" }));
+  held.defer(() => client.close());
+  const options = { ...request.options, ...sources.options };
+  return follow(client, { ...request, options, ref: id, session: id }, new Display(context, mode), context.signal);
+}
+
+async function follow(client: GrpcClient, request: SolveRequest, display: Display, signal: AbortSignal): Promise<Built> {
+  const watch = async (): Promise<void> => {
+    for await (const news of client.stream(CONTROL.status, { name: request.ref }, { signal })) await display.show(news);
+  };
+  // What breaks the progress off fails the build too, which tells of it.
+  const watched = watch().catch(() => undefined);
+  try {
+    const { exported } = await client.unary(CONTROL.solve, request, { signal });
+    await watched;
+    display.end();
+    return { imageId: exported["containerimage.config.digest"] ?? "", exported, warnings: display.warnings };
+  } catch (error) {
+    await raceTimer(watched, LAST_PROGRESS_MS);
+    display.end(error instanceof GrpcError ? error.excerpt : undefined);
+    signal.throwIfAborted();
+    throw new SwarmError("FailedPrecondition", `failed to solve: ${errorText(error)}`, { cause: error });
+  }
+}

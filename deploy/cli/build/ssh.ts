@@ -1,0 +1,57 @@
+// --ssh: leads a step's connections to an SSH agent of this machine. Key files go into an ssh-agent that lasts as long as the build.
+
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { statSync } from "node:fs";
+import { connect } from "node:net";
+import { resolve } from "node:path";
+import { createInterface } from "node:readline";
+import { text } from "node:stream/consumers";
+import { pipeline } from "node:stream/promises";
+import { SESSION } from "../../../proto/buildkit/methods.ts";
+import { type Handler, streaming, unary } from "../../../proto/buildkit/server.ts";
+import type { Context } from "../context.ts";
+import { labelsOf } from "../options.ts";
+import { bytesOf, offered } from "./session.ts";
+import { invalid, parted } from "./values.ts";
+
+/** It ends, and the agent with it, when its input closes: also where the command is killed. */
+const HOLD_KEYS = 'ssh-add -q "$@" </dev/null && echo "$SSH_AUTH_SOCK" && read _; kill "$SSH_AGENT_PID"';
+
+/** `given`: "ID", "ID=SOCKET" or "ID=KEY,KEY" each. */
+export async function sshHandlers(context: Context, given: readonly string[], held: DisposableStack): Promise<readonly Handler[]> {
+  const sockets = new Map<string, string>();
+  for (const [id, written] of Object.entries(labelsOf(given))) {
+    const paths = parted([written || (context.env["SSH_AUTH_SOCK"] ?? "")]).map((path) => resolve(path));
+    const [first] = paths;
+    if (first === undefined) throw invalid(`invalid empty ssh agent socket: make sure SSH_AUTH_SOCK is set, or write --ssh ${id}=KEYFILE`);
+    const found = statSync(first, { throwIfNoEntry: false });
+    if (found === undefined) throw invalid(`--ssh ${id}: ${first} does not exist`);
+    sockets.set(id, found.isSocket() && paths.length === 1 ? first : await agentWith(context, paths, held));
+  }
+  const socketOf = (id = ""): string => offered(sockets.get(id || "default"), `--ssh ${id}`);
+  return [
+    unary(SESSION.checkAgent, ({ name }) => {
+      socketOf(name);
+      return {};
+    }),
+    streaming(SESSION.forwardAgent, async (call) => {
+      const agent = connect({ path: socketOf(call.metadata("buildkit.ssh.id")[0]), signal: call.signal });
+      // Its failure destroys the socket, which the loop learns of.
+      pipeline(bytesOf(call), agent).catch(() => undefined);
+      for await (const data of agent as AsyncIterable<Buffer>) await call.send({ data });
+    }),
+  ];
+}
+
+async function agentWith({ env, signal }: Context, keys: readonly string[], held: DisposableStack): Promise<string> {
+  const child = spawn("ssh-agent", ["sh", "-c", HOLD_KEYS, "sh", ...keys], { env });
+  await once(child, "spawn").catch(() => {
+    throw invalid("--ssh with key files needs ssh-agent (package openssh-client): install it, or name an agent's socket");
+  });
+  held.defer(() => child.stdin.destroy());
+  const complaint = text(child.stderr);
+  for await (const socket of createInterface({ input: child.stdout, signal })) return socket;
+  signal.throwIfAborted();
+  throw invalid(`--ssh cannot use ${keys.join(", ")}: ${(await complaint).trim()}`);
+}

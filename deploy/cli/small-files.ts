@@ -1,0 +1,46 @@
+// Files and input that are read whole, up to a bound. A file may be a pipe.
+
+import { closeSync, openSync, readSync } from "node:fs";
+import { SwarmError, errorText } from "../../proto/base/errors.ts";
+import { printBytes } from "../../proto/base/units.ts";
+
+const BYTES_MAX = 4 * 1_048_576;
+
+export function readBounded(path: string): Buffer {
+  return bounded(path, readStart(path));
+}
+
+export async function readInput(stdin: AsyncIterable<Buffer>): Promise<Buffer> {
+  const pieces: Buffer[] = [];
+  let length = 0;
+  for await (const piece of stdin) {
+    pieces.push(piece);
+    length += piece.length;
+    if (length > BYTES_MAX) break;
+  }
+  return bounded("stdin", Buffer.concat(pieces));
+}
+
+function bounded(name: string, content: Buffer): Buffer {
+  if (content.length <= BYTES_MAX) return content;
+  throw new SwarmError("ResourceExhausted", `${name} is larger than ${printBytes(BYTES_MAX)}`);
+}
+
+/** One byte more than may be, at most. */
+function readStart(path: string): Buffer {
+  let descriptor: number | undefined;
+  try {
+    descriptor = openSync(path, "r");
+    const room = Buffer.allocUnsafe(BYTES_MAX + 1);
+    let length = 0;
+    for (let read = 1; read > 0; length += read) read = readSync(descriptor, room, { offset: length });
+    return Buffer.from(room.subarray(0, length));
+  } catch (error) {
+    const [, code, reason = errorText(error)] = /^(E\w+): ([^,]+)/.exec(errorText(error)) ?? [];
+    throw new SwarmError(code === "ENOENT" ? "NotFound" : "InvalidArgument", `open ${path}: ${reason}`, {
+      cause: error,
+    });
+  } finally {
+    if (descriptor !== undefined) closeSync(descriptor);
+  }
+}

@@ -1,0 +1,34 @@
+// `stack deploy --build`: builds a stack's images on this node, and puts them on the others.
+
+import { SwarmError, errorText } from "../../../proto/base/errors.ts";
+import type { ServiceBuild } from "../../compose/stack/builds.ts";
+import { progressMode } from "../build/progress/display.ts";
+import { solve } from "../build/solve.ts";
+import { IMAGE } from "../build/values.ts";
+import { type Context, warn } from "../context.ts";
+import { pushToNodes } from "../image/to-nodes.ts";
+import type { Pinned } from "../service/pinned-image.ts";
+import type { Flags } from "./deploy-flags.ts";
+
+/** By their names. Services run exactly these, whatever a registry has by those names. */
+export async function buildImages(context: Context, builds: readonly ServiceBuild[], { quiet = false, plan = false }: Flags): Promise<ReadonlyMap<string, Pinned>> {
+  const { signal } = context;
+  const mode = progressMode(context, { quiet });
+  const local = await context.local();
+  if (!(await local.info({}, { signal })).isManager)
+    throw new SwarmError("FailedPrecondition", 'This node is not a swarm manager: deploy on one, or run "tsswarm swarm init"');
+  const built = new Map<string, Pinned>();
+  for (const { service, image: name, job } of builds) {
+    if (!quiet) warn(context, `Building ${name} for service ${service}`);
+    const { imageId } = await solve(context, job, { mode, output: IMAGE }).catch((error: unknown) => {
+      signal.throwIfAborted();
+      throw new SwarmError("FailedPrecondition", `service ${service}: ${errorText(error)}\nThe stack was not changed.`, { cause: error });
+    });
+    const { digest = "", architecture = "", os = "" } = (await local.inspectImage({ ref: imageId }, { signal })).image ?? {};
+    built.set(name, { imageDigest: digest, imagePlatforms: [{ architecture, os }] });
+  }
+  // A node that does not take one now fails no deploy: it asks the others when a task needs it.
+  const lenient = { ...context, exit: () => undefined };
+  for (const name of plan ? [] : built.keys()) await pushToNodes(lenient, name, { nodes: [], quiet });
+  return built;
+}

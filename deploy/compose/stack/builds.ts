@@ -1,0 +1,105 @@
+// The builds of a stack: one for each image that a service's `build` makes, after those that it takes as contexts.
+
+import { type BuildJob, isRemoteContext } from "../../../proto/model/build-job.ts";
+import { mapNamed, own, placeOf, refusal, within } from "../place.ts";
+import { type Reading, absolutePath } from "../reading.ts";
+import type { Build, Service } from "../types.ts";
+import { imageOf } from "./container.ts";
+import { contentOf } from "./files.ts";
+import { type Scope, ignore, isSaid } from "./scope.ts";
+
+export interface ServiceBuild {
+  readonly service: string;
+  /** As the service's spec has it. */
+  readonly image: string;
+  readonly job: BuildJob;
+}
+
+const OF_SERVICE = "service:";
+const NO_ATTESTATIONS = "images get no attestations";
+
+/** With nothing left to build. An image without a name gets the one that Compose gives. */
+export function asBuilt(key: string, service: Service, { stack }: Scope): Service {
+  if (service.build === undefined) return service;
+  return { ...service, build: undefined, image: isSaid(service.image) ? service.image : `${stack}-${key}`.toLowerCase() };
+}
+
+/** Throws SwarmError, which names the file and the line. */
+export function buildsOf(scope: Scope): readonly ServiceBuild[] {
+  const { services = {} } = scope.model;
+  const byImage = new Map<string, ServiceBuild>();
+  /** Undefined while those that it needs are looked at. */
+  const images = new Map<string, string | undefined>();
+  const visit = (key: string): string | undefined => {
+    const service = own(services, key);
+    if (service?.build === undefined || images.has(key)) return images.get(key);
+    images.set(key, undefined);
+    const { build, platform } = service;
+    const image = imageOf(key, asBuilt(key, service, scope));
+    const job = {
+      ...jobOf(build, scope),
+      tags: [image, ...(build.tags ?? [])],
+      platform: platform === undefined ? build.platforms : [platform],
+      contexts: contextsOf(build, scope, visit),
+    };
+    const same = byImage.get(image);
+    if (same === undefined) byImage.set(image, { service: key, image, job });
+    else if (JSON.stringify(same.job) !== JSON.stringify(job))
+      throw refusal(placeOf(service, "build"), `services ${same.service} and ${key} build ${image} differently: give each an image of its own`);
+    images.set(key, image);
+    return image;
+  };
+  for (const key of Object.keys(services)) visit(key);
+  return [...byImage.values()];
+}
+
+function contextsOf(build: Build, { reading }: Scope, imageBuiltFor: (key: string) => string | undefined): BuildJob["contexts"] {
+  return mapNamed(build.additional_contexts, (written) => {
+    if (!written.startsWith(OF_SERVICE)) return located(written, reading);
+    const image = imageBuiltFor(written.slice(OF_SERVICE.length));
+    if (image !== undefined) return `docker-image://${image}`;
+    throw refusal(placeOf(build, "additional_contexts"), `${written} must be a service with a build that does not need this one`);
+  });
+}
+
+function jobOf(build: Build, scope: Scope): Omit<BuildJob, "tags" | "contexts"> {
+  const { reading } = scope;
+  const { dockerfile = "", dockerfile_inline: dockerfileText } = build;
+  if (dockerfile !== "" && dockerfileText !== undefined)
+    throw refusal(placeOf(build, "dockerfile"), "a build has both dockerfile and dockerfile_inline: keep one");
+  ignore(scope, build, { provenance: NO_ATTESTATIONS, sbom: NO_ATTESTATIONS });
+  const context = located(build.context ?? ".", reading);
+  return {
+    context,
+    file: dockerfile === "" || isRemoteContext(context) ? dockerfile : absolutePath(dockerfile, { ...reading, folder: context }),
+    dockerfileText,
+    args: mapNamed(build.args, (value, name) => value ?? own(reading.env, name)),
+    labels: build.labels ?? {},
+    secrets: secretsOf(build, scope),
+    noCache: build.no_cache ?? false,
+    pull: build.pull,
+    target: build.target,
+    network: build.network,
+    shmSize: build.shm_size === undefined ? undefined : Number(build.shm_size),
+    ssh: build.ssh,
+    cacheFrom: build.cache_from,
+    cacheTo: build.cache_to,
+    addHost: build.extra_hosts,
+    ulimit: Object.entries(build.ulimits ?? {}).map(([name, limit]) => `${name}=${typeof limit === "number" ? limit : [limit.soft, limit.hard].join(":")}`),
+    allow: [...(build.entitlements ?? []), ...(build.privileged === true ? ["security.insecure"] : [])],
+  };
+}
+
+function secretsOf(build: Build, { model, reading }: Scope): BuildJob["secrets"] {
+  const read = (key: string): Uint8Array => {
+    const declared = own(model.secrets, key);
+    if (declared !== undefined && declared.external !== true) return contentOf(declared, reading);
+    throw refusal(undefined, "declare it under the top-level secrets, with a file or an environment variable");
+  };
+  const at = placeOf(build, "secrets");
+  return new Map(build.secrets?.map(({ source = "", target = source }) => [target, within(at, `build secret ${source}`, () => read(source))]));
+}
+
+function located(written: string, reading: Reading): string {
+  return isRemoteContext(written) ? written : absolutePath(written, reading);
+}
