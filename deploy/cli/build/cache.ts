@@ -56,7 +56,10 @@ export function cacheRow(record: CacheRecord, nowMs: number): Row {
 export async function pruneCache(context: Context, { all, filter, keepStorage }: CachePruning): Promise<number> {
   const engine = await context.engine();
   const query = { all, filters: filtersQuery(filter), "keep-storage": keepStorage };
-  const pruned = await engine.call<{ CachesDeleted: readonly string[] | null; SpaceReclaimed: number }>("POST /build/prune", { query });
+  const pruned = await engine.call<{ CachesDeleted: readonly string[] | null; SpaceReclaimed: number }>(
+    "POST /build/prune",
+    { query },
+  );
   const ids = pruned.CachesDeleted ?? [];
   if (ids.length > 0) print(context, `Deleted build cache objects:\n${ids.join("\n")}\n\n`);
   return pruned.SpaceReclaimed;

@@ -28,7 +28,8 @@ async function buildAndDeliver(context: Context, path: string, flags: BuildFlags
   const isImage = output.kind === "image";
   const tags = [...(flags.tag ?? []), ...(isImage ? output.tags : [])];
   const pushes = flags.push === true || (isImage && output.pushes);
-  if (!isImage && (pushes || iidfile !== "")) throw invalid("--push and --iidfile need an image, and this build makes none");
+  if (!isImage && (pushes || iidfile !== ""))
+    throw invalid("--push and --iidfile need an image, and this build makes none");
   if (pushes && tags.length === 0) throw invalid("tag is needed when pushing to registry");
   const job = { ...jobOf(flags, context.env), context: path, tags };
   for (const file of [iidfile, metadataFile]) if (file !== "") clearResultFile(file);

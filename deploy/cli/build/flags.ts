@@ -7,7 +7,16 @@ import { addAbsentFlags, collect } from "../options.ts";
 
 type Lists = "addHost" | "allow" | "buildArg" | "buildContext" | "cacheFrom" | "cacheTo" | "label" | "noCacheFilter";
 type MoreLists = "output" | "platform" | "secret" | "ssh" | "tag" | "ulimit";
-type Texts = "cgroupParent" | "file" | "iidfile" | "metadataFile" | "network" | "progress" | "provenance" | "sbom" | "target";
+type Texts =
+  | "cgroupParent"
+  | "file"
+  | "iidfile"
+  | "metadataFile"
+  | "network"
+  | "progress"
+  | "provenance"
+  | "sbom"
+  | "target";
 
 export type BuildFlags = Readonly<
   Partial<
@@ -29,7 +38,11 @@ export function addBuild(command: Command, context: Context): void {
     .option("--build-arg <list>", "Set build-time variables", collect)
     .option("--build-context <list>", "Additional build contexts (name=path, URL or docker-image://image)", collect)
     .option("--cache-from <list>", 'External cache sources ("user/app:cache")', collect)
-    .option("--cache-to <list>", 'Cache export destinations ("type=registry,ref=user/app:cache", "type=inline")', collect)
+    .option(
+      "--cache-to <list>",
+      'Cache export destinations ("type=registry,ref=user/app:cache", "type=inline")',
+      collect,
+    )
     .option("--cgroup-parent <string>", "Set the parent cgroup for the RUN instructions")
     .option("--check", "Check the Dockerfile, and run nothing")
     .option("-f, --file <string>", 'Name of the Dockerfile (default "PATH/Dockerfile"), or "-" to read from stdin')

@@ -31,13 +31,14 @@ export async function requestOf(context: Context, job: BuildJob, output: Output)
     ...prefixed("build-arg:", { ...(await proxies(context)), ...said({ SOURCE_DATE_EPOCH }), ...job.args }),
     ...prefixed("label:", job.labels),
   };
-  return SolveRequest.create({
+  return {
+    ...SolveRequest.create(),
     frontend: "dockerfile.v0",
     options,
     exporters: exportersOf(job, output),
     cache: { imports: cacheOptions(job.cacheFrom, "--cache-from"), exports: cacheOptions(job.cacheTo, "--cache-to") },
     entitlements: [...parted(job.allow), ...(job.network === "host" ? ["network.host"] : [])],
-  });
+  };
 }
 
 function exportersOf({ tags }: BuildJob, { kind }: Output): readonly TypedOption[] {

@@ -13,12 +13,19 @@ import { storedLogin } from "../registry/stored-login.ts";
 import type { Sources } from "./files/sources.ts";
 import { type Output, invalid } from "./values.ts";
 
-export function sessionHandlers(context: Context, sources: Sources, secrets: ReadonlyMap<string, Uint8Array>): readonly Handler[] {
+export function sessionHandlers(
+  context: Context,
+  sources: Sources,
+  secrets: ReadonlyMap<string, Uint8Array>,
+): readonly Handler[] {
   return [
     streaming(SESSION.readFolder, async (call) => {
       const [name = ""] = call.metadata("dir-name");
       const list = offered(sources.folders.get(name), `context ${name}`);
-      await sendFolder(call, list({ paths: call.metadata("followpaths"), excludes: call.metadata("exclude-patterns") }));
+      await sendFolder(
+        call,
+        list({ paths: call.metadata("followpaths"), excludes: call.metadata("exclude-patterns") }),
+      );
     }),
     streaming(SESSION.readArchive, async (call) => {
       for await (const data of offered(sources.archive, "an archive")) {
@@ -37,7 +44,8 @@ export function sessionHandlers(context: Context, sources: Sources, secrets: Rea
 export function outputHandlers(context: Context, output: Output): readonly Handler[] {
   if (output.kind !== "archive" && output.kind !== "folder") return [];
   const { kind, path } = output;
-  if (path === "" && context.stdout.isTTY === true) throw invalid("refusing to write an archive to a terminal: add dest=PATH or redirect");
+  if (path === "" && context.stdout.isTTY === true)
+    throw invalid("refusing to write an archive to a terminal: add dest=PATH or redirect");
   const handler = streaming(SESSION.writeArchive, async (call) => {
     if (kind === "archive") return saveArchive(context, { path, doing: "write the output" }, bytesOf(call));
     const { unpack } = await import("../container/copy/unpack.ts");
@@ -53,7 +61,9 @@ export function offered<T>(value: T | undefined, what: string): T {
 }
 
 /** Rejects where the call was broken off, so that a part is never taken for the whole. */
-export async function* bytesOf(call: AsyncIterable<Chunk> & { readonly signal: AbortSignal }): AsyncGenerator<Uint8Array> {
+export async function* bytesOf(
+  call: AsyncIterable<Chunk> & { readonly signal: AbortSignal },
+): AsyncGenerator<Uint8Array> {
   for await (const { data } of call) yield data;
   call.signal.throwIfAborted();
 }

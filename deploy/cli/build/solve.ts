@@ -29,7 +29,11 @@ export interface Built {
 }
 
 /** Shows progress, and of a failure all but the sentence that it rejects with. */
-export async function solve(context: Context, job: BuildJob, { mode, output }: { readonly mode: Mode; readonly output: Output }): Promise<Built> {
+export async function solve(
+  context: Context,
+  job: BuildJob,
+  { mode, output }: { readonly mode: Mode; readonly output: Output },
+): Promise<Built> {
   using held = new DisposableStack();
   const request = await requestOf(context, job, output);
   const sources = await openSources(context, job);
@@ -41,11 +45,15 @@ export async function solve(context: Context, job: BuildJob, { mode, output }: {
   ];
   const engine = await context.engine();
   const id = newId(systemRandom);
-  const session = await engine.hijack("POST /session", {}, {
-    Upgrade: "h2c",
-    "X-Docker-Expose-Session-Uuid": id,
-    "X-Docker-Expose-Session-Sharedkey": sources.sharedKey,
-  });
+  const session = await engine.hijack(
+    "POST /session",
+    {},
+    {
+      Upgrade: "h2c",
+      "X-Docker-Expose-Session-Uuid": id,
+      "X-Docker-Expose-Session-Sharedkey": sources.sharedKey,
+    },
+  );
   held.defer(() => session.destroy());
   void serveGrpc(session, handlers);
   const client = new GrpcClient(await engine.hijack("POST /grpc", {}, { Upgrade: "h2c" }));
@@ -54,7 +62,12 @@ export async function solve(context: Context, job: BuildJob, { mode, output }: {
   return follow(client, { ...request, options, ref: id, session: id }, new Display(context, mode), context.signal);
 }
 
-async function follow(client: GrpcClient, request: SolveRequest, display: Display, signal: AbortSignal): Promise<Built> {
+async function follow(
+  client: GrpcClient,
+  request: SolveRequest,
+  display: Display,
+  signal: AbortSignal,
+): Promise<Built> {
   const watch = async (): Promise<void> => {
     for await (const news of client.stream(CONTROL.status, { name: request.ref }, { signal })) await display.show(news);
   };

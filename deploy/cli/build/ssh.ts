@@ -19,12 +19,17 @@ import { invalid, parted } from "./values.ts";
 const HOLD_KEYS = 'ssh-add -q "$@" </dev/null && echo "$SSH_AUTH_SOCK" && read _; kill "$SSH_AGENT_PID"';
 
 /** `given`: "ID", "ID=SOCKET" or "ID=KEY,KEY" each. */
-export async function sshHandlers(context: Context, given: readonly string[], held: DisposableStack): Promise<readonly Handler[]> {
+export async function sshHandlers(
+  context: Context,
+  given: readonly string[],
+  held: DisposableStack,
+): Promise<readonly Handler[]> {
   const sockets = new Map<string, string>();
   for (const [id, written] of Object.entries(labelsOf(given))) {
     const paths = parted([written || (context.env["SSH_AUTH_SOCK"] ?? "")]).map((path) => resolve(path));
     const [first] = paths;
-    if (first === undefined) throw invalid(`invalid empty ssh agent socket: make sure SSH_AUTH_SOCK is set, or write --ssh ${id}=KEYFILE`);
+    if (first === undefined)
+      throw invalid(`invalid empty ssh agent socket: make sure SSH_AUTH_SOCK is set, or write --ssh ${id}=KEYFILE`);
     const found = statSync(first, { throwIfNoEntry: false });
     if (found === undefined) throw invalid(`--ssh ${id}: ${first} does not exist`);
     sockets.set(id, found.isSocket() && paths.length === 1 ? first : await agentWith(context, paths, held));
@@ -47,7 +52,9 @@ export async function sshHandlers(context: Context, given: readonly string[], he
 async function agentWith({ env, signal }: Context, keys: readonly string[], held: DisposableStack): Promise<string> {
   const child = spawn("ssh-agent", ["sh", "-c", HOLD_KEYS, "sh", ...keys], { env });
   await once(child, "spawn").catch(() => {
-    throw invalid("--ssh with key files needs ssh-agent (package openssh-client): install it, or name an agent's socket");
+    throw invalid(
+      "--ssh with key files needs ssh-agent (package openssh-client): install it, or name an agent's socket",
+    );
   });
   held.defer(() => child.stdin.destroy());
   const complaint = text(child.stderr);

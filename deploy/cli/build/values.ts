@@ -19,10 +19,14 @@ export function invalid(message: string): SwarmError {
 }
 
 /** Messages name keys alone: a value may be a secret that was typed in the wrong place. */
-function attributesOf(text: string, { flag, keys }: { readonly flag: string; readonly keys?: readonly string[] }): Record<string, string> {
+function attributesOf(
+  text: string,
+  { flag, keys }: { readonly flag: string; readonly keys?: readonly string[] },
+): Record<string, string> {
   const pairs = csvFields(text).map(({ key, value }) => {
     if (value === undefined) throw invalid(`invalid ${flag}: each of its fields must be a key=value pair`);
-    if (keys?.includes(key) === false) throw invalid(`unexpected key '${key}' in ${flag}: there are ${keys.join(", ")}`);
+    if (keys?.includes(key) === false)
+      throw invalid(`unexpected key '${key}' in ${flag}: there are ${keys.join(", ")}`);
     return [key, value] as const;
   });
   return Object.fromEntries(pairs);
@@ -52,10 +56,16 @@ export function cacheOptions(given: readonly string[] | undefined, flag: string)
 
 export function outputOf([text, ...more]: readonly string[] = []): Output {
   if (text === undefined) return IMAGE;
-  if (more.length > 0) throw invalid("--output can be given once: build again for another, which the cache makes quick");
+  if (more.length > 0)
+    throw invalid("--output can be given once: build again for another, which the cache makes quick");
   const keys = ["type", "dest", "name", "push", "rewrite-timestamp"];
   const short: Record<string, string> = { type: text === "-" ? "tar" : "local", dest: text };
-  const { type = "", dest = "", name = "", push } = /(?:^|,)type=/.test(text) ? attributesOf(text, { flag: "--output", keys }) : short;
+  const {
+    type = "",
+    dest = "",
+    name = "",
+    push,
+  } = /(?:^|,)type=/.test(text) ? attributesOf(text, { flag: "--output", keys }) : short;
   if (type === "cacheonly") return { kind: "cache" };
   if (type === "tar") return { kind: "archive", path: dest === "-" ? "" : dest };
   if (type === "local") {
@@ -63,7 +73,9 @@ export function outputOf([text, ...more]: readonly string[] = []): Output {
     return { kind: "folder", path: dest };
   }
   if (!["image", "docker", "registry"].includes(type) || dest !== "")
-    throw invalid(`--output ${text} is not supported: there are local, tar, image, registry and cacheonly; \`tsswarm save\` writes an image to a file`);
+    throw invalid(
+      `--output ${text} is not supported: there are local, tar, image, registry and cacheonly; \`tsswarm save\` writes an image to a file`,
+    );
   return { kind: "image", tags: parted([name]), pushes: type === "registry" || push === "true" };
 }
 

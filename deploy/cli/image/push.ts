@@ -32,11 +32,11 @@ export function addPush(command: Command, context: Context): void {
 }
 
 export async function pushImage(context: Context, text: string, options: TransferOptions): Promise<void> {
-      const name = namedImage(context, text, options);
-      if (name.digest !== undefined) throw new SwarmError("InvalidArgument", "cannot push a digest reference");
-      const { allTags = false, platform, quiet = false } = options;
-      await mustBeFor(context, platform, [text]);
-      const login = await storedLogin(context, name.domain);
-      const steps = (await context.local()).pushImage({ reference: text, login, allTags }, { signal: context.signal });
-      await showTransfer(context, steps, { isQuiet: quiet, name: quiet ? name : undefined });
+  const name = namedImage(context, text, options);
+  if (name.digest !== undefined) throw new SwarmError("InvalidArgument", "cannot push a digest reference");
+  const { allTags = false, platform, quiet = false } = options;
+  await mustBeFor(context, platform, [text]);
+  const login = await storedLogin(context, name.domain);
+  const steps = (await context.local()).pushImage({ reference: text, login, allTags }, { signal: context.signal });
+  await showTransfer(context, steps, { isQuiet: quiet, name: quiet ? name : undefined });
 }

@@ -11,20 +11,35 @@ import type { Pinned } from "../service/pinned-image.ts";
 import type { Flags } from "./deploy-flags.ts";
 
 /** By their names. Services run exactly these, whatever a registry has by those names. */
-export async function buildImages(context: Context, builds: readonly ServiceBuild[], { quiet = false, plan = false }: Flags): Promise<ReadonlyMap<string, Pinned>> {
+export async function buildImages(
+  context: Context,
+  builds: readonly ServiceBuild[],
+  { quiet = false, plan = false }: Flags,
+): Promise<ReadonlyMap<string, Pinned>> {
   const { signal } = context;
   const mode = progressMode(context, { quiet });
   const local = await context.local();
   if (!(await local.info({}, { signal })).isManager)
-    throw new SwarmError("FailedPrecondition", 'This node is not a swarm manager: deploy on one, or run "tsswarm swarm init"');
+    throw new SwarmError(
+      "FailedPrecondition",
+      'This node is not a swarm manager: deploy on one, or run "tsswarm swarm init"',
+    );
   const built = new Map<string, Pinned>();
   for (const { service, image: name, job } of builds) {
     if (!quiet) warn(context, `Building ${name} for service ${service}`);
     const { imageId } = await solve(context, job, { mode, output: IMAGE }).catch((error: unknown) => {
       signal.throwIfAborted();
-      throw new SwarmError("FailedPrecondition", `service ${service}: ${errorText(error)}\nThe stack was not changed.`, { cause: error });
+      throw new SwarmError(
+        "FailedPrecondition",
+        `service ${service}: ${errorText(error)}\nThe stack was not changed.`,
+        { cause: error },
+      );
     });
-    const { digest = "", architecture = "", os = "" } = (await local.inspectImage({ ref: imageId }, { signal })).image ?? {};
+    const {
+      digest = "",
+      architecture = "",
+      os = "",
+    } = (await local.inspectImage({ ref: imageId }, { signal })).image ?? {};
     built.set(name, { imageDigest: digest, imagePlatforms: [{ architecture, os }] });
   }
   // A node that does not take one now fails no deploy: it asks the others when a task needs it.

@@ -37,12 +37,16 @@ export async function showDifferences(context: Context, name: string, flags: Fla
 }
 
 async function plan(context: Context, name: string, flags: Flags): Promise<readonly PlannedStep[]> {
-  return send(context, await prepare(context, name, { ...flags, plan: true }), { prune: flags.prune === true, dryRun: true });
+  return send(context, await prepare(context, name, { ...flags, plan: true }), {
+    prune: flags.prune === true,
+    dryRun: true,
+  });
 }
 
 async function prepare(context: Context, name: string, flags: Flags): Promise<StackSpec> {
   const { spec, builds } = await readStack(context, name, flags);
-  const built = builds.length === 0 ? undefined : await (await import("./build.ts")).buildImages(context, builds, flags);
+  const built =
+    builds.length === 0 ? undefined : await (await import("./build.ts")).buildImages(context, builds, flags);
   return withDigests(context, spec, flags.resolveImage, built);
 }
 

@@ -15,4 +15,3 @@ export function diskFiles(stdin?: Buffer): Files {
   };
   return { bytes, text: (path) => linesOf(asUtf8(bytes(path)), path === "-" ? "stdin" : path).join("\n") };
 }
-

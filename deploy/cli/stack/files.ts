@@ -45,7 +45,11 @@ export async function readProject(context: Context, options: FileOptions, name?:
 }
 
 /** Prints what cannot be honoured. Throws SwarmError, which names the file and the line. */
-export async function readStack(context: Context, name: string, options: FileOptions & { readonly build?: boolean }): Promise<{ readonly spec: StackSpec; readonly builds: readonly ServiceBuild[] }> {
+export async function readStack(
+  context: Context,
+  name: string,
+  options: FileOptions & { readonly build?: boolean },
+): Promise<{ readonly spec: StackSpec; readonly builds: readonly ServiceBuild[] }> {
   keepOutOfCoreFiles();
   const project = await readProject(context, options, name);
   // First: a variable that is not set is often why the rest fails.

@@ -10,10 +10,16 @@ import { servicesOf } from "./lists.ts";
 const LOOKUPS_AT_ONCE = 8;
 
 /** A service whose image is not looked up, or not found, keeps the digest that it has for that name: a registry that is down restarts nothing. */
-export async function withDigests(context: Context, stack: StackSpec, mode: string, built: ReadonlyMap<string, Pinned> = new Map()): Promise<StackSpec> {
+export async function withDigests(
+  context: Context,
+  stack: StackSpec,
+  mode: string,
+  built: ReadonlyMap<string, Pinned> = new Map(),
+): Promise<StackSpec> {
   const deployed = mode === "changed" ? await servicesOf(context, stack.name) : [];
   const before = new Map(deployed.map(({ service }) => [service?.spec?.name, imageOf({ spec: service?.spec })]));
-  const isAsked = (service: StackService): boolean => mode !== "never" && !built.has(imageOf(service)) && before.get(service.spec?.name) !== imageOf(service);
+  const isAsked = (service: StackService): boolean =>
+    mode !== "never" && !built.has(imageOf(service)) && before.get(service.spec?.name) !== imageOf(service);
   const images = new Set(stack.services.filter(isAsked).map(imageOf)).values();
   const found = new Map<string, Pinned>();
   const lookUp = async (): Promise<void> => {

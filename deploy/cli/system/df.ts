@@ -151,7 +151,8 @@ function detailed(usage: Usage, now: number, isJson: boolean): string {
     Size: printDecimalBytes(sizeBytes, 4),
   }));
   const cache = usage.cache.map((record) => cacheRow(record, now));
-  if (isJson) return `${JSON.stringify({ Images: images, Containers: containers, Volumes: volumes, BuildCache: cache })}\n`;
+  if (isJson)
+    return `${JSON.stringify({ Images: images, Containers: containers, Volumes: volumes, BuildCache: cache })}\n`;
   const list = (rows: readonly Row[], columns: Columns): string => formatList({ rows, columns, id: "ID" }, {});
   return [
     `Images space usage:\n\n${list(images, IMAGES)}`,

@@ -51,5 +51,8 @@ async function prune(context: Context, options: PruneOptions): Promise<void> {
   const volumeBytes = volumes ? await removeUnusedVolumes(context, filters) : 0;
   const imageBytes = await pruneImages(context, { ...filters, all });
   const cacheBytes = takesCache ? await pruneCache(context, { ...filters, all }) : 0;
-  print(context, `Total reclaimed space: ${printDecimalBytes(containerBytes + volumeBytes + imageBytes + cacheBytes, 4)}`);
+  print(
+    context,
+    `Total reclaimed space: ${printDecimalBytes(containerBytes + volumeBytes + imageBytes + cacheBytes, 4)}`,
+  );
 }

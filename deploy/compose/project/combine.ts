@@ -83,5 +83,7 @@ function included(entry: Include, how: Combining): Model {
     ...how,
     reading: { ...reading, folder, env },
   });
-  return { services, networks, volumes, secrets, configs };
+  const atHome = (each: Service): Service =>
+    each.build === undefined ? each : { ...each, build: { context: folder, ...each.build } };
+  return { services: mapNamed(services, atHome), networks, volumes, secrets, configs };
 }

@@ -14,7 +14,9 @@ function place(written: string, reading: Reading): string {
 
 /** "ID" or "ID=PATH" each. */
 function ssh(field: Field): readonly string[] {
-  return Object.entries(labels(field)).map(([id, path]) => (path === "" ? id : `${id}=${absolutePath(path, field.reading)}`));
+  return Object.entries(labels(field)).map(([id, path]) =>
+    path === "" ? id : `${id}=${absolutePath(path, field.reading)}`,
+  );
 }
 
 export const build: Reader<Build> = shortFor(

@@ -20,18 +20,7 @@ import {
   placed,
   wrong,
 } from "./field.ts";
-import {
-  fileMode,
-  flag,
-  integer,
-  listed,
-  number,
-  oneOf,
-  options,
-  passedOver,
-  text,
-  texts,
-} from "./values.ts";
+import { fileMode, flag, integer, listed, number, oneOf, options, passedOver, text, texts } from "./values.ts";
 
 /** A mapping, or a text that stands for one of its keys. */
 export function shortFor<T>(key: string, read: Reader<T>): Reader<T> {

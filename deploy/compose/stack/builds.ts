@@ -21,7 +21,11 @@ const NO_ATTESTATIONS = "images get no attestations";
 /** With nothing left to build. An image without a name gets the one that Compose gives. */
 export function asBuilt(key: string, service: Service, { stack }: Scope): Service {
   if (service.build === undefined) return service;
-  return { ...service, build: undefined, image: isSaid(service.image) ? service.image : `${stack}-${key}`.toLowerCase() };
+  return {
+    ...service,
+    build: undefined,
+    image: isSaid(service.image) ? service.image : `${stack}-${key}`.toLowerCase(),
+  };
 }
 
 /** Throws SwarmError, which names the file and the line. */
@@ -45,7 +49,10 @@ export function buildsOf(scope: Scope): readonly ServiceBuild[] {
     const same = byImage.get(image);
     if (same === undefined) byImage.set(image, { service: key, image, job });
     else if (JSON.stringify(same.job) !== JSON.stringify(job))
-      throw refusal(placeOf(service, "build"), `services ${same.service} and ${key} build ${image} differently: give each an image of its own`);
+      throw refusal(
+        placeOf(service, "build"),
+        `services ${same.service} and ${key} build ${image} differently: give each an image of its own`,
+      );
     images.set(key, image);
     return image;
   };
@@ -53,12 +60,19 @@ export function buildsOf(scope: Scope): readonly ServiceBuild[] {
   return [...byImage.values()];
 }
 
-function contextsOf(build: Build, { reading }: Scope, imageBuiltFor: (key: string) => string | undefined): BuildJob["contexts"] {
+function contextsOf(
+  build: Build,
+  { reading }: Scope,
+  imageBuiltFor: (key: string) => string | undefined,
+): BuildJob["contexts"] {
   return mapNamed(build.additional_contexts, (written) => {
     if (!written.startsWith(OF_SERVICE)) return located(written, reading);
     const image = imageBuiltFor(written.slice(OF_SERVICE.length));
     if (image !== undefined) return `docker-image://${image}`;
-    throw refusal(placeOf(build, "additional_contexts"), `${written} must be a service with a build that does not need this one`);
+    throw refusal(
+      placeOf(build, "additional_contexts"),
+      `${written} must be a service with a build that does not need this one`,
+    );
   });
 }
 
@@ -71,7 +85,10 @@ function jobOf(build: Build, scope: Scope): Omit<BuildJob, "tags" | "contexts"> 
   const context = located(build.context ?? ".", reading);
   return {
     context,
-    file: dockerfile === "" || isRemoteContext(context) ? dockerfile : absolutePath(dockerfile, { ...reading, folder: context }),
+    file:
+      dockerfile === "" || isRemoteContext(context)
+        ? dockerfile
+        : absolutePath(dockerfile, { ...reading, folder: context }),
     dockerfileText,
     args: mapNamed(build.args, (value, name) => value ?? own(reading.env, name)),
     labels: build.labels ?? {},
@@ -85,7 +102,9 @@ function jobOf(build: Build, scope: Scope): Omit<BuildJob, "tags" | "contexts"> 
     cacheFrom: build.cache_from,
     cacheTo: build.cache_to,
     addHost: build.extra_hosts,
-    ulimit: Object.entries(build.ulimits ?? {}).map(([name, limit]) => `${name}=${typeof limit === "number" ? limit : [limit.soft, limit.hard].join(":")}`),
+    ulimit: Object.entries(build.ulimits ?? {}).map(
+      ([name, limit]) => `${name}=${typeof limit === "number" ? limit : [limit.soft, limit.hard].join(":")}`,
+    ),
     allow: [...(build.entitlements ?? []), ...(build.privileged === true ? ["security.insecure"] : [])],
   };
 }
@@ -97,7 +116,12 @@ function secretsOf(build: Build, { model, reading }: Scope): BuildJob["secrets"]
     throw refusal(undefined, "declare it under the top-level secrets, with a file or an environment variable");
   };
   const at = placeOf(build, "secrets");
-  return new Map(build.secrets?.map(({ source = "", target = source }) => [target, within(at, `build secret ${source}`, () => read(source))]));
+  return new Map(
+    build.secrets?.map(({ source = "", target = source }) => [
+      target,
+      within(at, `build secret ${source}`, () => read(source)),
+    ]),
+  );
 }
 
 function located(written: string, reading: Reading): string {

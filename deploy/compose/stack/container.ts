@@ -53,7 +53,11 @@ export function containerOf(key: string, service: Service, scope: Scope): Contai
 export function imageOf(key: string, service: Service): string {
   const { image = "" } = service;
   return within(placeOf(service, "image"), `invalid image reference for service ${key}`, () => {
-    if (image === "") throw refusal(undefined, `no image specified${service.build === undefined ? "" : ": name one, or deploy with --build"}`);
+    if (image === "")
+      throw refusal(
+        undefined,
+        `no image specified${service.build === undefined ? "" : ": name one, or deploy with --build"}`,
+      );
     return familiarReference(parseImageReference(image));
   });
 }

@@ -27,11 +27,15 @@ export function stackFiles(kind: Kind, scope: Scope): readonly StackFile[] {
 /** Such a secret stays on the machine that builds. */
 function isForBuildsAlone(key: string, { model }: Scope): boolean {
   const services = Object.values(model.services ?? {});
-  const usesIt = ({ secrets = [] }: Pick<Service, "secrets"> = {}): boolean => secrets.some(({ source }) => source === key);
+  const usesIt = ({ secrets = [] }: Pick<Service, "secrets"> = {}): boolean =>
+    secrets.some(({ source }) => source === key);
   return services.some(({ build }) => usesIt(build)) && !services.some(usesIt);
 }
 
-export function contentOf({ file, environment, content, driver }: FileObject, { env, files, folder }: Reading): Uint8Array {
+export function contentOf(
+  { file, environment, content, driver }: FileObject,
+  { env, files, folder }: Reading,
+): Uint8Array {
   if (isSaid(driver)) throw refusal(undefined, "drivers are not supported: give a file, or make it external");
   if (file === folder || [file, environment, content].filter((each) => each !== undefined).length !== 1)
     throw refusal(undefined, "it needs exactly one of file, environment, external and, for a config, content");

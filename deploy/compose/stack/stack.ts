@@ -32,7 +32,10 @@ export function stackOf(
   const awaited = awaitedServices(model);
   const waits = dependencies(scope);
   const services = sortedBy(Object.entries(model.services ?? {}), ([key]) => key).map(([key, service]) => ({
-    spec: serviceSpec({ key, service: build ? asBuilt(key, service, scope) : service, isAwaited: awaited.has(key) }, scope),
+    spec: serviceSpec(
+      { key, service: build ? asBuilt(key, service, scope) : service, isAwaited: awaited.has(key) },
+      scope,
+    ),
     dependsOn: waits.get(key),
     preDeploy: service["x-pre-deploy"],
   }));

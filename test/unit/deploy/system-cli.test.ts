@@ -49,7 +49,11 @@ const times = { CreatedAt: "1970-01-01T00:00:00Z", LastUsedAt: "1970-01-01T01:55
 const BuildCache = [false, true].map((Shared) => ({ ...step, ...times, Shared }));
 
 const df = (...words: readonly string[]): Promise<Ran> =>
-  runCommand(["system", "df", ...words], { local: { diskUsage: () => Readable.from(parts) }, engine: () => ({ BuildCache }), now: 7_200_000 });
+  runCommand(["system", "df", ...words], {
+    local: { diskUsage: () => Readable.from(parts) },
+    engine: () => ({ BuildCache }),
+    now: 7_200_000,
+  });
 
 test("what the disk holds, in sum and in detail", async () => {
   assert.equal(

@@ -58,20 +58,27 @@ export async function openSources(context: Context, job: BuildJob): Promise<Sour
 }
 
 function hashOf(path: string): string {
-  return createHash("sha256").update(existsSync(path) ? realpathSync(path) : resolve(path)).digest("hex");
+  return createHash("sha256")
+    .update(existsSync(path) ? realpathSync(path) : resolve(path))
+    .digest("hex");
 }
 
 function localFolder(path: string): Folder {
   const found = statSync(path, { throwIfNoEntry: false });
   if (found?.isDirectory() === true) return folderAt(realpathSync(path));
-  const why = found === undefined ? "not found" : 'is not a directory: name a Dockerfile with -f, and give an archive as "- < FILE"';
+  const why =
+    found === undefined
+      ? "not found"
+      : 'is not a directory: name a Dockerfile with -f, and give an archive as "- < FILE"';
   throw invalid(`unable to prepare context: path ${JSON.stringify(path)} ${why}`);
 }
 
 function usualDockerfile(folder: string): string {
   const found = ["Dockerfile", "dockerfile"].map((name) => join(folder, name)).find((path) => existsSync(path));
   if (found !== undefined) return found;
-  throw invalid(`failed to read dockerfile: open ${join(folder, "Dockerfile")}: no such file or directory (-f names another)`);
+  throw invalid(
+    `failed to read dockerfile: open ${join(folder, "Dockerfile")}: no such file or directory (-f names another)`,
+  );
 }
 
 /** Read here and at once, for it may be a pipe, or a link that leads out of its folder. */
@@ -83,10 +90,16 @@ function withIgnoreFile(path: string): Files {
 function inMemory(files: Files): Folder {
   // The daemon may keep a file whose size and time it knows.
   const mtimeNs = `${Date.now()}000000`;
-  return () => files.map(([path, bytes]) => ({ stat: Stat.create({ path, mode: 0o644, sizeBytes: bytes.length, mtimeNs }), read: () => [bytes] }));
+  return () =>
+    files.map(([path, bytes]) => ({
+      stat: Stat.create({ path, mode: 0o644, sizeBytes: bytes.length, mtimeNs }),
+      read: () => [bytes],
+    }));
 }
 
-async function sniffed(input: AsyncIterable<Buffer>): Promise<{ readonly isArchive: boolean; readonly pieces: AsyncIterable<Buffer> }> {
+async function sniffed(
+  input: AsyncIterable<Buffer>,
+): Promise<{ readonly isArchive: boolean; readonly pieces: AsyncIterable<Buffer> }> {
   const rest = input[Symbol.asyncIterator]();
   let head = Buffer.alloc(0);
   while (head.length < TAR_HEADER_BYTES) {

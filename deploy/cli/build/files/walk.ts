@@ -4,12 +4,12 @@ import * as fs from "node:fs";
 import { diskErrorCode } from "../../../../proto/base/disk.ts";
 import { errorText } from "../../../../proto/base/errors.ts";
 import { goMode } from "../../../../proto/buildkit/file-mode.ts";
-import type { FolderEntry } from "../../../../proto/buildkit/send-folder.ts";
+import type { OfferedEntry } from "../../../../proto/buildkit/send-folder.ts";
 import { type Ignore, compileIgnore } from "../../../../proto/model/dockerignore.ts";
 import { invalid } from "../values.ts";
 import { type Wanted, wantedIn } from "./wanted.ts";
 
-export type Folder = (selection: Readonly<Record<"paths" | "excludes", readonly string[]>>) => Iterable<FolderEntry>;
+export type Folder = (selection: Readonly<Record<"paths" | "excludes", readonly string[]>>) => Iterable<OfferedEntry>;
 
 const PIECE_BYTES = 256 * 1024;
 
@@ -19,7 +19,7 @@ interface Walk {
   /** The first path of each file that has several. */
   readonly linked: Map<string, string>;
   /** Ignored folders on the way, which are listed once an exception lets something in them through. */
-  readonly pending: FolderEntry[];
+  readonly pending: OfferedEntry[];
 }
 
 export function folderAt(root: string): Folder {
@@ -29,7 +29,7 @@ export function folderAt(root: string): Folder {
   };
 }
 
-function* below(walk: Walk, prefix: string, wanted: Wanted): Generator<FolderEntry> {
+function* below(walk: Walk, prefix: string, wanted: Wanted): Generator<OfferedEntry> {
   const { root, ignore, pending } = walk;
   for (const name of (wanted.isWhole ? namesIn(walk, prefix) : [...wanted.inside.keys()]).sort()) {
     const path = prefix + name;
@@ -40,7 +40,8 @@ function* below(walk: Walk, prefix: string, wanted: Wanted): Generator<FolderEnt
     if (stat === undefined || stat.isSocket() || (isIgnored && !stat.isDirectory())) continue;
     pending.push(entryOf(walk, path, stat));
     if (!isIgnored) yield* pending.splice(0);
-    if (stat.isDirectory()) yield* below(walk, `${path}/`, wanted.isWhole ? wanted : (wanted.inside.get(name) ?? wanted));
+    if (stat.isDirectory())
+      yield* below(walk, `${path}/`, wanted.isWhole ? wanted : (wanted.inside.get(name) ?? wanted));
     pending.pop();
   }
 }
@@ -54,7 +55,7 @@ function namesIn({ root, ignore }: Walk, prefix: string): string[] {
   }
 }
 
-function entryOf({ root, linked }: Walk, path: string, found: fs.BigIntStats): FolderEntry {
+function entryOf({ root, linked }: Walk, path: string, found: fs.BigIntStats): OfferedEntry {
   const file = `${root}/${path}`;
   let linkPath = found.isSymbolicLink() ? fs.readlinkSync(file) : "";
   if (found.isFile() && found.nlink > 1n) {
@@ -63,7 +64,14 @@ function entryOf({ root, linked }: Walk, path: string, found: fs.BigIntStats): F
     if (linkPath === "") linked.set(inode, path);
   }
   const sizeBytes = found.isFile() ? Number(found.size) : 0;
-  const stat = { path, mode: goMode(Number(found.mode)), sizeBytes, mtimeNs: String(found.mtimeNs), linkPath, xattrs: {} };
+  const stat = {
+    path,
+    mode: goMode(Number(found.mode)),
+    sizeBytes,
+    mtimeNs: String(found.mtimeNs),
+    linkPath,
+    xattrs: {},
+  };
   return { stat, read: () => contentOf(file, sizeBytes) };
 }
 
@@ -72,7 +80,7 @@ function* contentOf(file: string, sizeBytes: number): Generator<Uint8Array> {
   let descriptor: number | undefined;
   try {
     descriptor = fs.openSync(file, fs.constants.O_RDONLY | fs.constants.O_NOFOLLOW | fs.constants.O_NONBLOCK);
-    for (let left = sizeBytes; left > 0; ) {
+    for (let left = sizeBytes; left > 0;) {
       const piece = Buffer.allocUnsafe(Math.min(left, PIECE_BYTES));
       const length = fs.readSync(descriptor, piece);
       if (length === 0) throw invalid("it became shorter during the build");

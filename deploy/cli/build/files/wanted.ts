@@ -37,7 +37,9 @@ export function wantedIn(root: string, patterns: readonly string[], ignore: Igno
     if (!stat.isSymbolicLink()) return place;
     if (links.left-- === 0) return undefined;
     const target = readlinkSync(join(root, path));
-    return target.split("/").reduce<Place | undefined>((at, step) => at && enter(at, step, links), target.startsWith("/") ? top : from);
+    return target
+      .split("/")
+      .reduce<Place | undefined>((at, step) => at && enter(at, step, links), target.startsWith("/") ? top : from);
   };
   const namesIn = (place: Place, pattern: string): readonly string[] => {
     if (!hasWildcards(pattern)) return [pattern, pattern.replaceAll(/\\(.)/gs, "$1")];
@@ -48,7 +50,9 @@ export function wantedIn(root: string, patterns: readonly string[], ignore: Igno
     let places = [top];
     for (const step of pattern.split("/")) {
       if (step.includes("**")) break;
-      places = [...new Set(places.flatMap((place) => namesIn(place, step).flatMap((name) => enter(place, name) ?? [])))];
+      places = [
+        ...new Set(places.flatMap((place) => namesIn(place, step).flatMap((name) => enter(place, name) ?? []))),
+      ];
     }
     for (const place of places) place.isWhole = true;
   }

@@ -17,8 +17,12 @@ export type Mode = (typeof MODES)[number];
 
 type Surroundings = Pick<Context, "env" | "stderr" | "now">;
 
-export function progressMode({ env, stderr }: Surroundings, { progress = "auto", quiet = false }: { readonly progress?: string; readonly quiet?: boolean }): Mode {
-  if (quiet && progress !== "auto" && progress !== "quiet") throw invalid(`progress=${progress} and quiet cannot be used together`);
+export function progressMode(
+  { env, stderr }: Surroundings,
+  { progress = "auto", quiet = false }: { readonly progress?: string; readonly quiet?: boolean },
+): Mode {
+  if (quiet && progress !== "auto" && progress !== "quiet")
+    throw invalid(`progress=${progress} and quiet cannot be used together`);
   if (quiet) return "quiet";
   const asked = progress === "auto" ? (env["BUILDKIT_PROGRESS"] ?? "") : progress;
   if (asked === "" || asked === "auto") return stderr.isTTY === true && env["TERM"] !== "dumb" ? "tty" : "plain";
@@ -55,7 +59,10 @@ export class Display {
       this.#steps.set(vertex.digest, step);
     }
     this.#warnings.push(...warnings);
-    const ids = new Set([...vertexes.map(({ digest }) => digest), ...[...statuses, ...logs, ...warnings].map(({ vertex }) => vertex)]);
+    const ids = new Set([
+      ...vertexes.map(({ digest }) => digest),
+      ...[...statuses, ...logs, ...warnings].map(({ vertex }) => vertex),
+    ]);
     let text = "";
     for (const step of [...ids].flatMap((id) => this.#steps.get(id) ?? [])) {
       const isOwn = ({ vertex }: { readonly vertex: string }): boolean => vertex === step.vertex.digest;

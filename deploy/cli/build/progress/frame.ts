@@ -38,7 +38,11 @@ function rowsOf({ state: style, vertex, statuses, lastLines }: Step, nowMs: numb
   const logs = style === "RUNNING" ? lastLines.slice(-LOG_ROWS) : [];
   return [
     { text: mark + vertex.name, time: timeTaken(vertex, nowMs), style },
-    ...Array.from(statuses.values(), (status) => ({ text: `=> ${statusText(status)}`, time: timeTaken(status, nowMs), style })),
+    ...Array.from(statuses.values(), (status) => ({
+      text: `=> ${statusText(status)}`,
+      time: timeTaken(status, nowMs),
+      style,
+    })),
     ...logs.map(({ text }): Row => ({ text: `=> # ${text}`, time: "", style: "LOG" })),
   ];
 }

@@ -60,7 +60,10 @@ export class Step {
 
   /** Of a line that overwrites itself, what stood there last. */
   #line(written: string): LogLine {
-    const text = stripVTControlCharacters(written).split("\r").findLast((part) => part !== "") ?? "";
+    const text =
+      stripVTControlCharacters(written)
+        .split("\r")
+        .findLast((part) => part !== "") ?? "";
     return { stamp: this.#stamp, text: plainText(text) };
   }
 }

@@ -9,7 +9,12 @@ const LINES_AROUND = 2;
 
 export function failedStepLines({ state, vertex, lastLines }: Step): readonly string[] {
   if (state !== "ERROR") return [];
-  return ["------", ` > ${plainLine(vertex.name)}:`, ...lastLines.map(({ stamp, text }) => `${stamp} ${text}`), "------"];
+  return [
+    "------",
+    ` > ${plainLine(vertex.name)}:`,
+    ...lastLines.map(({ stamp, text }) => `${stamp} ${text}`),
+    "------",
+  ];
 }
 
 export function warningLines(warnings: readonly VertexWarning[]): readonly string[] {
