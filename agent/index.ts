@@ -45,7 +45,7 @@ export type * from "./engine/types.ts";
 export { ContainerFiles } from "./engine/files/files.ts";
 export { type StatsSample, sampleStats } from "./engine/usage/stats.ts";
 export { processTable } from "./engine/usage/top.ts";
-export { applyChanges } from "./image/changes.ts";
+export { withChanges } from "./build/commit-changes.ts";
 export type { ImageRunConfig } from "./image/image-config.ts";
 export { type EngineEvent, EventBus } from "./engine/events.ts";
 export type { Connections, Endpoint, EngineNetworks, NamedNetwork } from "./network/machine/types.ts";

@@ -1,4 +1,4 @@
-// `--change` of import and commit: Dockerfile instructions that set parts of the configuration, as Docker takes them.
+// `image import --change`: Dockerfile instructions that set parts of the configuration. Unlike in a build, a "$" stays as it is written.
 
 import { posix } from "node:path";
 import { SwarmError } from "../../proto/base/errors.ts";
@@ -28,18 +28,8 @@ const INSTRUCTIONS: Readonly<Record<string, Change>> = {
   WORKDIR: (config, rest) => ({ ...config, WorkingDir: posix.resolve("/", config.WorkingDir ?? "/", rest) }),
 };
 
-/** Their variables are a shell's matter, later. */
-const AS_WRITTEN: readonly string[] = ["CMD", "ENTRYPOINT", "HEALTHCHECK", "ONBUILD"];
-
-/**
- * `config` with the instructions applied in their order. Throws InvalidArgument naming the instruction that is wrong. `isLikeBuild`:
- * variables of the configuration are filled in, and ENTRYPOINT spares a CMD among the instructions.
- */
-export function applyChanges(
-  config: ImageRunConfig,
-  changes: readonly string[],
-  { isLikeBuild = false }: { readonly isLikeBuild?: boolean } = {},
-): ImageRunConfig {
+/** `config` with the instructions applied in their order. Throws InvalidArgument naming the instruction that is wrong. */
+export function applyChanges(config: ImageRunConfig, changes: readonly string[]): ImageRunConfig {
   if (changes.length > CHANGES_MAX) throw invalid(`there are more than ${CHANGES_MAX} of them`);
   return changes.reduce((current, line) => {
     if (line.length > CHANGE_LENGTH_MAX || line.includes("\0")) throw invalid("one is too long or holds a NUL");
@@ -51,30 +41,8 @@ export function applyChanges(
     }
     const rest = (match?.[2] ?? "").trim();
     if (rest === "") throw invalid(`${name} requires at least one argument`);
-    if (!isLikeBuild) return apply(current, rest);
-    const next = apply(current, AS_WRITTEN.includes(name) ? rest : expanded(rest, current, name === "WORKDIR"));
-    return name === "ENTRYPOINT" && current.Cmd !== config.Cmd ? { ...next, Cmd: current.Cmd ?? null } : next;
+    return apply(current, rest);
   }, config);
-}
-
-/** $NAME, ${NAME}, ${NAME:-else} and ${NAME:+then}, but not in single quotes or behind a backslash. */
-function expanded(rest: string, { Env }: ImageRunConfig, isOneWord: boolean): string {
-  // A value stays one word of NAME=VALUE.
-  const isSplit = !isOneWord && /^\S*=/.test(rest);
-  let quote = "";
-  let length = rest.length;
-  const fill = (all: string, ...[bare, braced, sign, other = ""]: (string | undefined)[]): string => {
-    if (all === quote) quote = "";
-    else if (quote === "" && all.length === 1) quote = all;
-    const name = bare ?? braced;
-    if (name === undefined || quote === "'") return all;
-    const value = Env?.findLast((entry) => entry.startsWith(`${name}=`))?.slice(name.length + 1) ?? "";
-    length += value.length;
-    if (length > CHANGE_LENGTH_MAX) throw invalid("one is too long with its variables filled in");
-    const text = sign === (value === "" ? "-" : "+") ? other : value;
-    return isSplit ? text.replaceAll(/[\s\\"']/g, String.raw`\$&`) : text;
-  };
-  return rest.replaceAll(/\\.|["']|\$(\w+)|\$\{(\w+)(?::([-+])([^$}]*))?\}/g, fill);
 }
 
 const HEALTH_TIMES = new Map([

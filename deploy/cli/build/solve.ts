@@ -59,7 +59,12 @@ export async function solve(
   const client = new GrpcClient(await engine.hijack("POST /grpc", {}, { Upgrade: "h2c" }));
   held.defer(() => client.close());
   const options = { ...request.options, ...sources.options };
-  return await follow(client, { ...request, options, ref: id, session: id }, new Display(context, mode), context.signal);
+  return await follow(
+    client,
+    { ...request, options, ref: id, session: id },
+    new Display(context, mode),
+    context.signal,
+  );
 }
 
 async function follow(

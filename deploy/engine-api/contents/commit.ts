@@ -1,6 +1,6 @@
 // The route of docker commit. The image runs as the container did, with the request's body and then its instructions laid over that.
 
-import { type ImageRunConfig, applyChanges } from "../../../agent/index.ts";
+import { type ImageRunConfig, withChanges } from "../../../agent/index.ts";
 import { askedOf } from "../../docker/container/asked.ts";
 import { readWords } from "../../docker/container/read-process.ts";
 import type { Fields } from "../../docker/fields.ts";
@@ -15,10 +15,8 @@ export const COMMIT_ROUTES: Routes = {
     const container = engine.find(query.string("container"));
     const view = container.view();
     const own = withBody(configJson(view, askedOf(view.config)) as ImageRunConfig, await request.json());
-    const lines = query.strings("changes").flatMap((text) => text.replaceAll(/\\\r?\n/g, "").split("\n"));
-    const changes = lines.filter((line) => !/^\s*(?:#|$)/.test(line));
     const step = {
-      config: applyChanges({ ...view.imageConfig, ...own } as ImageRunConfig, changes, { isLikeBuild: true }),
+      config: withChanges({ ...view.imageConfig, ...own } as ImageRunConfig, query.strings("changes")),
       reference: withTag(query.string("repo"), request),
       createdBy: view.config.container.args.join(" "),
       author: query.string("author"),

@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
+import { withChanges } from "../../../agent/build/commit-changes.ts";
 import { applyChanges } from "../../../agent/image/changes.ts";
 import { isSwarmError } from "../../../proto/base/errors.ts";
 
@@ -94,7 +95,7 @@ test("those of a commit fill variables in, and keep their own CMD", () => {
     "HEALTHCHECK --interval=2s --retries=4 CMD test $A",
     "ONBUILD RUN make",
   ];
-  assert.deepEqual(applyChanges({ Env: ["A=x y"] }, changes, { isLikeBuild: true }), {
+  assert.deepEqual(withChanges({ Env: ["A=x y"] }, changes), {
     Env: ["A=x y"],
     Cmd: ["$A"],
     Entrypoint: ["app"],

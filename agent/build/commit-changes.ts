@@ -1,0 +1,26 @@
+// `commit --change`: instructions of a Dockerfile laid over a configuration, as a build would.
+
+import type { ImageRunConfig } from "../image/image-config.ts";
+import { instructionOf } from "./dockerfile/instruction.ts";
+import { refusal, shortened } from "./dockerfile/refusal.ts";
+import { readSyntax } from "./dockerfile/syntax.ts";
+import { type Configuring, configure, settingsOf } from "./plan/configure.ts";
+import { Budget, wordsOf } from "./plan/words.ts";
+
+const CHANGES_MAX = 500;
+const CHANGING = /^(?:CMD|ENTRYPOINT|ENV|EXPOSE|HEALTHCHECK|LABEL|ONBUILD|STOPSIGNAL|USER|VOLUME|WORKDIR)$/;
+
+/** A change may have several lines. Throws InvalidArgument. */
+export function withChanges(config: ImageRunConfig, changes: readonly string[]): ImageRunConfig {
+  const text = changes.join("\n");
+  if (text.trim() === "") return config;
+  const { escape, statements } = readSyntax(Buffer.from(text));
+  if (statements.length > CHANGES_MAX) throw refusal(`there are more than ${CHANGES_MAX} changes`);
+  const budget = new Budget();
+  return statements.reduce((settings, statement) => {
+    if (!CHANGING.test(statement.keyword))
+      throw refusal(`${shortened(statement.keyword)} is not a valid change command`);
+    const words = wordsOf({ escape, variables: settings.variables }, budget);
+    return configure(settings, instructionOf(statement) as Configuring, words).settings;
+  }, settingsOf(config)).config;
+}
