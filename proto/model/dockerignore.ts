@@ -7,6 +7,8 @@ import { type Piece, matchEnds } from "./wildcards.ts";
 
 const FILE_BYTES_MAX = 1024 * 1024;
 const PATTERNS_MAX = 10_000;
+/** Each costs a pass over every path. */
+const WILDCARDS_MAX = 10_000;
 
 /** Paths are relative to the context, without a slash at either end. */
 export interface Ignore {
@@ -46,6 +48,8 @@ export function readIgnoreFile(bytes: Uint8Array, name = ".dockerignore"): strin
 export function compileIgnore(patterns: readonly string[]): Ignore {
   if (patterns.length > PATTERNS_MAX) throw invalid(`more than ${PATTERNS_MAX} patterns exclude files: use wildcards`);
   const rules = patterns.map(ruleOf);
+  if (rules.flatMap(({ pieces }) => pieces).filter(({ kind }) => kind !== "text").length > WILDCARDS_MAX)
+    throw invalid(`the patterns that exclude files have more than ${WILDCARDS_MAX} wildcards: use fewer`);
   const deciding = (path: string): number => rules.findLastIndex((rule) => fits(rule, path));
   return {
     ignores: (path) => rules[deciding(path)]?.isException === false,

@@ -121,6 +121,7 @@ class Expansion {
     const replaces = sign.startsWith("/");
     const pattern = this.#operand(replaces ? "/" : "}", true);
     this.#add((pattern.length * value.length) / COMPARISONS_PER_CHARACTER);
+    this.#scope.spend?.((pattern.length + 1) * value.length);
     if (!replaces) return trimmed({ value, pattern }, sign);
     const replacement = this.#operand("}", true);
     const parts = aroundMatches({ value, pattern }, sign === "//");

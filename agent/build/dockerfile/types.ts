@@ -87,4 +87,6 @@ export type Instruction = Written &
 export interface Scope {
   readonly escape: string;
   readonly variables: ReadonlyMap<string, string>;
+  /** Told of the work of patterns, of which the result shows nothing. Throws when a build has had too much. */
+  readonly spend?: (comparisons: number) => void;
 }

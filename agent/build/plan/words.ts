@@ -28,7 +28,8 @@ export interface Words {
   readonly budget: Budget;
 }
 
-export function wordsOf(scope: Scope, budget: Budget): Words {
+export function wordsOf(given: Scope, budget: Budget): Words {
+  const scope: Scope = { ...given, spend: (comparisons) => budget.spend(comparisons * ENTRY_COST) };
   const paid = (text: string): string => {
     budget.spend(text.length + ENTRY_COST);
     return text;

@@ -21,6 +21,7 @@ test("a folder is not entered unless an exception may lie in it", () => {
 
 test("many stars take no long search", () => {
   assert.equal(compileIgnore([`${"*a".repeat(100)}[b]`]).ignores("a".repeat(250)), false);
+  assert.throws(() => compileIgnore(Array<string>(3).fill("*?".repeat(2_000))), /more than 10000 wildcards/);
 });
 
 test("random patterns decide as regular expressions do, and no skipped folder holds what is wanted", () => {
