@@ -4,7 +4,9 @@
 import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
 import { FileWorkers, removeTree } from "../../native/index.ts";
+import { type ChildAbort, abortable, childOf, withDeadline } from "../../proto/base/abort.ts";
 import { diskError } from "../../proto/base/disk-full.ts";
+import { SwarmError } from "../../proto/base/errors.ts";
 import { Slots } from "../../proto/base/slots.ts";
 import { longId } from "../engine/parts.ts";
 import { tagToGive } from "../image/naming.ts";
@@ -30,12 +32,14 @@ import { together } from "./work.ts";
 /** At once; further ones wait. */
 const BUILDS_MAX = 16;
 const STEPS_MAX = 8;
+const CLOSE_MS = 10_000;
 
 export class ImageBuilder implements Builder {
   readonly #options: BuilderOptions;
   readonly #cache: BuildCache;
   readonly #workers: FileWorkers;
   readonly #copiers: CopyWorkers;
+  readonly #running = new Map<ChildAbort, Promise<string>>();
   readonly #builds = new Slots(BUILDS_MAX);
 
   constructor(options: BuilderOptions) {
@@ -47,15 +51,31 @@ export class ImageBuilder implements Builder {
 
   async build(request: BuildRequest, signal: AbortSignal): Promise<BuildResult> {
     const tags = request.output.kind === "image" ? [...new Set(request.output.tags.map(tagToGive))] : [];
+    const stop = childOf(signal);
+    const building = this.#builds.run(
+      () => this.#withJob(request, stop.signal, (job) => build(job, tags)),
+      stop.signal,
+    );
+    this.#running.set(stop, building);
     try {
-      return {
-        tags,
-        imageId: await this.#builds.run(() => this.#withJob(request, signal, (job) => build(job, tags)), signal),
-      };
+      return { tags, imageId: await building };
     } catch (error) {
       // What failed first, and not the clean-up after it.
       throw diskError(error instanceof SuppressedError ? error.suppressed : error, this.#options.dir);
+    } finally {
+      stop.release();
+      this.#running.delete(stop);
     }
+  }
+
+  async close(): Promise<void> {
+    const { clock, logger, records } = this.#options;
+    for (const stop of this.#running.keys()) stop.abort(new SwarmError("Unavailable", "the daemon stops"));
+    const ended = Promise.allSettled(this.#running.values());
+    await withDeadline({ clock, ms: CLOSE_MS, what: "the end of builds" }, (signal) => abortable(ended, signal)).catch(
+      () => logger.warn("builds have not ended; the next start clears them away"),
+    );
+    await records.save();
   }
 
   cacheRecords(): Promise<readonly CacheRecord[]> {

@@ -45,7 +45,9 @@ export class BuildStore {
   /** Packed and unpacked. */
   sizeBytes({ blob, chainId }: KeptLayer): number {
     const { content, layers } = this.#store.parts;
-    return content.sizeBytes(blob.digest) + layers.sizeBytes(chainId);
+    const [packed, files] = [content.sizeBytes(blob.digest), layers.sizeBytes(chainId)];
+    // What its files have more than its plain tar are holes.
+    return packed + (blob.mediaType === PLAIN ? Math.min(packed, files) : files);
   }
 
   /** Chain ids. */

@@ -76,6 +76,7 @@ export interface Machine {
   readonly engine: ContainerEngine;
   readonly files: ContainerFiles;
   readonly builder: () => Promise<Builder>;
+  readonly endBuilds: () => Promise<void>;
   readonly executor: ContainerExecutor;
   readonly describe: () => Promise<NodeDescription>;
 }
@@ -203,14 +204,14 @@ export async function openMachine(surroundings: Surroundings, signal: AbortSigna
   await networks.open(signal);
   await engine.open();
   const files = new ContainerFiles({ images, clock });
-  const builder = openBuilder({
+  const builds = openBuilder({
     ...{ ...buildOptions, records, images, engine, registries, loginsFor },
     runDir: join(runDir, "build"),
     cacheBytes: options.buildCacheBytes,
     machine: { architecture: architecture(), os: "linux", variant: "" },
   });
   return {
-    builder,
+    ...builds,
     files,
     images,
     logins,

@@ -76,6 +76,7 @@ async function serve(options: DaemonOptions): Promise<void> {
   if (supervisor === undefined) await aborted(stopping.signal);
   else await reportTo(supervisor, { ...surroundings, send: sendNotice, health }, stopping.signal);
   logger.info("stopping; containers run on");
+  await machine.endBuilds();
   await serving;
   await server.close(CLOSE_GRACE_MS);
   await node.close();

@@ -2,13 +2,14 @@
 
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { globSync, readFileSync } from "node:fs";
+import { existsSync, globSync, readFileSync } from "node:fs";
 import { connect } from "node:net";
 import { text } from "node:stream/consumers";
 import { afterEach, test } from "node:test";
 import { BuildError, type BuildRequest } from "../../agent/index.ts";
 import { entriesOf } from "../build/support/image-files.ts";
 import { BASE, contextOf, openBuildNode } from "../build/support/node.ts";
+import { eventually } from "../support/eventually.ts";
 
 const { build, dir, engine, images } = await openBuildNode("run");
 const FROM = `FROM ${BASE}\n`;
@@ -137,6 +138,22 @@ test("a build can be broken off at any event, also by a client that reads nothin
     );
   }
   assert.equal((await images.list()).length, before);
+});
+
+test("a daemon that stops ends its steps", async () => {
+  const node = await openBuildNode("stops");
+  const begun = Promise.withResolvers<number>();
+  const progress: BuildRequest["progress"] = ({ kind }) => {
+    if (kind === "log") begun.resolve(node.engine.list()[0]?.view().state.pid ?? 0);
+    return undefined;
+  };
+  const failed = assert.rejects(node.build(`${FROM}RUN <<EOF\n#!/bin/sh\necho; sleep 600\nEOF`, { progress }));
+  const process = `/proc/${await begun.promise}/ns/mnt`;
+  assert.ok(existsSync(process));
+  await node.close();
+  await failed;
+  await eventually(() => !existsSync(process));
+  assert.deepEqual(globSync(`${node.dir}/run/*`), []);
 });
 
 test("large holes stay holes", async () => {

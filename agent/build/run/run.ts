@@ -5,7 +5,6 @@ import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import { ContainerConfig } from "../../../proto/gen/containers.ts";
 import { Mount_Type } from "../../../proto/gen/specs.ts";
 import { logged } from "../../engine/errors.ts";
-import { SIGKILL } from "../../engine/live/live.ts";
 import { longId } from "../../engine/parts.ts";
 import type { EngineContainer } from "../../engine/types.ts";
 import type { Job } from "../job.ts";
@@ -45,7 +44,8 @@ export async function* runStep(job: Job, { inputs, onto, run, shown }: RunReques
     { name: "", owner: "build", config: configOf(job, { run, mounted, image: image.id }) },
     signal,
   );
-  held.defer(() => remove(job, container));
+  const failed = logged(job, { id: container.id, what: "remove the container of a build" });
+  held.defer(() => container.remove({ force: true, volumes: true }).catch(failed));
   shown.running(container.id);
   await withCacheLocks(job, run.mounts, () => runToEnd(container, { held, run, shown }, signal));
   const mountPoints = mounted.mounts.map(({ target }) => target);
@@ -130,11 +130,4 @@ function failure({ words }: Run, why: string, exitCode?: number): SwarmError {
     `process ${JSON.stringify(command)} did not complete successfully: ${why}`,
     { details },
   );
-}
-
-async function remove(job: Job, container: EngineContainer): Promise<void> {
-  const failed = logged(job, { id: container.id, what: "remove the container of a build" });
-  // The engine of a daemon that stops lets containers run on.
-  await container.running()?.kill(SIGKILL, new AbortController().signal).catch(failed);
-  await container.remove({ force: true, volumes: true }).catch(failed);
 }

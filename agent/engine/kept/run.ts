@@ -87,6 +87,8 @@ export async function followRun(kept: Kept, unit: ContainerUnit): Promise<Partia
   try {
     await unit.ended(signal);
   } catch (error) {
+    // A build ends with its daemon.
+    if (signal.aborted && kept.stored.isOfBuild) await unit.release({ kind: "lost" });
     signal.throwIfAborted();
     kept.logged("learn how a container ended")(error);
     if (unit.existing.kind === "running") await unit.release({ kind: "lost" });

@@ -77,17 +77,18 @@ export async function openBuildNode(name: string, cacheBytes?: number): Promise<
   await images.open(NEVER);
   if ((await images.find(BASE)) === undefined) await importBase(images, BASE, busyboxTar());
   const { close: closeEngine, engine } = await openEngine(bed, name);
-  const builder = await openBuilder({
+  const builds = openBuilder({
     ...{ ...common, records, images, engine, cacheBytes, runDir: join(dir, "run") },
     registries: testClient().client,
     loginsFor: () => Promise.resolve([]),
     machine: { os: "linux", architecture: architecture(), variant: "" },
-  })();
+  });
+  const builder = await builds.builder();
   const close = async (): Promise<void> => {
     open.delete(close);
     closeEngine();
     await builder.cacheRecords();
-    await records.save();
+    await builds.endBuilds();
     await images.close();
   };
   open.add(close);
