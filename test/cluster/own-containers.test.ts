@@ -122,3 +122,10 @@ test("removed containers leave nothing", async () => {
     () => leftovers(lab.lab).join("\n"),
   );
 });
+
+test("the bridge stays the machine's, also for a daemon that started without containers", async () => {
+  await lab.kill("m1");
+  await lab.start("m1");
+  await lab.run("swarm", "leave", "--force");
+  assert.equal((await lab.on("m1", ["ip", "link", "show", "tsswarm0"])).code, 0);
+});

@@ -43,14 +43,12 @@ export class Holdings {
     return this.#all;
   }
 
-  /** Whether an earlier daemon left any, also of containers that have ended since. */
-  load(): boolean {
-    const left = this.#records.read();
-    for (const holding of left) {
+  /** What an earlier daemon left, of containers that still run. */
+  load(): void {
+    for (const holding of this.#records.read()) {
       if (hasEnded(holding.pid)) this.#records.remove(holding.id);
       else this.#all.set(holding.id, holding);
     }
-    return left.length > 0;
   }
 
   reserve(id: string, network: NetworkRequest, signal: AbortSignal): Promise<Reservation> {

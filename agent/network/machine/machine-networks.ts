@@ -1,6 +1,7 @@
 // The networks of people's containers, put together. They begin with their first use, so that a machine that runs tasks alone has nothing
-// of them, and from then on last as long as the daemon, whatever clusters it joins and leaves.
+// of them, and from then on last until it is rebooted, whatever clusters it joins and leaves.
 
+import { existsSync, mkdirSync } from "node:fs";
 import { errorText } from "../../../proto/base/errors.ts";
 import { NetworkPlace } from "../../../proto/gen/containers.ts";
 import type { OwnPort } from "../../../proto/model/own-ports.ts";
@@ -29,7 +30,7 @@ import { Wires, isShared, publishedBy } from "./wires.ts";
 export interface MachineNetworksOptions extends Omit<ResolversOptions, "worker"> {
   /** Of the networks. */
   readonly dir: string;
-  /** Of what running containers have. */
+  /** Of what running containers have. That it exists tells the next daemon that the networks have begun. */
   readonly runDir: string;
   readonly bridge: NodeNetwork;
   readonly node: NodeNetworks;
@@ -77,14 +78,14 @@ export class MachineNetworks implements EngineNetworks {
   async open(signal: AbortSignal): Promise<void> {
     this.#life = signal;
     this.#catalog.load();
-    const hadContainers = this.#holdings.load();
+    this.#holdings.load();
     for (const holding of this.#holdings.all.values()) {
       for (const member of holding.members) this.#members.put(member);
       for (const member of holding.members.filter(isShared)) this.#cluster.adopt(member);
       this.#firewall.adopt(holding.id, publishedBy(holding));
       await this.#ports.keep(holding.id, holding.ports);
     }
-    if (hadContainers || this.#catalog.list().length > 0)
+    if (existsSync(this.#options.runDir) || this.#catalog.list().length > 0)
       await this.#start().catch((error: unknown) => this.#warn(error));
     this.#options.node.listen({
       onTable: () => void this.#cluster.compare(signal).catch((error: unknown) => this.#warn(error)),
@@ -172,7 +173,8 @@ export class MachineNetworks implements EngineNetworks {
   }
 
   async #begin(signal: AbortSignal): Promise<void> {
-    const { bridge, clock } = this.#options;
+    const { bridge, clock, runDir } = this.#options;
+    mkdirSync(runDir, { recursive: true, mode: 0o700 });
     bridge.host({
       addresses: () => this.#members.on(BRIDGE.id).flatMap(({ addresses }) => addresses.map(bare)),
       subnets: () => this.#catalog.custom().flatMap(({ subnets }) => subnets),
