@@ -26,7 +26,8 @@ export interface HeldImage extends Pick<StoredImage, "id" | "configBytes" | "doc
   readonly layers: Layers;
 }
 
-interface StoreParts extends Sender {
+interface StoreParts {
+  readonly parts: ImageParts;
   readonly intake: ImageIntake;
 }
 
@@ -83,7 +84,9 @@ export class LayerLease implements AsyncDisposable {
     if (image === undefined) return undefined;
     const layers = layersOf(image, this.#parts).map((own, index) => {
       const diffId = image.document.diffIds[index] ?? "";
-      const blob = this.has(own) ? own : (blobsByDiffId(this.#parts).get(diffId) ?? own);
+      // A pull leaves out what is here unpacked, in whatever form that came.
+      const plain = { mediaType: PLAIN, digest: diffId, sizeBytes: this.#parts.content.sizeBytes(diffId) };
+      const blob = [own, plain].find((form) => this.has(form)) ?? blobsByDiffId(this.#parts).get(diffId) ?? own;
       return this.#pin({ blob, diffId, chainId: image.layers[index] ?? "" });
     });
     this.#bases.push(image);
@@ -128,13 +131,13 @@ export class LayerLease implements AsyncDisposable {
   }
 
   /** Fetches the blobs of base images that were dropped for room. False: other nodes cannot have all of these from here. */
-  async complete(layers: Layers, signal: AbortSignal): Promise<boolean> {
+  async complete(layers: Layers, registryOf: Sender["registryOf"], signal: AbortSignal): Promise<boolean> {
     for (const { blob, chainId } of layers.filter((layer) => !this.has(layer.blob))) {
       const roots = this.#bases.flatMap((base) => (base.layers.includes(chainId) ? base.roots : []));
       try {
         await this.#fetch(
           blob,
-          roots.flatMap((root) => originOf(this.#store, root) ?? []),
+          roots.flatMap((root) => originOf({ parts: this.#parts, registryOf }, root) ?? []),
           signal,
         );
       } catch (error) {

@@ -34,5 +34,11 @@ test("an image and its cache go through a registry with passwords", async (t) =>
     assert.deepEqual([Labels, Layers.length], [{ a: "b" }, 3]);
   }
   await assert.rejects(first.build(`FROM ${name}`), /failed to resolve source metadata/);
-  assert.equal((await first.build(`FROM ${name}\nRUN cat /a`, { login })).log, "1\n");
+  await first.images.remove("app", { force: false }, NEVER);
+  const { log, warnings } = await first.build(`FROM ${name}\nRUN cat /a`, { login });
+  assert.deepEqual([log, warnings], ["1\n", []]);
+  // Now its layers are here unpacked only.
+  await first.images.remove("app", { force: false }, NEVER);
+  await first.builder.prune({ all: true });
+  assert.deepEqual((await first.build(`FROM ${name}\nENV a=b`, { login })).warnings, []);
 });

@@ -1,10 +1,10 @@
 // RUN in real containers: here-documents, mounts, stages side by side, and what is left when a build fails or is broken off.
 
 import assert from "node:assert/strict";
-import { once } from "node:events";
 import { existsSync, globSync, readFileSync } from "node:fs";
 import { connect } from "node:net";
 import { text } from "node:stream/consumers";
+import { finished } from "node:stream/promises";
 import { afterEach, test } from "node:test";
 import { BuildError, type BuildRequest } from "../../agent/index.ts";
 import { entriesOf } from "../build/support/image-files.ts";
@@ -40,11 +40,11 @@ RUN --mount=type=secret,id=a --mount=type=secret,id=a,dst=/var/run/x/y,uid=7,mod
   const records: string[] = [];
   const { id, log } = await build(dockerfile, {
     secret: (name) => Promise.resolve(name === "a" ? Buffer.from("hush") : undefined),
-    progress: (event) =>
-      void (
-        event.kind === "running" &&
-        records.push(readFileSync(`${dir}/engine/${event.containerId}/passing.pb`, "latin1"))
-      ),
+    progress: (event) => {
+      if (event.kind === "running")
+        records.push(readFileSync(`${dir}/engine/${event.containerId}/passing.pb`, "latin1"));
+      return undefined;
+    },
   });
   assert.equal(log, "hush 440 7\nhush\n");
   assert.equal(await layerCount(id), 2);
@@ -58,8 +58,7 @@ RUN --mount=type=secret,id=a --mount=type=secret,id=a,dst=/var/run/x/y,uid=7,mod
 
 test("SSH_AUTH_SOCK leads to the client's agent while the step runs", async () => {
   let answer = "";
-  const ssh: BuildRequest["ssh"] = () =>
-    Promise.resolve(async (connection) => void (await once(connection.pipe(connection), "finish")));
+  const ssh: BuildRequest["ssh"] = () => Promise.resolve((connection) => finished(connection.pipe(connection)));
   const progress: BuildRequest["progress"] = async ({ kind }) => {
     if (kind === "log") answer = await text(connect(globSync(`${dir}/run/*/*`).join()).end("keys?"));
   };

@@ -2,13 +2,16 @@
 
 import { viewStopped } from "../../../native/index.ts";
 import { fullReference, parseImageReference } from "../../../proto/model/image-reference.ts";
+import type { Origin } from "../../image/content.ts";
 import { parseJson, record } from "../../image/image-config.ts";
+import { registryOrigin } from "../../image/registry-access.ts";
 import type { Outcome } from "../cache/keys.ts";
 import { CACHE_FIELD, exportCache } from "../cache/remote.ts";
 import type { Job } from "../job.ts";
 import type { Plan } from "../plan/types.ts";
 import type { Shown } from "../progress.ts";
 import type { BuildOutput } from "../types.ts";
+import { loginsFor } from "./bases.ts";
 import type { Results } from "./results.ts";
 import type { State } from "./solver.ts";
 
@@ -44,7 +47,9 @@ async function exportImage(job: Job, built: Built, shown: Shown): Promise<string
     state: { layers },
     tags,
   } = built;
-  if (!(await lease.complete(layers, signal)))
+  const registryOf = (name: string): Origin =>
+    registryOrigin({ ...job, reference: parseImageReference(name), loginsFor: (host) => loginsFor(job, host) });
+  if (!(await lease.complete(layers, registryOf, signal)))
     shown.warn(
       "other nodes cannot fetch this image from here: layers of its base are only here unpacked; load the base again, or push the image",
     );
