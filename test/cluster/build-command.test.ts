@@ -2,13 +2,14 @@
 
 import assert from "node:assert/strict";
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
-import { test } from "node:test";
+import { after, test } from "node:test";
 import { startLabRegistry } from "./support/lab-registry.ts";
 import type { Ran } from "./support/program.ts";
 import { openTestLab } from "./support/test-lab.ts";
 
 const lab = await openTestLab({ name: "bldcmd", workers: 1 });
 const registry = await startLabRegistry(lab, { kind: "basic", username: "anna", password: "word" });
+after(() => registry.close());
 const FROM = "FROM tsswarm/demo:1\n";
 const build = (input: string, ...words: string[]): Promise<Ran> =>
   lab.tsswarm("m1", ["build", ...words], { input, env: { TOKEN: "t0k" } });
@@ -21,11 +22,11 @@ function folder(name: string, files: Readonly<Record<string, string>>): string {
 }
 
 test("a folder becomes an image without what is ignored, and the same one again", async () => {
-  const Dockerfile = `${FROM}ARG WHO\nCOPY . /app\nRUN --mount=type=secret,id=TOKEN echo $WHO $(ls /app) $(wc -c </run/secrets/TOKEN)`;
+  const Dockerfile = `${FROM}ARG WHO\nCOPY . /app\nRUN --mount=type=secret,id=TOKEN echo $WHO /app/* $(wc -c </run/secrets/TOKEN)`;
   const app = folder("app", { Dockerfile, ".dockerignore": "*.key\r\nDockerfile", "a.key": "", "é b": "" });
   const words = ["-t", "app:1", "--build-arg", "WHO=me", "--secret", "id=TOKEN", app];
   const first = await build("", "--iidfile", `${app}.id`, ...words);
-  assert.match(first.stderr, /^#\d+ [\d.]+ me é b 3$/m);
+  assert.match(first.stderr, /^#\d+ [\d.]+ me \/app\/é b 3$/m);
   assert.deepEqual([first.code, first.stdout], [0, ""]);
   assert.deepEqual(await build("", "-q", ...words), {
     code: 0,

@@ -60,5 +60,5 @@ async function agentWith({ env, signal }: Context, keys: readonly string[], held
   const complaint = text(child.stderr);
   for await (const socket of createInterface({ input: child.stdout, signal })) return socket;
   signal.throwIfAborted();
-  throw invalid(`--ssh cannot use ${keys.join(", ")}: ${(await complaint).trim()}`);
+  throw invalid(`--ssh cannot use ${keys.join(", ")}: ${(await complaint).replaceAll("\r", "").trim()}`);
 }

@@ -20,7 +20,9 @@ export function failedStepLines({ state, vertex, lastLines }: Step): readonly st
 export function warningLines(warnings: readonly VertexWarning[]): readonly string[] {
   if (warnings.length === 0) return [];
   const title = ` ${warnings.length} warning${warnings.length === 1 ? "" : "s"} found:`;
-  return [title, ...warnings.map(({ text }) => ` - ${plainLine(text)}`)];
+  const place = ([range]: VertexWarning["ranges"]): string =>
+    range?.start === undefined ? "" : ` (line ${range.start.line})`;
+  return [title, ...warnings.map(({ text, ranges }) => ` - ${plainLine(text)}${place(ranges)}`)];
 }
 
 export function excerptLines({ name, text, firstLine, lastLine }: Excerpt): readonly string[] {
