@@ -147,8 +147,11 @@ export class VipClient {
     this.#known.set(address, meaning);
   }
 
-  #write(): Promise<boolean> {
-    return this.#options.space.send(vipMessages(this.#frame, { leads: this.#leads(), turn: this.#options.turn }));
+  /** After any deletion the kernel holds the Worker for some 10 ms, and every other container with it: a new one is spared that. */
+  async #write(): Promise<boolean> {
+    const { space, turn } = this.#options;
+    const isBare = await space.isBare();
+    return space.send(vipMessages(this.#frame, { leads: this.#leads(), turn, isBare }));
   }
 
   /** Whether the rules, and the sets that they look addresses up in, are as they should be, or the container has ended. */

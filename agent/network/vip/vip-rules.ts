@@ -89,16 +89,16 @@ function setsOf(names: Readonly<Record<Family, SetName>>): Readonly<Record<Famil
   return { v4: names.v4.set, v6: names.v6.set };
 }
 
-/** The whole table, made anew whatever there was; for one transaction. `turn`: see leadMessages. */
+/** The whole table, made anew whatever there was; for one transaction. `turn`: see leadMessages. `isBare`: there was none. */
 export function vipMessages(
   frame: VipFrame,
-  { leads, turn }: { readonly leads: Leads; readonly turn: number },
+  { leads, turn, isBare = false }: { readonly leads: Leads; readonly turn: number; readonly isBare?: boolean },
 ): readonly Message[] {
   const { HOOK } = nftables;
   const chain = (name: string): Parameters<typeof nftables.addBaseChain>[0] => ({ ...VIP_TABLE, chain: name });
   const keys = { v4: { type: TYPE.IPV4, length: 4 }, v6: { type: TYPE.IPV6, length: 16 } };
   return [
-    ...dropTable(VIP_TABLE),
+    ...(isBare ? [] : dropTable(VIP_TABLE)),
     nftables.addTable(VIP_TABLE),
     ...FAMILIES.flatMap((family) => [
       nftablesSets.addVerdictMap(LEADS[family], keys[family]),

@@ -44,6 +44,11 @@ export class VipSpace {
     }
   }
 
+  /** Whether it has no table at all. */
+  async isBare(): Promise<boolean> {
+    return (await this.#list(nftables.dumpTables())).length === 0;
+  }
+
   /** By chain and comment. */
   async rules(table: Parameters<typeof nftables.dumpRules>[0]): Promise<ReadonlySet<string>> {
     const list = await this.#list(nftables.dumpRules(table));
