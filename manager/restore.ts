@@ -8,6 +8,7 @@ import { ManagerStatus_Reachability, Node } from "../proto/gen/objects.ts";
 import { NodeRole, NodeSpec } from "../proto/gen/specs.ts";
 import { DEFAULTS } from "../proto/model/defaults.ts";
 import { wholeNode } from "../proto/model/objects.ts";
+import { DeploymentState, hasEnded } from "../proto/model/stack.ts";
 import type { RestoreGroup } from "./api.ts";
 import { type Backup, decodeBackup } from "./backup.ts";
 import { unsealBackup } from "./backup-seal.ts";
@@ -59,6 +60,7 @@ export async function restoreGroup(
     if (known === undefined) tx.nodes.create(self);
     else tx.nodes.update(self);
   });
+  await endDeployments(draft);
   return {
     draft,
     made: {
@@ -70,6 +72,14 @@ export async function restoreGroup(
       joinTokenWorker,
     },
   };
+}
+
+/** They ended long ago, nobody knows how: going on would run a migration again, and going back would replace tasks that work. */
+async function endDeployments(draft: Store): Promise<void> {
+  const reason = "the cluster was restored from a backup that was made meanwhile: run the command again";
+  for (const deployment of draft.view().deployments.all())
+    if (!hasEnded(deployment) && deployment.state !== DeploymentState.STORING)
+      await draft.update((tx) => tx.deployments.update({ ...deployment, state: DeploymentState.FAILED, reason }));
 }
 
 function savedStore(clock: Clock, { index, state }: Backup): Store {

@@ -148,6 +148,9 @@ test("they stay with a container whose daemons are gone, go with it, and come ag
 
 test("its text is in no file of any node, in no backup and in no answer", async () => {
   const [plain, sealed] = [`${lab.scratch}/plain`, `${lab.scratch}/sealed`];
+  // A deploy that stays under way, for the restore.
+  const web = { image: DEMO, deploy: { placement: { constraints: ["node.hostname==none"] } } };
+  await lab.run("stack", "deploy", "-d", "-c", file("late.yml", JSON.stringify({ services: { web } })), "late");
   assert.match((await lab.tsswarm("m1", ["system", "backup", "-o", plain])).stderr, /secrets are NOT in this backup/);
   await lab.run("system", "backup", "-o", sealed, "--passphrase-file", file("phrase", "open sesame\n"));
   const found = await runProgram([
@@ -178,6 +181,13 @@ test("a sealed backup brings its secrets back with its passphrase; a plain one n
   await lab.run(...restore, file("phrase", "\uFEFFopen sesame\r\n"));
   await lab.create("again", "--constraint", "node.role==manager", ...QUICK, "--secret", "db", DEMO);
   assert.equal(password(await running("again")), "hush-2");
+});
+
+test("a deploy that was under way in the backup is neither carried on nor rolled back", async () => {
+  const { code, stderr } = await lab.tsswarm("m1", ["stack", "wait", "late"]);
+  assert.equal(code, 1);
+  assert.match(stderr, /restored from a backup/);
+  assert.match(await lab.run("stack", "services", "late"), /late_web/);
 });
 
 test("what a daemon left mounted that was killed while it made a container goes with the next one, or with the power", async () => {
