@@ -9,24 +9,28 @@ import { applyStep } from "../control/stack/apply.ts";
 import { entering, failing } from "../control/stack/deployments.ts";
 import { liveService } from "../control/stack/members.ts";
 import { hasStopped } from "./remove.ts";
-import { type Failure, countText, standingOf } from "./standing.ts";
+import { type Failure, type Standing, countText, standingOf } from "./standing.ts";
 import { type Turn, attempt, conclude, current, mark, resume } from "./turn.ts";
 
 /** `running`: all tasks do, but not yet for long enough. */
 type Verdict = { readonly kind: "steady" | "running" } | ({ readonly kind: "waiting" | "failed" } & Failure);
+
+/** The new services that have begun. */
+type Created = Map<Step, Standing>;
 
 export function goForward(turn: Turn): void {
   const { deployment, now } = turn;
   const steps = turn.steps().filter(({ action }) => action !== Action.REMOVE);
   const awaited = new Set(steps.flatMap(({ action, after }) => (action === Action.KEEP ? [] : after)));
   const passed = new Set<number>();
+  const created: Created = new Map();
   let isSteady = true;
   let late: Failure | undefined;
   for (const step of steps) {
     if (step.state === StepState.WAITING && !step.after.every((position) => passed.has(position))) continue;
     // An unchanged service that is down holds up only those that need it.
     const isPassedOver = step.action === Action.KEEP && !awaited.has(step.position);
-    const verdict: Verdict = isPassedOver ? { kind: "steady" } : advance(turn, current(turn, step));
+    const verdict: Verdict = isPassedOver ? { kind: "steady" } : advance(turn, current(turn, step), created);
     isSteady &&= verdict.kind === "steady";
     if (verdict.kind === "failed") {
       fail(turn, named(step, verdict));
@@ -35,9 +39,21 @@ export function goForward(turn: Turn): void {
     if (verdict.kind === "waiting") late ??= named(step, verdict);
     else passed.add(step.position);
   }
-  if (isSteady) conclude(turn, entering(deployment, DeploymentState.REMOVING, now));
+  const failure = failureAmong(created);
+  if (failure !== undefined) fail(turn, failure);
+  else if (isSteady) conclude(turn, entering(deployment, DeploymentState.REMOVING, now));
   else if (turn.isOverdue && late !== undefined)
     fail(turn, { ...late, reason: `not done after ${printDuration(deployment.timeoutMs)}: ${late.reason}` });
+}
+
+/** Files for Docker Swarm often say no order: a server there fails and starts again for as long as its database takes to come up. */
+function failureAmong(created: Created): Failure | undefined {
+  for (const [step, { failure, failingSinceMs }] of created) {
+    if (failure === undefined) continue;
+    const isExcused = created.entries().some(([other, { upAtMs }]) => other !== step && upAtMs > failingSinceMs);
+    if (!isExcused) return named(step, failure);
+  }
+  return undefined;
 }
 
 function named(step: Step, { reason, taskId }: Failure): Failure {
@@ -48,17 +64,19 @@ function fail(turn: Turn, { reason, taskId = "" }: Failure): void {
   conclude(turn, { ...failing(turn.deployment, reason, turn.now), failedTaskId: taskId });
 }
 
-function advance(turn: Turn, step: Step): Verdict {
+function advance(turn: Turn, step: Step, created: Created): Verdict {
   if (step.state === StepState.WAITING) {
+    // It would be taken back at once: a migration would be stopped half way.
+    if (turn.isOverdue && step.action !== Action.KEEP) return { kind: "waiting", reason: "it has not begun" };
     const reason = attempt(turn, () => applyStep(turn, step));
     if (reason !== undefined) return { kind: "failed", reason };
   }
   if (step.kind !== StepKind.SERVICE) return { kind: "steady" };
-  if (step.action !== Action.REMOVE_FIRST) return watch(turn, current(turn, step));
+  if (step.action !== Action.REMOVE_FIRST) return watch(turn, current(turn, step), created);
   return hasStopped(turn.tx, step) ? { kind: "steady" } : { kind: "waiting", reason: "its tasks have not stopped" };
 }
 
-function watch(turn: Turn, step: Step): Verdict {
+function watch(turn: Turn, step: Step, created: Created): Verdict {
   const isKept = step.action === Action.KEEP;
   if (isKept && step.state === StepState.DONE) return { kind: "steady" };
   const service = liveService(turn.tx, step.objectId);
@@ -68,7 +86,10 @@ function watch(turn: Turn, step: Step): Verdict {
   // An update takes a program that has done its work for one that ended too early.
   const isWorkDone = standing.completed > 0 && standing.ready === standing.fresh;
   const isResumed = isWorkDone && !isRollback(service.updateStatus) && resume(turn, service);
-  const failure = (isKept || isResumed ? undefined : updateFailure(step, service)) ?? standing.failure;
+  const isNew = step.action === Action.CREATE;
+  if (isNew) created.set(step, standing);
+  const failure =
+    (isKept || isResumed ? undefined : updateFailure(step, service)) ?? (isNew ? undefined : standing.failure);
   if (failure !== undefined) return { kind: "failed", ...failure };
   const count = countText(standing, service);
   if (standing.ready < standing.wanted) {

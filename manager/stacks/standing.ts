@@ -4,6 +4,7 @@
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import { NodeSpec_Availability } from "../../proto/gen/specs.ts";
+import { DEFAULTS } from "../../proto/model/defaults.ts";
 import type { WholeService, WholeTask } from "../../proto/model/objects.ts";
 import { hasRegistered } from "../../proto/model/registered.ts";
 import { completionsOf, isGlobal, isJob, replicasOf, scheduleOf } from "../../proto/model/service-mode.ts";
@@ -40,6 +41,10 @@ export interface Standing {
   readonly trouble: Failure | undefined;
   /** Trouble that waiting does not mend. */
   readonly failure: Failure | undefined;
+  /** The failure may be for want of a service that came up after this time. Infinity: nothing else can mend it. */
+  readonly failingSinceMs: UnixMs;
+  /** When the last task came up that did so at its first try. Infinity: one is on its way, pulling its image or not yet healthy. */
+  readonly upAtMs: UnixMs;
 }
 
 export function standingOf(tx: ReadTx, service: WholeService): Standing {
@@ -53,7 +58,8 @@ export function standingOf(tx: ReadTx, service: WholeService): Standing {
   const { running = [], completed = [], waiting = [] } = stages;
   const troubles = (slots: readonly Slot[]): Failure | undefined =>
     slots.map((slot) => troubleOf(slot, service)).find((trouble) => trouble !== undefined);
-  const lastStart = running.reduce((last, { current }) => Math.max(last, current.runningAtMs), 0);
+  const lastStart = latest(running, ({ current }) => current.runningAtMs);
+  const hopeless = waiting.filter((slot) => isHopeless(slot, service));
   return {
     wanted: isIdle ? 0 : (nodes?.size ?? replicasOf(spec) ?? completionsOf(spec) ?? 0),
     fresh: fresh.length,
@@ -61,7 +67,14 @@ export function standingOf(tx: ReadTx, service: WholeService): Standing {
     completed: completed.length,
     steadyAtMs: lastStart + currentPlan(service).monitorMs,
     trouble: troubles(waiting),
-    failure: troubles(waiting.filter((slot) => isHopeless(slot, service))),
+    failure: troubles(hopeless),
+    failingSinceMs: latest(hopeless, (slot) => failingSince(slot, service)),
+    upAtMs: waiting.some(isFirstTry)
+      ? Infinity
+      : latest(
+          [...running, ...completed].filter(isFirstTry),
+          ({ current }) => current.endedAtMs || current.runningAtMs,
+        ),
   };
 }
 
@@ -130,4 +143,19 @@ function isHopeless(slot: Slot, service: WholeService): boolean {
   if (service.spec.task.restart.maxAttempts > 0) return false;
   if (isJob(service.spec) || followsSuccess(current)) return current.restarts >= FAILURES_MAX;
   return current.quickFailures >= (last?.runningAtMs === 0 ? FAILURES_MAX : EXITS_MAX);
+}
+
+/** Its last failure, less the time of a round of tries: their delays have grown by now, so they are not counted. */
+function failingSince(slot: Slot, service: WholeService): UnixMs {
+  const { current } = slot;
+  if (hasHadItsRun(current, service) || lastEnded(slot, service)?.status.state === TaskState.REJECTED) return Infinity;
+  return current.meta.createdAtMs - FAILURES_MAX * (service.spec.task.restart.delayMs ?? DEFAULTS.restartDelayMs);
+}
+
+function isFirstTry({ current }: Slot): boolean {
+  return current.restarts + current.quickFailures === 0 && current.status.error === "";
+}
+
+function latest(slots: readonly Slot[], timeOf: (slot: Slot) => UnixMs): UnixMs {
+  return slots.reduce((last, slot) => Math.max(last, timeOf(slot)), 0);
 }

@@ -1,5 +1,5 @@
 // Who waits for whom: `depends_on` as dependencies of a stack. `docker stack` passes over that key, so its files name services of other
-// stacks and go in circles; there such entries are noted and left out.
+// stacks and go in circles; there such entries are noted and left out. The services of a circle may each need the other, so they start together.
 
 import { type StackDependency, StackDependency_Condition as Condition } from "../../../proto/gen/stacks.ts";
 import { own, placeOf, refusal } from "../place.ts";
@@ -30,11 +30,19 @@ export function awaitedServices({ services = {} }: Model): ReadonlySet<string> {
 export function dependencies(scope: Scope): ReadonlyMap<string, readonly StackDependency[]> {
   const { services = {} } = scope.model;
   const found = new Map<string, readonly StackDependency[]>();
+  /** Of a service in a circle: the earliest one of the chain that it leads back to. */
+  const leadsTo = new Map<string, string>();
+  /** Where in the chain it is or leads back to; -1: nowhere. */
+  const placeIn = (chain: readonly string[], key: string | undefined): number => {
+    if (key === undefined) return -1;
+    return chain.includes(key) ? chain.indexOf(key) : placeIn(chain, leadsTo.get(key));
+  };
   const follow = (key: string, chain: readonly string[]): void => {
     if (found.has(key)) return;
     const service = own(services, key) ?? {};
     const at = placeOf(service, "depends_on");
     if (chain.length > CHAIN_MAX) throw refusal(at, `depends_on leads through more than ${CHAIN_MAX} services`);
+    let earliest = chain.length - 1;
     const kept = Object.entries(dependenciesOf(service)).flatMap(([other, entry]) => {
       ignore(scope, entry, { restart: "a service restarts only when it has changed" });
       if (own(services, other) === undefined) {
@@ -45,12 +53,16 @@ export function dependencies(scope: Scope): ReadonlyMap<string, readonly StackDe
       if (chain.includes(other)) {
         const circle = `goes in a circle: ${[...chain.slice(chain.indexOf(other)), other].join(" -> ")}`;
         if (scope.reading.dialect === "compose") throw refusal(at, `depends_on ${circle}`);
-        scope.notes.add(at, `depends_on ${other} is ignored: it ${circle}`);
+        scope.notes.add(at, `depends_on ${circle}; these start together`);
+      } else follow(other, [...chain, other]);
+      const back = placeIn(chain, other);
+      if (back >= 0) {
+        earliest = Math.min(earliest, back);
         return [];
       }
-      follow(other, [...chain, other]);
       return [{ service: fullName(scope, other), condition: CONDITIONS[entry.condition ?? "service_started"] }];
     });
+    if (earliest < chain.length - 1) leadsTo.set(key, chain[earliest] ?? "");
     found.set(key, kept);
   };
   for (const key of Object.keys(services)) follow(key, [key]);

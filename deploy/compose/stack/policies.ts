@@ -95,8 +95,11 @@ export function restartOf(service: Service, isAwaited: boolean): RestartPolicy {
   return make(RestartPolicy, { condition, maxAttempts: Number(attempts) });
 }
 
-export function updateOf(update: Update = {}): UpdateConfig {
+/** No key sets the progress deadline: it grows where the file's times to stop and to start would take most of it. */
+export function updateOf({ healthcheck, stop_grace_period: grace }: Service, update: Update = {}): UpdateConfig {
+  const slowMs = (durationMs(grace) ?? 0) + (durationMs(healthcheck?.start_period) ?? 0);
   return make(UpdateConfig, {
+    progressDeadlineMs: slowMs > DEFAULTS.progressDeadlineMs / 2 ? DEFAULTS.progressDeadlineMs + slowMs : undefined,
     parallelism: unless([DEFAULTS.updateParallelism], update.parallelism),
     delayMs: durationMs(update.delay),
     monitorMs: unless([0, DEFAULTS.updateMonitorMs], durationMs(update.monitor)),

@@ -69,7 +69,7 @@ function serviceSpec(
       networks: placesOf({ key, service, isReplicated: mode.$case === "replicated" }, scope),
     },
     endpoint: endpointOf(service, scope),
-    update: updateOf(isJob ? undefined : deploy.update_config),
-    rollback: updateOf(isJob ? undefined : deploy.rollback_config),
+    update: isJob ? updateOf({}) : updateOf(service, deploy.update_config),
+    rollback: isJob ? updateOf({}) : updateOf(service, deploy.rollback_config),
   });
 }

@@ -4,6 +4,7 @@ import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import { DEFAULTS } from "../../../proto/model/defaults.ts";
 import { FILE_NOUNS } from "../../../proto/model/files.ts";
 import type { WholeService, WholeServiceSpec } from "../../../proto/model/objects.ts";
+import { imageText } from "../../../proto/model/service-image.ts";
 import { modeOf } from "../../../proto/model/service-mode.ts";
 import { specDifferences } from "../../../proto/model/spec-diff.ts";
 import { Action } from "../../../proto/model/stack.ts";
@@ -37,7 +38,7 @@ export function changeOf(draft: Draft, asked: Ordered): ServiceChange {
   checkExternal(view, meant);
   if (before !== undefined) checkSuccessor(before.spec, { spec: meant, stack });
   const pinned = withKeptDigest(meant, { before: before?.spec, isResolved: true });
-  const spec = before === undefined ? pinned : inTheWordsOf(pinned, before);
+  const spec = before === undefined ? pinned : inTheWordsOf(withSameImage(pinned, before), before);
   const stored = resolved(view, spec);
   draft.warnings.push(...warningsOf(view, stored).map((warning) => `service ${spec.name}: ${warning}`));
   const change = { ...asked, spec, before, differences: [] };
@@ -46,6 +47,19 @@ export function changeOf(draft: Draft, asked: Ordered): ServiceChange {
     return { ...change, action: Action.UPDATE, differences: differencesOf(view, before, stored) };
   if (!isHalfUpdated(draft.real, before)) return { ...change, action: Action.KEEP };
   return { ...change, action: Action.UPDATE, differences: ["its unfinished update goes on"] };
+}
+
+/** A digest may stand in the name, as files have it, or beside it, as Docker's API stores it; the tag "latest" may be left out. */
+function withSameImage(spec: WholeServiceSpec, { spec: { task: had } }: WholeService): WholeServiceSpec {
+  const { container, placement } = spec.task;
+  if (imageText(container) !== imageText(had.container)) return spec;
+  const { image, imageDigest } = had.container;
+  const task = {
+    ...spec.task,
+    container: { ...container, image, imageDigest },
+    placement: { ...placement, imagePlatforms: had.placement.imagePlatforms },
+  };
+  return { ...spec, task };
 }
 
 /** A default that one spells out and the other leaves unsaid is no difference, nor is an earlier `update --force`. */

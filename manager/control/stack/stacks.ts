@@ -12,7 +12,7 @@ import {
 import { newId } from "../../../proto/model/ids.ts";
 import { wholeServiceSpec } from "../../../proto/model/objects.ts";
 import { replicasOf } from "../../../proto/model/service-mode.ts";
-import { Action, DeploymentState, StepKind, hasEnded } from "../../../proto/model/stack.ts";
+import { Action, DeploymentState, hasEnded } from "../../../proto/model/stack.ts";
 import { planOf } from "../../../proto/model/update-plan.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
 import { portionsOf } from "../../../proto/rpc/pages.ts";
@@ -130,11 +130,14 @@ function leaveToCaller(error: unknown): never {
 
 function defaultTimeoutMs({ steps, view }: Draft): number {
   const times = steps.map(({ step }) => {
-    if (step.action !== Action.UPDATE || step.kind !== StepKind.SERVICE) return 0;
+    if (step.service === undefined) return 0;
     const spec = wholeServiceSpec(step.service);
+    const { healthcheck, stopGraceMs = 0 } = spec.task.container;
+    const startMs = healthcheck?.startPeriodMs ?? 0;
+    if (step.action === Action.CREATE) return startMs;
     const { parallelism, delayMs } = planOf(spec.update);
-    const batches = Math.ceil((replicasOf(spec) ?? view.nodes.count()) / parallelism);
-    return Math.max(0, batches - 1) * (delayMs + BATCH_MS);
+    const batches = Math.max(1, Math.ceil((replicasOf(spec) ?? view.nodes.count()) / parallelism));
+    return batches * (stopGraceMs + startMs) + (batches - 1) * (delayMs + BATCH_MS);
   });
   return Math.min(
     TIMEOUT_MAX_MS,

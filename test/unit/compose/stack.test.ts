@@ -117,12 +117,29 @@ test("depends_on that docker stack never looked at does not stop a deploy", () =
   const { spec, notes } = shop(`${web("depends_on: [a, far]")}  a: {image: x, depends_on: [web]}`);
   assert.deepEqual(
     spec.services.map(({ dependsOn }) => dependsOn.map(({ service }) => service)),
-    [[], ["shop_a"]],
+    [[], []],
   );
   assert.deepEqual(notes, [
-    "compose.yml:5: depends_on web is ignored: it goes in a circle: web -> a -> web",
+    "compose.yml:5: depends_on goes in a circle: web -> a -> web; these start together",
     "compose.yml:4: depends_on far is ignored: the stack has no such service",
   ]);
+});
+
+test("all that lead back to each other start together, after what they need and before what needs them", () => {
+  const needs = { a: "b, d", b: "c", c: "b, a, db", d: "c", db: "", top: "c" };
+  const lines = Object.entries(needs).map(([key, others]) => `  ${key}: {image: x, depends_on: [${others}]}`);
+  assert.deepEqual(
+    shop(`services:\n${lines.join("\n")}`).spec.services.map(({ dependsOn }) =>
+      dependsOn.map(({ service }) => service).join(),
+    ),
+    ["", "", "shop_db", "", "", "shop_c"],
+  );
+});
+
+test("an update waits as long as the file gives a task to start", () => {
+  const deadline = (period: string): number | undefined =>
+    shop(web(`healthcheck: {start_period: ${period}}`)).spec.services[0]?.spec?.update?.progressDeadlineMs;
+  assert.deepEqual([deadline("1m"), deadline("20m")], [undefined, 1_800_000]);
 });
 
 test("what cannot be honoured is named once, in the files that say it", () => {

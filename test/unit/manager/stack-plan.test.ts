@@ -229,3 +229,50 @@ test("a deploy that was stored by half changes nothing, and is in nobody's way",
     [0, 0, 1],
   );
 });
+
+test("a new server may fail for as long as another new service is coming up, and no longer", async () => {
+  for (const recovers of [true, false]) {
+    const cluster = new StackCluster();
+    const { fake } = cluster;
+    const { fate, nowMs } = fake;
+    await cluster.send(stack(service("app", { image: "crash:1" }), service("db", { image: "stuck:1" })));
+    cluster.until(() => fake.nowMs > nowMs + 240_000);
+    assert.equal(cluster.deployment.state, DeploymentState.DEPLOYING);
+    fake.fate = (task) => (recovers || task.spec.container.image === "stuck:1" ? undefined : fate(task));
+    const { state, reason } = cluster.finish();
+    assert.equal(state, recovers ? DeploymentState.COMPLETE : DeploymentState.ROLLED_BACK);
+    assert.match(reason, recovers ? /^$/ : /^service app: task/);
+  }
+  const both = stack(service("a", { image: "crash:1" }), service("b", { image: "sick:1" }));
+  assert.match((await new StackCluster().deploy(both)).reason, /^service .: task/);
+});
+
+test("managers that come back after the deadline begin nothing more", async () => {
+  const cluster = new StackCluster();
+  await cluster.deploy(stack(service("web")));
+  await cluster.send(stack(service("web", { image: "good:2" })));
+  cluster.fake.nowMs += 86_400_000;
+  assert.equal(cluster.finish().reason, "not done after 10m0s: service web: it has not begun");
+  assert.equal(cluster.service("web").specVersion, 1);
+});
+
+test("the times that a file gives a task to start and to stop are added to the deadline", async () => {
+  const cluster = new StackCluster();
+  const container = { stopGraceMs: 3_600_000, healthcheck: { startPeriodMs: 900_000 } };
+  const minutes = async (image: string): Promise<number> => {
+    const slow = StackService.create({ spec: { name: "slow", task: { container: { ...container, image } } } });
+    return (await cluster.deploy(stack(slow))).timeoutMs / 60_000;
+  };
+  assert.deepEqual([await minutes("good:1"), await minutes("good:2")], [25, 85]);
+});
+
+test("a digest in an image's name is the same as one beside it", async () => {
+  const cluster = new StackCluster();
+  const digest = (digit: string): string => `sha256:${digit.repeat(64)}`;
+  const container = { image: "good:1", imageDigest: digest("a") };
+  await cluster.deploy(stack(StackService.create({ spec: { name: "web", task: { container } } })));
+  const action = async (digit: string): Promise<Action | undefined> =>
+    (await cluster.send(stack(service("web", { image: `good:1@${digest(digit)}` })), { dryRun: true })).steps[0]
+      ?.action;
+  assert.deepEqual([await action("a"), await action("b")], [Action.KEEP, Action.UPDATE]);
+});
