@@ -64,6 +64,16 @@ test("a service brings the login of who makes it, and a restarted node is given 
   await lab.untilRunning("own", 1);
 });
 
+test("a stack brings the login too, and the digest that its tag stands for", async () => {
+  assert.equal((await person("anna", ["logout", "--cluster", registry.host])).code, 0);
+  const deploy = { placement: { constraints: ["node.hostname==w2"] } };
+  const file = JSON.stringify({ services: { web: { image: image("shop"), stop_grace_period: "1s", deploy } } });
+  const made = await person("bob", ["stack", "deploy", "-d", "--with-registry-auth", "-c", "-", "shop"], file);
+  assert.equal(made.code, 0, made.stderr);
+  const [task] = await lab.untilRunning("shop_web", 1);
+  assert.match(task?.spec.container.imageDigest ?? "", /^sha256:/);
+});
+
 test("no password is in any file of the nodes, nor in what the managers say", async () => {
   const found = await runProgram([
     "grep",

@@ -1,0 +1,30 @@
+// Stacks while the managers are replaced one by one: a deploy is refused whole until the last one knows them.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { DEMO } from "../cluster/support/eyes.ts";
+import { MixedLab } from "./support/mixed-lab.ts";
+import { eventually } from "../cluster/support/bound.ts";
+
+const mixed = await MixedLab.open({ name: "stacks", release: "74fe8e6", managers: 2, workers: 0 });
+const { lab } = mixed;
+const input = JSON.stringify({ services: { web: { image: DEMO, stop_grace_period: "1s" } } });
+const deploy = (node: string): ReturnType<typeof lab.tsswarm> =>
+  lab.tsswarm(node, ["stack", "deploy", "-d", "-c", "-", "shop"], { input });
+
+test("a deploy changes nothing while a manager is of the earlier release, and says why", async () => {
+  // The leader is of the earlier release, and hands over when it is restarted.
+  for (const change of [() => mixed.upgrade("m2"), () => mixed.takeBack("m1")]) {
+    await change();
+    const { code, stderr } = await deploy("m2");
+    assert.equal(code, 1);
+    assert.match(stderr, /upgrade|older|version/i);
+  }
+  assert.doesNotMatch(await lab.run("network", "ls"), /shop/);
+});
+
+test("it is taken once the last one is replaced", async () => {
+  await mixed.upgrade("m1");
+  await eventually(async () => (await deploy("m2")).code === 0 || undefined);
+  await lab.untilRunning("shop_web", 1);
+});
