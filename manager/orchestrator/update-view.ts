@@ -72,7 +72,10 @@ export function lookAt(
   let isSettled = leaving.length === 0;
   let trouble = "";
   for (const slot of slots) {
-    const failure = failureOf(slot, { service, plan, now });
+    // It has no other place, and comes up when its node is back: the other nodes do not wait for that.
+    const isAway =
+      isGlobal(service.spec) && slot.current.status.state < TaskState.RUNNING && !isReachable(tx, slot.current);
+    const failure = isAway ? undefined : failureOf(slot, { service, plan, now });
     const isKnown = known.has(slotLabel(slot));
     if (failure !== undefined && !isKnown) view.failures.push(failure);
     if (isOutdated(tx, slot.current, service)) {
@@ -81,6 +84,7 @@ export function lookAt(
       continue;
     }
     view.fresh.push(slot);
+    if (isAway) continue;
     const stage = stageOf(slot, { service, plan, now, failure });
     const isHeld = !plan.startFirst && slot.outgoing !== undefined && isMade(slot.current, service);
     if (isHeld) view.held.push(slot);

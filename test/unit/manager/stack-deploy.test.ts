@@ -94,6 +94,23 @@ test("another leader after every commit, and a node lost half way, change no out
   assertRuns(cluster, 3);
 });
 
+test("a node that is lost while its task of a global service is replaced holds up no other", async () => {
+  const cluster = await deployed();
+  const { fake } = cluster;
+  const inWork = (): string | undefined =>
+    fake.tasksOf(cluster.service("shop_agent").id).find(({ spec }) => spec.container.image === "good:2")?.nodeId;
+  await cluster.send(shop(2));
+  cluster.until(() => inWork() !== undefined);
+  const lost = inWork() ?? "";
+  fake.setState(lost, NodeStatus_State.DOWN);
+  assert.equal(cluster.finish().state, DeploymentState.COMPLETE);
+  fake.nowMs += 3_600_000;
+  fake.setState(lost, NodeStatus_State.READY);
+  fake.settle();
+  assertRuns(cluster, 2);
+  assert.equal(cluster.running()["shop_agent"]?.length, 3);
+});
+
 test("the same stack again restarts nothing; a new password restarts its users, and runs the migration", async () => {
   const cluster = await deployed();
   const before = cluster.running();
