@@ -76,6 +76,7 @@ export interface Machine {
   readonly engine: ContainerEngine;
   readonly files: ContainerFiles;
   readonly builder: () => Promise<Builder>;
+  readonly hasBuildCache: () => boolean;
   readonly endBuilds: () => Promise<void>;
   readonly executor: ContainerExecutor;
   readonly describe: () => Promise<NodeDescription>;
@@ -212,6 +213,7 @@ export async function openMachine(surroundings: Surroundings, signal: AbortSigna
   });
   return {
     ...builds,
+    hasBuildCache: () => records.all().length > 0,
     files,
     images,
     logins,

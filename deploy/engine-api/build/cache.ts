@@ -29,8 +29,9 @@ export interface Pruning {
   readonly minFreeBytes: number;
 }
 
+/** `docker system df` and `prune` do not load the builder of a daemon that has never built. */
 export async function cacheRecords({ machine }: Backend): Promise<readonly CacheRecord[]> {
-  return (await machine.builder()).cacheRecords();
+  return machine.hasBuildCache() ? (await machine.builder()).cacheRecords() : [];
 }
 
 /** Answers what went. */

@@ -136,6 +136,14 @@ test("a failure names its lines, also in a long file and after a long command", 
   });
 });
 
+test("to POST /build, a base image that is denied is a failed build and no failed request", async (t) => {
+  const { api } = await scriptedBuilder(t, () => {
+    const source = { name: "D", bytes: Buffer.from("FROM a"), lines: { first: 1, last: 1 } };
+    throw new BuildError(new SwarmError("Unauthenticated", "denied"), source);
+  });
+  assert.deepEqual(await api.ok("POST /build"), { errorDetail: { message: "denied" }, error: "denied" });
+});
+
 for (const way of ["cancels", "goes away"]) {
   test(`a build is stopped when its client ${way}`, async (t) => {
     const running = Promise.withResolvers<AbortSignal>();

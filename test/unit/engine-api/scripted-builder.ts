@@ -43,7 +43,7 @@ export async function scriptedBuilder(
     await script?.(asked, signal);
     return asked.output.kind === "image" ? { ...BUILT, tags: asked.output.tags } : { imageId: "", tags: [] };
   };
-  const machine = { builder: () => Promise.resolve({ ...cache, build }) };
+  const machine = { builder: () => Promise.resolve({ ...cache, build }), hasBuildCache: () => true };
   const server = await served(t, BUILD_ROUTES, [], { machine, options: { stateDir: folderOf(t) } });
   async function upgrade(path: string): Promise<Socket> {
     const headers = { Connection: "Upgrade", Upgrade: "h2c", "X-Docker-Expose-Session-Uuid": "s" };

@@ -1,5 +1,6 @@
-// POST /build. What fails before the first line of progress is answered with a status, what fails later is the last message.
+// POST /build. A request or Dockerfile that is wrong is answered with a status; of a build that fails, the last message tells.
 
+import { BuildError } from "../../../../agent/index.ts";
 import { AssertionError } from "../../../../proto/base/assert.ts";
 import { isSwarmError } from "../../../../proto/base/errors.ts";
 import { type Answer, begun, progressStream } from "../../http/answer.ts";
@@ -19,7 +20,7 @@ export const build: Route = withStatuses({ NotFound: 500, FailedPrecondition: 50
   if (version !== "1") throw refusal(`invalid version "${version}": it must be 1 or 2`);
   const running = start(readBuild(request), backend, request.signal);
   const messages = query.boolean("q") ? quietMessages(running) : classicMessages(running, leftOut(query));
-  return progressStream(withExitCode(await begun(messages)));
+  return progressStream(await begun(withFailure(messages)));
 });
 
 async function buildTraced(request: ApiRequest, backend: Backend): Promise<Answer> {
@@ -42,11 +43,17 @@ function start(asked: AskedBuild, { machine, clock }: Backend, signal: AbortSign
   return { events: progress.read(signal), result };
 }
 
-async function* withExitCode(messages: AsyncIterable<unknown>): AsyncGenerator {
+async function* withFailure(messages: AsyncIterable<unknown>): AsyncGenerator {
+  let hasBegun = false;
   try {
-    yield* messages;
+    for await (const message of messages) {
+      hasBegun = true;
+      yield message;
+    }
   } catch (error) {
-    if (!isSwarmError(error)) throw error;
+    // Base images are fetched before the first line.
+    const isOfStep = error instanceof BuildError && error.code !== "InvalidArgument";
+    if (!isSwarmError(error) || !(hasBegun || isOfStep)) throw error;
     yield failureMessage(error);
   }
 }
