@@ -77,7 +77,9 @@ test("a stack's image reaches the other node, and only a change of it rolls the 
     lab.run("stack", "deploy", "-q", "--build", "--resolve-image=never", "-c", `${shop}/c.yml`, "shop");
   await deploy();
   assert.equal(await lab.run("exec", "shop_web.1", "cat", "/v"), "one");
-  assert.equal(await deploy(), "Stack shop is up to date\n");
+  const tasks = await lab.run("stack", "ps", "-q", "shop");
+  await deploy();
+  assert.equal(await lab.run("stack", "ps", "-q", "shop"), tasks);
   folder("shop", { v: "two" });
   await deploy();
   folder("shop", { Dockerfile: `${FROM}COPY none /` });

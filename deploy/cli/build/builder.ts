@@ -32,6 +32,7 @@ export function addBuilder(command: Command, context: Context): void {
     .action(async (options: CachePruning & { force?: boolean }) => {
       const warning = `WARNING! This will remove all ${options.all === true ? "" : "dangling "}build cache.`;
       if (options.force !== true && !(await confirmed(context, warning))) return;
-      print(context, `Total reclaimed space: ${printDecimalBytes(await pruneCache(context, options), 4)}`);
+      const { sizeBytes } = await pruneCache(context, options);
+      print(context, `Total reclaimed space: ${printDecimalBytes(sizeBytes, 4)}`);
     });
 }

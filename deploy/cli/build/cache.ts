@@ -52,8 +52,11 @@ export function cacheRow(record: CacheRecord, nowMs: number): Row {
   };
 }
 
-/** Prints what went, and answers its bytes. */
-export async function pruneCache(context: Context, { all, filter, keepStorage }: CachePruning): Promise<number> {
+/** Prints what went. */
+export async function pruneCache(
+  context: Context,
+  { all, filter, keepStorage }: CachePruning,
+): Promise<{ readonly ids: ReadonlySet<string>; readonly sizeBytes: number }> {
   const engine = await context.engine();
   const query = { all, filters: filtersQuery(filter), "keep-storage": keepStorage };
   const pruned = await engine.call<{ CachesDeleted: readonly string[] | null; SpaceReclaimed: number }>(
@@ -62,5 +65,5 @@ export async function pruneCache(context: Context, { all, filter, keepStorage }:
   );
   const ids = pruned.CachesDeleted ?? [];
   if (ids.length > 0) print(context, `Deleted build cache objects:\n${ids.join("\n")}\n\n`);
-  return pruned.SpaceReclaimed;
+  return { ids: new Set(ids), sizeBytes: pruned.SpaceReclaimed };
 }

@@ -3,7 +3,7 @@
 import type { Command } from "commander";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { printDecimalBytes } from "../../../proto/base/units.ts";
-import { pruneCache } from "../build/cache.ts";
+import { cacheRecords, pruneCache } from "../build/cache.ts";
 import { confirmed } from "../confirm.ts";
 import { pruneContainers } from "../container/prune.ts";
 import { type Context, print } from "../context.ts";
@@ -49,8 +49,11 @@ async function prune(context: Context, options: PruneOptions): Promise<void> {
   const containerBytes = await pruneContainers(context, filter);
   await pruneNetworks(context, { ...filters, force: true });
   const volumeBytes = volumes ? await removeUnusedVolumes(context, filters) : 0;
+  const cache = takesCache ? await cacheRecords(context) : [];
   const imageBytes = await pruneImages(context, { ...filters, all });
-  const cacheBytes = takesCache ? await pruneCache(context, { ...filters, all }) : 0;
+  const gone = cache.length > 0 ? (await pruneCache(context, { ...filters, all })).ids : new Set();
+  // What it shared with an image has been counted with that.
+  const cacheBytes = cache.reduce((sum, { ID, Shared, Size }) => (gone.has(ID) && !Shared ? sum + Size : sum), 0);
   print(
     context,
     `Total reclaimed space: ${printDecimalBytes(containerBytes + volumeBytes + imageBytes + cacheBytes, 4)}`,

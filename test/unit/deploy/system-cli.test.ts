@@ -44,7 +44,14 @@ const parts: readonly DiskUsageResponse[] = [
   { ...EMPTY, volumes: [{ volume: Volume.create({ name: "old" }), sizeBytes: 1 }] },
 ];
 
-const step = { ID: "d".repeat(25), Type: "regular", Description: "RUN make", Size: 2_000, UsageCount: 3, InUse: false };
+const step = {
+  ID: "dddddddddddd1",
+  Type: "regular",
+  Description: "RUN make",
+  Size: 2_000,
+  UsageCount: 3,
+  InUse: false,
+};
 const times = { CreatedAt: "1970-01-01T00:00:00Z", LastUsedAt: "1970-01-01T01:55:00Z" };
 const BuildCache = [false, true].map((Shared) => ({ ...step, ...times, Shared }));
 
@@ -110,7 +117,12 @@ test("a worker prunes what is its own, and says so before", async () => {
       return Promise.resolve({ untagged: [], deleted: ["sha256:1"], reclaimedBytes: 500 });
     },
   };
-  const engine: Stage["engine"] = () => ({ ContainersDeleted: ["c1"], CachesDeleted: ["b1"], SpaceReclaimed: 1_000 });
+  const engine: Stage["engine"] = () => ({
+    ContainersDeleted: ["c1"],
+    BuildCache,
+    CachesDeleted: [step.ID],
+    SpaceReclaimed: 1_000,
+  });
   const { err, out } = await runCommand(["system", "prune", "--volumes"], { local, engine, input: "y\n" });
   assert.match(
     err,
@@ -118,7 +130,7 @@ test("a worker prunes what is its own, and says so before", async () => {
   );
   assert.equal(
     out,
-    "Deleted Containers:\nc1\n\nDeleted Volumes:\nold\n\nDeleted Images:\ndeleted: sha256:1\n\nDeleted build cache objects:\nb1\n\nTotal reclaimed space: 3.5kB\n",
+    "Deleted Containers:\nc1\n\nDeleted Volumes:\nold\n\nDeleted Images:\ndeleted: sha256:1\n\nDeleted build cache objects:\ndddddddddddd1\n\nTotal reclaimed space: 4.5kB\n",
   );
   assert.equal(asked.length, 2);
   const refused = await runCommand(["system", "prune", "-f", "--volumes", "--filter", "until=1h"], { local });
