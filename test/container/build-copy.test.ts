@@ -9,6 +9,7 @@ import { test } from "node:test";
 import { gzipSync, zstdCompressSync } from "node:zlib";
 import { readChmod } from "../../agent/build/copy/access.ts";
 import { Draft } from "../../agent/build/tree/draft.ts";
+import { needRoom } from "../../agent/build/tree/spool.ts";
 import type { ContextSource } from "../../agent/build/types.ts";
 import { TarReader, blocking } from "../../native/index.ts";
 import { type Files, access, copied, copy, scratch, tarContext, tarOf } from "../build/support/copying.ts";
@@ -104,6 +105,9 @@ test("--exclude, --parents and .dockerignore choose files", async () => {
   assert.equal(await copied("COPY . /", { files, ignored: ["*", "!a/b/*.md"] }), "a/ a/b/ a/b/y.md");
   assert.equal(await copied("COPY **/*.js /", { files, parents: true }), "a/ a/b/ a/b/y.js a/x.js");
   assert.equal(await copied("COPY a/./b/y.js c /to", { files, parents: true }), "to/ to/b/ to/b/y.js to/c/ to/c/z.md");
+  const onto = { files, parents: true, chown: "5", layers: [layer({ a: { type: "5", uid: 3 } })] };
+  assert.equal(await copied("COPY a/x.js /", onto, access), "a/(755 3:0) a/x.js(644 5:5)");
+  assert.equal(await copied("ADD t /", { files: { t: { data: tarOf(files) } }, excludes: ["a"] }), "c/ c/z.md");
   await assert.rejects(copy("COPY a/none /", { files, parents: true }), /not found/);
 });
 
@@ -161,6 +165,7 @@ test("hostile contexts are refused, and leave nothing", async () => {
   ];
   for (const [files, message] of refused) await assert.rejects(copy("COPY . /", { files }), message);
   assert.equal(existsSync(join(scratch, "build")), false);
+  assert.throws(() => needRoom(scratch, 2 ** 60), /no space left/);
   const draft = new Draft([], 2_000);
   assert.throws(() => draft.folderAt(["a", "b", "c", "d", "e"], draft.root), /too many files/);
 });

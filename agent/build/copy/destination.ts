@@ -28,6 +28,8 @@ export interface Placing {
   /** Of the folders that are made on the way. */
   readonly nowS: number;
   readonly hasSeveral: boolean;
+  /** Folders on the way that the image has stay as they are. */
+  readonly parents: boolean;
 }
 
 export class Destination {
@@ -94,7 +96,8 @@ export class Destination {
       this.#inodes.set(copy.inode, inode);
       copy.inode = inode;
     }
-    if (isFolder) this.#merge(node, this.#draft.putFolder(into, name, copy), path);
+    const kept = isFolder && this.#placing.parents && node.isOnlyWay === true ? old : undefined;
+    if (isFolder) this.#merge(node, this.#draft.putFolder(into, name, kept ?? copy), path);
     else this.#draft.put(into, name, copy);
   }
 }

@@ -30,13 +30,17 @@ export function openBuildFiles(options: FilesOptions): BuildFiles {
     context: (source) => new Context(source, parts),
 
     async prepare(copy, tell, signal) {
-      const { chmod, chown, destination } = copy;
+      const { chmod, chown, destination, excludes, parents } = copy;
       const sources = await sourcesOf(copy, { ...parts, tell, signal });
       return {
         key: await thread.call("sourcesKey", [sources], signal),
         async *layer(onto, stop) {
           const id = thread.newId();
-          await thread.call("copy", [id, sources, { ...base(onto), chmod, chown, destination }], stop);
+          await thread.call(
+            "copy",
+            [id, sources, { ...base(onto), chmod, chown, destination, excludes, parents }],
+            stop,
+          );
           yield* piecesOf(thread, id, stop);
         },
       };

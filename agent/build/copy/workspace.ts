@@ -14,9 +14,9 @@ import { ContentReader, headOf } from "../tree/content.ts";
 import { Draft } from "../tree/draft.ts";
 import { contextTarget } from "../tree/entries.ts";
 import { type Folder, ROOT_OWNER, partsOf, resolve, rootOf } from "../tree/node.ts";
-import { packed } from "../tree/pack.ts";
+import { dataBytes, packed } from "../tree/pack.ts";
 import { filtered, hashTree } from "../tree/select.ts";
-import { Spool } from "../tree/spool.ts";
+import { Spool, needRoom } from "../tree/spool.ts";
 import type { Copy, Onto, RemoteEntry } from "../types.ts";
 import { ownerIn, readChmod } from "./access.ts";
 import { Destination } from "./destination.ts";
@@ -103,7 +103,9 @@ export class Workspace {
     for (const source of sources) {
       hash.update(`\n${source.unpacks}`);
       if (source.kind === "path" && source.key !== undefined) hash.update(source.key);
-      else for (const { name, node } of this.#find(source, draft, 0)) hashTree(node, hash.update(`/${name}/`), reader);
+      else
+        for (const { name, node } of this.#find(source, draft, 0))
+          hashTree(node, hash.update(`/${name}/`), reader, draft);
     }
     return hash.digest("hex");
   }
@@ -111,7 +113,7 @@ export class Workspace {
   pathKey(tree: TreeRef, path: string): string {
     using reader = new ContentReader();
     const hash = createHash("sha256");
-    hashTree(need(this.#root(tree), partsOf(path)), hash, reader);
+    hashTree(need(this.#root(tree), partsOf(path)), hash, reader, new Draft([]));
     return hash.digest("hex");
   }
 
@@ -119,7 +121,7 @@ export class Workspace {
   async copy(
     id: number,
     sources: readonly Source[],
-    to: Base & Pick<Copy, "destination" | "chown" | "chmod">,
+    to: Base & Pick<Copy, "destination" | "chown" | "chmod" | "excludes" | "parents">,
   ): Promise<void> {
     const { destination: path, nowS } = to;
     const [draft, selections] = [new Draft(to.layers), new Draft([])];
@@ -130,15 +132,22 @@ export class Workspace {
       owner,
       nowS,
       chmod: readChmod(to.chmod),
+      parents: to.parents,
       hasSeveral: sources.length > 1,
     });
     for (const source of sources) {
       for (const { name, node } of this.#find(source, selections, nowS)) {
         if (source.unpacks && node.kind === "file" && (await isArchive(node.content)))
-          await readArchive(node.content, destination.forArchive(), new Spool(this.#newPath()));
+          await readArchive(
+            node.content,
+            { ...destination.forArchive(), excluded: compileIgnore(to.excludes) },
+            new Spool(this.#newPath()),
+          );
         else destination.take({ name, node });
       }
     }
+    // Once as a tar, and once unpacked.
+    needRoom(this.#dir, 2 * dataBytes(draft.root));
     this.#layers.set(id, blocking.gathered(packed(draft.root, to.epochS)));
   }
 
@@ -209,6 +218,7 @@ export class Workspace {
 
 function writeTree(root: Folder, dir: string): void {
   mkdirSync(dir, { recursive: true, mode: 0o700 });
+  needRoom(dir, dataBytes(root));
   const applier = blocking.LayerApplier.into(dir, []);
   try {
     const reader = new TarReader(applier);

@@ -1,6 +1,7 @@
 // Puts the entries of an archive or of a client's folder into a draft, one by one, as unpacking them in a chroot would.
 
 import { type TarEntry, blocking } from "../../../native/index.ts";
+import type { Ignore } from "../../../proto/model/dockerignore.ts";
 import { invalid } from "../../engine/errors.ts";
 import type { Content } from "./content.ts";
 import type { Draft } from "./draft.ts";
@@ -19,6 +20,7 @@ export interface Target {
   readonly implied: Facts;
   /** A name with ".." is refused; otherwise ".." ends at `into`. */
   readonly isStrict: boolean;
+  readonly excluded?: Ignore;
 }
 
 export function contextTarget(draft: Draft): Target {
@@ -35,6 +37,7 @@ export function putEntry(target: Target, entry: Entry, content: Content): void {
   if (kind === "symlink" && linkPath === "") throw refused(entry, "is a link to nothing");
   draft.spend(path.length + linkPath.length);
   const parts = blocking.cleanPath(path);
+  if (target.excluded?.ignores(blocking.toText(parts.join("/"))) === true) return;
   const name = parts.pop();
   if (name === undefined) {
     if (kind === "directory") return;

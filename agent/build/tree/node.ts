@@ -30,6 +30,8 @@ export interface Folder extends Facts {
   readonly children: Map<string, Node>;
   /** Folders of this machine, topmost first. */
   readonly below: readonly string[];
+  /** Not chosen itself, but on the way to what is. */
+  readonly isOnlyWay?: boolean;
 }
 
 export interface File extends Facts {

@@ -37,6 +37,14 @@ export function* packed(root: Folder, latestS: number = Infinity): Generator<Uin
   yield TAR_END;
 }
 
+/** Of the files in that tar. */
+export function dataBytes(root: Folder): number {
+  const sizes = new Map<unknown, number>();
+  for (const { node } of changes(root, "", 0))
+    if (node.kind === "file") sizes.set(node.inode, storedBytes(node.content));
+  return [...sizes.values()].reduce((sum, size) => sum + size, 0);
+}
+
 function* changes(folder: Folder, prefix: string, depth: number): Generator<Change> {
   checkDepth(depth);
   for (const [name, node] of [...folder.children].sort(([one], [other]) => (one < other ? -1 : 1))) {

@@ -4,7 +4,7 @@ import type { Hash } from "node:crypto";
 import { blocking } from "../../../native/index.ts";
 import type { Ignore } from "../../../proto/model/dockerignore.ts";
 import type { ContentReader } from "./content.ts";
-import type { Draft } from "./draft.ts";
+import { type Draft, PART_BYTES } from "./draft.ts";
 import { type Folder, type Node, checkDepth, childrenOf, newFolder } from "./node.ts";
 
 /** Without what any of `filters` ignores. A folder stays for the sake of what stays in it. */
@@ -19,7 +19,7 @@ export function filtered(root: Folder, filters: readonly Ignore[], draft: Draft)
         if (isWanted) draft.put(kept, name, node);
       } else if (isWanted || !filters.some(({ skipsFolder }) => skipsFolder(path))) {
         const inner = walk(node, `${path}/`, depth + 1);
-        if (isWanted || inner.children.size > 0) draft.put(kept, name, inner);
+        if (isWanted || inner.children.size > 0) draft.put(kept, name, { ...inner, isOnlyWay: !isWanted });
       }
     }
     return kept;
@@ -27,8 +27,8 @@ export function filtered(root: Folder, filters: readonly Ignore[], draft: Draft)
   return walk(root, "", 0);
 }
 
-/** All but times. */
-export function hashTree(top: Node, hash: Hash, reader: ContentReader): void {
+/** All but times. `draft` bounds the work: links can name one large folder many times. */
+export function hashTree(top: Node, hash: Hash, reader: ContentReader, draft: Draft): void {
   const inodes = new Map<unknown, number>();
   const detail = (node: Node): unknown => {
     if (node.kind === "directory") return "";
@@ -40,6 +40,7 @@ export function hashTree(top: Node, hash: Hash, reader: ContentReader): void {
   };
   const walk = (name: string, node: Node, depth: number): void => {
     checkDepth(depth);
+    draft.spend(PART_BYTES);
     const xattrs = node.xattrs?.map(([key, value]) => [key, Buffer.from(value).toString("base64")]);
     hash.update(JSON.stringify([depth, name, node.kind, node.mode, node.uid, node.gid, xattrs, detail(node)]));
     if (node.kind === "directory") for (const [inner, child] of childrenOf(node)) walk(inner, child, depth + 1);

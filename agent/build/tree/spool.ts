@@ -30,12 +30,19 @@ export class Spool {
     appendFileSync(this.#path, bytes, { mode: 0o600 });
     this.#size += bytes.length;
     freePieces(bytes.length);
-    if ((offset % CHECK_BYTES) + bytes.length < CHECK_BYTES) return offset;
-    const { bavail, bsize } = statfsSync(this.#path);
-    if (bavail * bsize >= FREE_BYTES_MIN) return offset;
-    throw new SwarmError(
-      "ResourceExhausted",
-      "no space left on device for the files of this build: leave some out with .dockerignore, or run tsswarm builder prune",
-    );
+    if ((offset % CHECK_BYTES) + bytes.length >= CHECK_BYTES) needRoom(dirname(this.#path), CHECK_BYTES);
+    return offset;
   }
+}
+
+/** Throws ResourceExhausted. Small amounts always pass. */
+export function needRoom(dir: string, bytes: number): void {
+  if (bytes < CHECK_BYTES) return;
+  mkdirSync(dir, { recursive: true, mode: 0o700 });
+  const { bavail, bsize } = statfsSync(dir);
+  if (bavail * bsize - bytes >= FREE_BYTES_MIN) return;
+  throw new SwarmError(
+    "ResourceExhausted",
+    "no space left on device for the files of this build: leave some out with .dockerignore, or run tsswarm builder prune",
+  );
 }

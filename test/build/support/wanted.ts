@@ -43,6 +43,12 @@ export const WANTED: Readonly<Record<string, Wanted>> = {
     config: env("X=env", "Y=envy", "Z=envcli"),
     files: [file("/2", "cli\n")],
   },
+  "128-run-capabilities": {
+    why: "COPY keeps a file's capabilities",
+    files: [file("/file", "x\n"), file("/owned/t", "x\n", "644\t1:1")].map(
+      (line) => `${line}\tsecurity.capability=0100000200040000000000000000000000000000`,
+    ),
+  },
   "129-run-mount-flag": { why: "RUN has --mount" },
   "135-user-useradd": { why: "what WORKDIR makes is the USER's", files: [folder("/home/svc/app", "900:900")] },
   "143-volume-then-changes": {
