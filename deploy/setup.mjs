@@ -29,7 +29,7 @@ const RUN = [...BUILD, "curl", "iproute2", "nftables", "util-linux"];
 const PACKAGES = {
   build: BUILD,
   run: RUN,
-  test: [...RUN, "redis-tools"],
+  test: [...RUN, "redis-tools", "git", "xz-utils"],
   network: [...RUN, "wrk"],
   images: RUN,
   vm: [...RUN, "qemu-system-x86", "mmdebstrap", "e2fsprogs"],

@@ -58,7 +58,10 @@ export function openBuildFiles(options: FilesOptions): BuildFiles {
         : undefined;
     },
 
-    [Symbol.asyncDispose]: () => thread[Symbol.asyncDispose]().finally(() => removeTree(options.dir)),
+    async [Symbol.asyncDispose]() {
+      await thread[Symbol.asyncDispose]();
+      await removeTree(options.dir);
+    },
   };
 }
 

@@ -1,6 +1,7 @@
 // Reads a tar, plain or compressed, into a draft. Its files are noted by their place in it, so their number costs the disk nothing.
 // Blocking: for a Worker.
 
+import { Readable } from "node:stream";
 import { TarReader, type TarSink, blocking, decompress, detectCompression } from "../../../native/index.ts";
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import { type Content, ContentReader, extend, headOf, storedBytes } from "./content.ts";
@@ -84,9 +85,9 @@ function growthBound({ extents }: Content): (bytes: number) => void {
 }
 
 function plain(content: Content): AsyncIterable<Uint8Array> {
-  const copies = async function* (): AsyncGenerator<Uint8Array> {
+  const copies = function* (): Generator<Uint8Array> {
     using reader = new ContentReader();
     for (const piece of reader.read(content)) yield Buffer.from(piece);
   };
-  return decompress(copies());
+  return decompress(Readable.from(copies()));
 }
