@@ -233,7 +233,7 @@ const LAYERS: readonly Layer[] = [
 /** Where running begins, and the door of raft-ts, which is a package of its own; everything else must be reached from here. A test
  * keeps no code of another room alive. */
 const PROGRAMS =
-  /^(deploy\/(cli\/(start|main)|node\/main|demo\/main|demo-image\/build|package\/main)\.ts|native\/[a-z-]+\/[a-z-]+-worker\.ts|manager\/raft\/index\.ts)$/;
+  /^(deploy\/(cli\/(start|main)|node\/main|demo\/main|demo-image\/build|package\/main)\.ts|(native|agent\/build)\/[a-z-]+\/[a-z-]+-worker\.ts|manager\/raft\/index\.ts)$/;
 const TESTS =
   /^test\/(.*\.test\.ts|run\.ts|bench\/.*\.ts|mutants\/(run|simulated)\.ts|releases\/make\.ts|sim\/main\.ts)$/;
 

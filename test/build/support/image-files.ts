@@ -60,7 +60,9 @@ export function listing(files: ImageFiles): ReadonlyMap<string, string> {
       const xattrs = [...file.xattrs].map(([name, value]) => `${name}=${Buffer.from(value).toString("hex")}`).sort();
       return [
         path,
-        [LETTERS[file.kind], mode, `${file.uid}:${file.gid}`, contentOf(file), path, ...links, ...xattrs].join("\t"),
+        [LETTERS[file.kind], mode, `${file.uid}:${file.gid}`, contentOf(file), path, ...links, ...xattrs]
+          .join("\t")
+          .replaceAll("\\", String.raw`\x5c`),
       ];
     }),
   );
