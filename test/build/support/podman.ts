@@ -19,6 +19,8 @@ export async function containersTool(
   mkdirSync(dir, { recursive: true });
   const policy = join(dir, "policy.json");
   writeFileSync(policy, JSON.stringify({ default: [{ type: "insecureAcceptAnything" }] }));
+  const settings = join(dir, "containers.conf");
+  writeFileSync(settings, '[network]\nnetwork_config_dir = "/run/networks"\n');
   const storage = [`--root=${join(dir, "root")}`, "--runroot=/run/storage", "--storage-driver=overlay"];
   const runtime = [
     `--conmon=${toolPath("conmon")}`,
@@ -34,7 +36,7 @@ export async function containersTool(
     `--signature-policy=${policy}`,
     ...words,
   ];
-  const options = { env: { ...toolEnvironment(), TMPDIR: dir }, timeout: RUN_MS_MAX };
+  const options = { env: { ...toolEnvironment(), TMPDIR: dir, CONTAINERS_CONF: settings }, timeout: RUN_MS_MAX };
   return (await promisify(execFile)("unshare", ["--net", "--mount", "sh", "-c", APART, "sh", ...command], options))
     .stdout;
 }
