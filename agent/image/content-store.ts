@@ -99,6 +99,7 @@ export class ContentStore {
     const path = join(this.#dir, "incoming", `${UNNAMED}${++this.#made}`);
     const hash = createHash("sha256");
     let sizeBytes = 0;
+    using held = new DisposableStack();
     const file = await open(path, "wx", 0o600);
     try {
       for await (const piece of stream) {
@@ -108,6 +109,8 @@ export class ContentStore {
         sizeBytes += piece.length;
       }
       const digest = `sha256:${hash.digest("hex")}`;
+      // Until the caller knows the digest, and can pin it.
+      held.defer(this.pin([digest]));
       await this.#lock.run(digest, async () => {
         if (this.has(digest)) return;
         await rename(path, this.#incomingPath(digest));

@@ -5,6 +5,7 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
+import { setImmediate } from "node:timers/promises";
 import { ContentStore } from "../../../agent/image/content-store.ts";
 import { seededRandom } from "../../../proto/base/random.ts";
 import { eventually } from "../../support/eventually.ts";
@@ -38,4 +39,17 @@ test("removing an image does not wait for a layer of it that another pull is fet
   assert.ok(content.has(blob.digest));
   unpin();
   assert.equal(await content.remove([blob.digest], () => false), blob.sizeBytes);
+});
+
+test("a prune does not take a blob before who made it can pin it", async (t) => {
+  const dir = await mkdtemp(join(tmpdir(), "tsswarm-content-"));
+  t.after(() => rm(dir, { recursive: true }));
+  const content = new ContentStore({ dir });
+  await content.open();
+  const bytes = Buffer.from("a layer");
+  const { digest } = new FakeOrigin().add(bytes, "");
+  const pinned = content.keep([bytes], new AbortController().signal).then(() => content.pin([digest]));
+  while ((await Promise.race([pinned, setImmediate()])) === undefined) await content.remove([digest], () => false);
+  (await pinned)();
+  assert.equal(await content.remove([digest], () => false), bytes.length);
 });
