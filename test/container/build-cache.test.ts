@@ -143,3 +143,21 @@ test("a base is pulled when it is missing, and again only on demand", async () =
   assert.deepEqual([await said(false), await said(true)], ["old", "new"]);
   assert.ok(other.images.digests().includes((await other.images.inspect("app")).digest));
 });
+
+test("the build's network, added hosts and hostname count for RUN alone", async () => {
+  const ran = async (asked: Parameters<BuildNode["build"]>[1]): Promise<readonly string[]> =>
+    (await node.build(`FROM ${BASE}\nCOPY f /\nRUN hostname`, { files, ...asked })).ran;
+  const host = (address: string) => ({ run: { hosts: [{ name: "db", address }] } });
+  await ran({});
+  const args = new Map([["BUILDKIT_SANDBOX_HOSTNAME", "other"]]);
+  for (const asked of [{ run: { network: "none" } }, host("127.0.0.2"), { args }])
+    assert.deepEqual(await ran(asked), ["RUN hostname"]);
+  for (const asked of [{ run: { network: "default", hosts: [] } }, host("127.0.0.3")])
+    assert.deepEqual(await ran(asked), []);
+});
+
+test("the login of a URL is in no step's title and no record", async () => {
+  const { ran } = await node.build(`FROM ${BASE}\nRUN true https://me:sesame@localhost/a`);
+  assert.deepEqual(ran, ["RUN true https://xxxxx@localhost/a"]);
+  assert.doesNotMatch(JSON.stringify(await node.builder.cacheRecords()), /sesame/);
+});

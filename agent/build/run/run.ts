@@ -11,7 +11,7 @@ import type { Job } from "../job.ts";
 import { PROXY_ARG } from "../plan/args.ts";
 import type { Run } from "../plan/types.ts";
 import type { Shown } from "../progress.ts";
-import type { LayerTar, Onto, RunOptions, Selected } from "../types.ts";
+import type { BuildRequest, LayerTar, Onto, RunOptions, Selected } from "../types.ts";
 import { withCacheLocks } from "./cache-mounts.ts";
 import { type Mounted, mountAll } from "./mounts.ts";
 
@@ -63,6 +63,23 @@ export function checkAllowed(
       throw new SwarmError("PermissionDenied", `${name} is not allowed; build with --allow ${name}`);
 }
 
+/** What of a build's options is in the cache key of a RUN. As with BuildKit, the addresses of added hosts are not. */
+export function surroundingsOf(run: Run, request: BuildRequest): readonly unknown[] {
+  const { hosts = [], network = "", shmBytes = 0, ulimits = [] } = request.run ?? {};
+  const mode = run.network === "default" && ["none", "host"].includes(network) ? network : run.network;
+  return [
+    mode,
+    hostnameOf(request),
+    hosts.map(({ name }) => name).sort(),
+    shmBytes,
+    ulimits.map(({ hard, name, soft }) => `${name}=${soft}:${hard}`).sort(),
+  ];
+}
+
+function hostnameOf({ args }: BuildRequest): string {
+  return args?.get("BUILDKIT_SANDBOX_HOSTNAME") ?? HOSTNAME;
+}
+
 function configOf(
   { request }: Job,
   { image, mounted: { mounts }, run }: { readonly run: Run; readonly mounted: Mounted; readonly image: string },
@@ -80,7 +97,7 @@ function configOf(
   return ContainerConfig.create({
     container: {
       ...{ image, mounts, ulimits, args: run.words, user: run.user, dir: run.dir, logDriver: "none" },
-      hostname: request.args?.get("BUILDKIT_SANDBOX_HOSTNAME") ?? HOSTNAME,
+      hostname: hostnameOf(request),
       hosts: lines,
     },
     limits: { memoryBytes },

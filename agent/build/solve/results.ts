@@ -4,6 +4,7 @@ import { isSwarmError } from "../../../proto/base/errors.ts";
 import type { Layer, Layers } from "../../image/build-store.ts";
 import type { Outcome } from "../cache/keys.ts";
 import type { Offer } from "../cache/remote.ts";
+import { withoutLogins } from "../context/address.ts";
 import type { Job } from "../job.ts";
 import type { Shown } from "../progress.ts";
 
@@ -52,7 +53,8 @@ export class Results {
     return undefined;
   }
 
-  keep(result: StepResult, description: string): StepResult {
+  keep(result: StepResult, text: string): StepResult {
+    const description = withoutLogins(text);
     const { layer, outcome } = result;
     const { createdAtMs, id, quickKey } = outcome;
     this.outcomes.set(id, outcome);

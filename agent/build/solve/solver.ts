@@ -7,6 +7,7 @@ import type { Written } from "../dockerfile/types.ts";
 import type { Job } from "../job.ts";
 import type { Action, Plan, PlannedStage, PlannedStep, Source } from "../plan/types.ts";
 import type { Shown, StepEnd } from "../progress.ts";
+import { surroundingsOf } from "../run/run.ts";
 import type { Tell, Tree } from "../types.ts";
 import { type Prepared, isLinked, keepLayer, prepare } from "./actions.ts";
 import { type Definition, loadContext } from "./contexts.ts";
@@ -148,10 +149,11 @@ export class Solver {
   }
 
   #key(before: string, { action, inputs }: Acting, keys: readonly (string | undefined)[]): string {
-    const { machine } = this.#job;
+    const { machine, request } = this.#job;
     return keyOf(
       isLinked(action) ? "" : before,
       action,
+      action.kind === "run" ? surroundingsOf(action, request) : [],
       inputs.map(({ paths }) => paths),
       keys,
       this.#options.plan.epochS,

@@ -1,5 +1,6 @@
 // What the steps of a plan are called: "[web 2/4] RUN make" as BuildKit counts, "Step 5/9" as the classic builder does. Pure.
 
+import { withoutLogins } from "../context/address.ts";
 import type { Written } from "../dockerfile/types.ts";
 import type { Plan } from "../plan/types.ts";
 import type { BuildStep } from "../types.ts";
@@ -26,5 +27,5 @@ export function titlesOf(args: readonly Written[], { stages }: Plan): ReadonlyMa
 }
 
 function shown({ text }: Written): string {
-  return text.trim().replace(/^\S+/, (word) => word.toUpperCase());
+  return withoutLogins(text.trim()).replace(/^\S+/, (word) => word.toUpperCase());
 }
