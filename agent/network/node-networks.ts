@@ -221,6 +221,11 @@ export class NodeNetworks {
     await this.#options.bridge.reconcile(containerIds, signal);
   }
 
+  /** Before the daemon ends: the next one makes the kernel follow the table that it finds. */
+  save(): Promise<void> {
+    return this.#file.flush();
+  }
+
   /** `remove` takes everything away; without it, networks serve on. */
   async stop(options: { readonly remove: boolean }, signal: AbortSignal): Promise<void> {
     this.#stopRepairs();

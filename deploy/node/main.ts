@@ -80,6 +80,7 @@ async function serve(options: DaemonOptions): Promise<void> {
   await serving;
   await server.close(CLOSE_GRACE_MS);
   await node.close();
+  await machine.network.save();
   await tending;
   await machine.images.close();
   lock.release();

@@ -8,6 +8,7 @@ import { placesOf } from "../../deploy/lab/lab.ts";
 import { isEnded, TaskState } from "../../proto/model/task-state.ts";
 import { eventually } from "./support/bound.ts";
 import { isAlive } from "./support/processes.ts";
+import { savedTableLeadsTo } from "./support/saved-table.ts";
 import { openTestLab } from "./support/test-lab.ts";
 
 const lab = await openTestLab({ name: "agent", workers: 1 });
@@ -103,3 +104,14 @@ test("a service removed while its node's daemon is dead is gone once it is back"
 function hostnameOf(answer: string | undefined): string {
   return /^hostname: (\w+)$/m.exec(answer ?? "")?.[1] ?? "no answer";
 }
+
+test("a daemon that is stopped right after a change leaves the next one the newest network table", async () => {
+  await lab.create("late", ...ON_W1, "--publish", "8099:80", DEMO);
+  const tasks = await lab.untilRunning("late", 1);
+  await eventually(
+    () => lab.http("m1", `http://${lab.address("w1")}:8099/`),
+    () => "the port answers",
+  );
+  await lab.stop("w1");
+  assert.ok(savedTableLeadsTo(lab.lab, "w1", tasks));
+});

@@ -4,7 +4,9 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import type { WholeTask } from "../../proto/model/objects.ts";
+import { eventually } from "../cluster/support/bound.ts";
 import { DEMO } from "../cluster/support/eyes.ts";
+import { savedTableLeadsTo } from "../cluster/support/saved-table.ts";
 import { Load } from "./support/load.ts";
 import { type Command, MixedLab } from "./support/mixed-lab.ts";
 
@@ -43,6 +45,12 @@ async function makeServices(): Promise<void> {
   await create("kept", ...limits, ...store, DEMO, "sh", "-c", "echo 1 >>/rows/starts; exec sleep 100000");
   await create(NIGHTLY, "--mode", "replicated-job", "--schedule", "* * * * *", DEMO, "true");
   for (const name of NAMES) await lab.untilRunning(name, SERVICES[name]);
+  // That release writes a change down two seconds later, and not when it is stopped (docs/UPGRADING.md).
+  const web = await lab.untilRunning("web", SERVICES.web);
+  await eventually(
+    () => (mixed.nodes.every((node) => savedTableLeadsTo(lab.lab, node, web)) ? true : undefined),
+    () => "every node has written its network table",
+  );
 }
 
 /** What must not change: which containers run, by task. */

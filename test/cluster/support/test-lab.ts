@@ -9,7 +9,7 @@ import { after } from "node:test";
 import { untilUp } from "../../../deploy/lab/cluster.ts";
 import { LAB_NETWORK, type Lab, labDir, listLabs, nodeOf, placesOf, planLab } from "../../../deploy/lab/lab.ts";
 import { type Direction, cutNode, healNode } from "../../../deploy/lab/network.ts";
-import { BIN_DIR, killDaemon, powerOff, startDaemon } from "../../../deploy/lab/process.ts";
+import { BIN_DIR, daemonPid, killDaemon, powerOff, startDaemon } from "../../../deploy/lab/process.ts";
 import { labDown, labUp } from "../../../deploy/lab/up-down.ts";
 import { systemClock } from "../../../proto/base/clock.ts";
 import { ControlService } from "../../../proto/gen/control.ts";
@@ -19,7 +19,7 @@ import { TaskState } from "../../../proto/model/task-state.ts";
 import { createClient } from "../../../proto/rpc/call.ts";
 import { type RpcChannel, unixChannel } from "../../../proto/rpc/channel.ts";
 import type { Client } from "../../../proto/rpc/methods.ts";
-import { bound } from "./bound.ts";
+import { bound, eventually } from "./bound.ts";
 import { type ClusterView, untilView } from "./cluster-view.ts";
 import { type Ran, type RunOptions, runProgram } from "./program.ts";
 
@@ -169,6 +169,17 @@ export class TestLab {
   async start(node: string): Promise<void> {
     await startDaemon(this.#lab, nodeOf(this.#lab, node));
     await untilUp(this.#lab, nodeOf(this.#lab, node), bound());
+  }
+
+  /** Ends its daemon in order, as a person does. */
+  async stop(node: string): Promise<void> {
+    const pid = daemonPid(this.#lab, node);
+    assert.ok(pid !== undefined, `the daemon of ${node} runs`);
+    process.kill(pid, "SIGTERM");
+    await eventually(
+      () => (existsSync(`/proc/${pid}`) ? undefined : true),
+      () => `the daemon of ${node} ends`,
+    );
   }
 
   cut(node: string, direction: Direction): Promise<void> {

@@ -1,9 +1,7 @@
 // A lab whose nodes run an earlier release or this one: made by the release, each daemon replaced as an operator does it.
 
 import assert from "node:assert/strict";
-import { existsSync } from "node:fs";
 import { nodeOf } from "../../../deploy/lab/lab.ts";
-import { daemonPid } from "../../../deploy/lab/process.ts";
 import { systemClock } from "../../../proto/base/clock.ts";
 import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import { type Release, buildRelease } from "../../releases/build.ts";
@@ -91,13 +89,7 @@ export class MixedLab {
 
   /** Stops the node's daemon as a person does, and starts one on what it left; settles when it answers. */
   async replace(node: string, by: "earlier" | "current"): Promise<void> {
-    const pid = daemonPid(this.lab.lab, node);
-    assert.ok(pid !== undefined, `the daemon of ${node} runs`);
-    process.kill(pid, "SIGTERM");
-    await eventually(
-      () => (existsSync(`/proc/${pid}`) ? undefined : true),
-      () => `the daemon of ${node} ends`,
-    );
+    await this.lab.stop(node);
     if (by === "current") return this.lab.start(node);
     const start = [`${this.#release.binDir}/tsswarm`, "lab", "start", "--name", this.lab.lab.name, node];
     succeeded(start, await runProgram(start));

@@ -1,0 +1,15 @@
+// The network table that a node has on its disk: what its next daemon begins with.
+
+import { existsSync, readFileSync } from "node:fs";
+import { type Lab, placesOf } from "../../../deploy/lab/lab.ts";
+import { NetworkTableMessage } from "../../../proto/gen/networks.ts";
+import type { WholeTask } from "../../../proto/model/objects.ts";
+
+export function savedTableLeadsTo(lab: Lab, node: string, tasks: readonly WholeTask[]): boolean {
+  const path = `${placesOf(lab.name, node).stateDir}/network/table`;
+  const changes = existsSync(path) ? NetworkTableMessage.decode(readFileSync(path)).changes : [];
+  const serving = changes.flatMap(({ item }) =>
+    item?.$case === "endpoint" && item.value.serving ? item.value.taskId : [],
+  );
+  return tasks.every(({ id }) => serving.includes(id));
+}
