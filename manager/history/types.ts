@@ -1,0 +1,38 @@
+// What a manager remembers of its cluster, as those see it who ask. Every manager answers from its own files, with or without a leader.
+// Objects are as they were, but for what `KINDS` calls secret, which is never kept.
+
+import type { UnixMs } from "../../proto/base/clock.ts";
+import type { StoreCommit } from "../store/events.ts";
+import type { ReadTx } from "../store/tx.ts";
+
+/** A time of which the single changes are not known here. */
+export interface Gap {
+  readonly fromMs: UnixMs;
+  readonly toMs: UnixMs;
+}
+
+export interface Reach {
+  /** The earliest moment that can be answered. */
+  readonly fromMs: UnixMs;
+  readonly gaps: readonly Gap[];
+  readonly diskBytes: number;
+}
+
+export interface PastCommit extends StoreCommit {
+  /** The state right after it; good until the next commit is asked for. */
+  readonly view: ReadTx;
+}
+
+export interface CommitRange {
+  readonly from: "now" | { readonly sinceMs: UnixMs } | { readonly afterIndex: number };
+  /** "now": ends with what is committed. A time that has not come is waited for. */
+  readonly until: "now" | "never" | UnixMs;
+}
+
+export interface History {
+  reach(): Reach;
+  /** Throws FailedPrecondition, saying how far history reaches, for a moment before that or in a gap. */
+  stateAt(atMs: UnixMs, signal: AbortSignal): Promise<ReadTx>;
+  /** In the log's order, each once, at the reader's pace: one that falls behind reads on from the files. */
+  commits(range: CommitRange, signal: AbortSignal): AsyncIterable<PastCommit>;
+}

@@ -1,0 +1,43 @@
+// Where records outlive the node that made them: the cluster's Redis, as managers and agents see it. Without one, nothing is kept and
+// nothing is found.
+
+import type { UnixMs } from "../base/clock.ts";
+
+export type Topic = "events" | "figures" | "capsules" | "logs";
+
+/** Has a stream for each day. */
+export interface Series {
+  readonly topic: Topic;
+  /** What is read on its own: a service's id, a node's. Empty: the topic is not divided. */
+  readonly part: string;
+}
+
+export interface ArchiveRecord {
+  readonly atMs: UnixMs;
+  /** Text wherever it can be, so that other programs can read the streams. */
+  readonly fields: Readonly<Record<string, string | Uint8Array>>;
+}
+
+export interface FoundRecord {
+  readonly atMs: UnixMs;
+  readonly fields: Readonly<Record<string, Uint8Array>>;
+}
+
+export interface ArchiveRange {
+  readonly sinceMs: UnixMs;
+  readonly untilMs: UnixMs;
+  readonly newestFirst?: boolean;
+}
+
+export interface Archive {
+  /** The cluster has a Redis, whether it answers or not. */
+  readonly isSet: boolean;
+  /** Never waits and never throws. What does not fit the bounded queue is counted as lost. */
+  offer(series: Series, record: ArchiveRecord): void;
+  /** For writers that can read their records again. Settles when Redis has them all; throws Unavailable within seconds. */
+  write(series: Series, records: readonly ArchiveRecord[], signal: AbortSignal): Promise<void>;
+  /** Counts records that such a writer no longer has. */
+  lost(topic: Topic, records: number): void;
+  /** Page by page, each writer's in its order. Throws Unavailable within seconds, with the cause. */
+  read(series: Series, range: ArchiveRange, signal: AbortSignal): AsyncIterable<readonly FoundRecord[]>;
+}
