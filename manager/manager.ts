@@ -1,23 +1,20 @@
 // One manager of a group: the replicated log, the store that it fills, and the services, joined. The leader answers; the others pass
 // calls on to it. It knows no socket and no process: the daemon registers it on its servers and runs it.
 
-import { join } from "node:path";
-import { Backoff } from "../proto/base/backoff.ts";
 import { SwarmError, errorText, isSwarmError } from "../proto/base/errors.ts";
 import { Group } from "../proto/base/group.ts";
-import { Notice } from "../proto/base/notice.ts";
 import { ImageSourcesService } from "../proto/gen/blobs.ts";
 import { NodeCaService } from "../proto/gen/ca.ts";
 import { ControlService } from "../proto/gen/control.ts";
 import { DispatcherService } from "../proto/gen/dispatcher.ts";
 import { NetworksService } from "../proto/gen/networks.ts";
 import { RaftMembershipService } from "../proto/gen/raft.ts";
-import { THIS_PROGRAM } from "../proto/model/levels.ts";
 import type { Caller } from "../proto/rpc/caller.ts";
 import type { Handlers } from "../proto/rpc/methods.ts";
 import type { RpcServer } from "../proto/rpc/serve.ts";
 import { ACCESS } from "./access.ts";
 import { checkForwarder, checkOperator, checkPeer } from "./admission.ts";
+import { announce } from "./announce.ts";
 import type { GroupManager, GroupManagerOptions, JoinGroup, ManagerState, RestoreGroup } from "./api.ts";
 import { encodeBackup } from "./backup.ts";
 import { sealBackup } from "./backup-seal.ts";
@@ -26,34 +23,26 @@ import { certifySelf } from "./ca/certify-self.ts";
 import { rootCertificate } from "./ca/serve.ts";
 import type { ClusterControl } from "./control/cluster-control.ts";
 import { dispatcherDoor, imageSourcesDoor, networksDoor } from "./dispatcher-door.ts";
-import { draftStore, foundGroup } from "./found.ts";
+import { draftStore } from "./found.ts";
 import { grpcNetwork } from "./grpc-network.ts";
-import { askToJoin } from "./join-group.ts";
+import { lead } from "./lead.ts";
 import { leaderDoor } from "./leader-door.ts";
 import { Leadership } from "./leadership.ts";
-import { Leading } from "./leading.ts";
 import { Levels } from "./levels.ts";
 import { CONTROL_READS } from "./linear.ts";
 import { memberFacts } from "./member-facts.ts";
+import { forcedStorage, foundedStorage, joinedStorage, usedStorage } from "./member-storage.ts";
 import type { ManagerNetwork, RaftTransport } from "./network.ts";
 import { checkKnown } from "./older-leader.ts";
-import { type ManagerLink, Peers } from "./peers.ts";
+import { Peers } from "./peers.ts";
 import type { Member } from "./replication/membership.ts";
-import { nodeDisk } from "./replication/node-disk.ts";
-import { RaftStorage, type RaftStorageOptions } from "./replication/raft-storage.ts";
+import type { RaftStorage } from "./replication/raft-storage.ts";
 import { ReplicatedLog } from "./replication/replicated-log.ts";
-import { forceNewCluster } from "./replication/replicated-log-offline.ts";
 import { restoreGroup } from "./restore.ts";
 import { Store, type StoreEvent } from "./store/store.ts";
-import { discardLog } from "./unused-log.ts";
 
 /** Entries of the log between two snapshots (SwarmKit's). */
 const SNAPSHOT_EVERY = 10_000;
-/** A changed address is told to the others again after this. */
-const ANNOUNCE_FIRST_MS = 500;
-const ANNOUNCE_MAX_MS = 30_000;
-/** Longest wait for a manager that joins to be reached. */
-const PROBE_MS = 3_000;
 
 interface Parts {
   readonly network: ManagerNetwork;
@@ -154,11 +143,8 @@ export class Manager implements GroupManager {
    * that never received anything; join. Throws FailedPrecondition for a damaged log, Unavailable for a disk that cannot be written.
    */
   static async open(options: GroupManagerOptions, signal: AbortSignal): Promise<Manager | undefined> {
-    const storage = await RaftStorage.open(storageOptions(options), signal);
-    if (storage === undefined) return undefined;
-    if (storage.lastIndex() > 0) return Manager.#over(storage, { options, contacts: [] }, signal);
-    await storage.close();
-    return undefined;
+    const storage = await usedStorage(options, signal);
+    return storage === undefined ? undefined : Manager.#over(storage, { options, contacts: [] }, signal);
   }
 
   /**
@@ -178,40 +164,13 @@ export class Manager implements GroupManager {
 
   /** A node with a fresh manager's certificate becomes a member. Throws Unavailable when no manager took it within a minute. */
   static async join(options: GroupManagerOptions, request: JoinGroup, signal: AbortSignal): Promise<Manager> {
-    const { advertiseAddr, clock, logger, random } = options;
-    const { clusterId, managers, nodeId } = request;
-    await discardUnused(options, signal);
-    const network = networkOf(options);
-    const connect = (addr: string): ManagerLink => network.connect(addr);
-    const asked = { connect, managers, addr: advertiseAddr, clock, random, logger: logger.child("join") };
-    const { clusterId: joined, members, raftId } = await askToJoin(asked, signal);
-    if (joined !== clusterId)
-      throw new SwarmError(
-        "FailedPrecondition",
-        `the managers ${managers.join(", ")} are of cluster ${joined}, and this node is of cluster ${clusterId}`,
-      );
-    const storage = await RaftStorage.create(
-      storageOptions(options),
-      { meta: { raftId, nodeId, clusterId }, hard: { term: 0, vote: 0, commit: 0 }, entries: [] },
-      signal,
-    );
-    return Manager.#over(storage, { options, contacts: members.filter((member) => member.raftId !== raftId) }, signal);
+    const { storage, contacts } = await joinedStorage({ ...options, network: networkOf(options) }, request, signal);
+    return Manager.#over(storage, { options, contacts }, signal);
   }
 
   /** The member in the state folder becomes the only one, with all that its log holds. Throws FailedPrecondition where there is none. */
   static async forceNewCluster(options: GroupManagerOptions, signal: AbortSignal): Promise<Manager> {
-    const storage = await RaftStorage.open(storageOptions(options), signal);
-    if (storage === undefined)
-      throw new SwarmError(
-        "FailedPrecondition",
-        `${join(options.stateDir, "manager")} holds no manager's log: this node was no manager of a cluster, and cannot begin it anew`,
-      );
-    try {
-      await forceNewCluster(storage, { self: { addr: options.advertiseAddr } });
-    } catch (error) {
-      await storage.close();
-      throw error;
-    }
+    const storage = await forcedStorage(options, signal);
     return Manager.#over(storage, { options, contacts: [] }, signal);
   }
 
@@ -231,10 +190,7 @@ export class Manager implements GroupManager {
     founded: { readonly draft: Store; readonly made: Bootstrapped },
     signal: AbortSignal,
   ): Promise<Manager> {
-    const { draft, made } = founded;
-    await discardUnused(options, signal);
-    const self = { nodeId: made.nodeId, addr: options.advertiseAddr };
-    const storage = await foundGroup(storageOptions(options), { draft, self, clusterId: made.clusterId }, signal);
+    const storage = await foundedStorage(options, founded, signal);
     return Manager.#over(storage, { options, contacts: [] }, signal);
   }
 
@@ -304,10 +260,13 @@ export class Manager implements GroupManager {
   }
 
   async run(signal: AbortSignal): Promise<void> {
+    const { advertiseAddr, clock, logger, random, strict = false } = this.#options;
+    const parts = { store: this.#store, log: this.#log, leadership: this.#leadership, network: this.#network };
+    const self = { log: this.#log, membership: this.#membership, caller: this.#self };
     const group = new Group(signal);
     group.spawn((stop) => this.#log.run(stop));
-    group.spawn((stop) => this.#lead(stop));
-    group.spawn((stop) => this.#announce(stop));
+    group.spawn((stop) => lead({ ...parts, advertiseAddr, clock, logger, random, strict }, stop));
+    group.spawn((stop) => announce(this.#options, self, stop));
     await group.join();
   }
 
@@ -374,110 +333,8 @@ export class Manager implements GroupManager {
     if (this.#log.isRemoved && !this.removed.aborted)
       this.#removed.abort(new SwarmError("FailedPrecondition", "this manager was taken out of the group of managers"));
   }
-
-  /** Leads whenever this manager is elected, until the signal aborts. */
-  async #lead(signal: AbortSignal): Promise<void> {
-    const changed = new Notice();
-    const unsubscribe = this.#log.subscribe(() => {
-      const { leading } = this.#leadership;
-      if (leading !== undefined && leading.term !== this.#ledTerm()) this.#stopLeading(leading);
-      changed.raise();
-    });
-    try {
-      while (!signal.aborted) {
-        const term = this.#ledTerm();
-        if (term === undefined) await changed.wait(signal);
-        else await this.#leadFor(term, signal);
-      }
-    } catch (error) {
-      if (!signal.aborted) throw error;
-    } finally {
-      unsubscribe();
-    }
-  }
-
-  async #leadFor(term: number, signal: AbortSignal): Promise<void> {
-    const { advertiseAddr, clock, logger, random, strict = false } = this.#options;
-    const probe = async (addr: string, parent: AbortSignal): Promise<void> => {
-      const link = this.#network.connect(addr);
-      try {
-        await link.ready({ timeoutMs: PROBE_MS, signal: parent });
-      } finally {
-        link.close();
-      }
-    };
-    const { probeHost } = this.#network;
-    const leading = new Leading({
-      ...{ term, store: this.#store, log: this.#log, clock, random, logger, strict, probe, advertiseAddr },
-      ...(probeHost === undefined ? {} : { probeHost }),
-    });
-    logger.info("this manager leads", { term });
-    const stop = (): void => this.#stopLeading(leading);
-    signal.addEventListener("abort", stop, { once: true });
-    this.#leadership.leading = leading;
-    try {
-      await leading.run();
-    } finally {
-      signal.removeEventListener("abort", stop);
-      this.#stopLeading(leading);
-      logger.info("this manager no longer leads", { term });
-    }
-  }
-
-  #stopLeading(leading: Leading): void {
-    if (this.#leadership.leading === leading) this.#leadership.leading = undefined;
-    leading.end(new SwarmError("Unavailable", "this manager no longer leads the cluster; try again"));
-  }
-
-  /** The term in which this manager leads now. */
-  #ledTerm(): number | undefined {
-    const { role, term } = this.#log.status();
-    return role === "leader" ? term : undefined;
-  }
-
-  /** Tells the others where this manager is reached, when that changed since it was last running. */
-  async #announce(signal: AbortSignal): Promise<void> {
-    const { advertiseAddr, clock, logger, random } = this.#options;
-    const backoff = new Backoff({ firstMs: ANNOUNCE_FIRST_MS, maxMs: ANNOUNCE_MAX_MS, random });
-    const { addr, raftId } = this.#log.self;
-    while (addr !== "" && addr !== advertiseAddr && !this.removed.aborted) {
-      try {
-        await this.#membership.join(
-          { addr: advertiseAddr, raftId, program: THIS_PROGRAM },
-          { caller: this.#self, signal },
-        );
-        logger.info("the other managers know the new address", { addr: advertiseAddr });
-        return;
-      } catch (error) {
-        signal.throwIfAborted();
-        logger.warn("the new address cannot be told to the other managers yet", { error: errorText(error) });
-      }
-      await clock.sleep(backoff.nextMs(), signal);
-    }
-  }
-}
-
-function storageOptions(options: GroupManagerOptions): RaftStorageOptions {
-  const { disk = nodeDisk, logger, random, segmentBytes, stateDir } = options;
-  return {
-    disk,
-    random,
-    dir: join(stateDir, "manager"),
-    logger: logger.child("log"),
-    ...(segmentBytes !== undefined && { segmentBytes }),
-  };
 }
 
 function networkOf(options: GroupManagerOptions): ManagerNetwork {
   return options.network ?? grpcNetwork(options);
-}
-
-/** A log that never received anything makes way. */
-async function discardUnused(options: GroupManagerOptions, signal: AbortSignal): Promise<void> {
-  const storage = await RaftStorage.open(storageOptions(options), signal);
-  if (storage === undefined) return;
-  const isUnused = storage.lastIndex() === 0;
-  await storage.close();
-  const { disk, dir } = storageOptions(options);
-  if (isUnused) await discardLog(disk, dir);
 }

@@ -1,0 +1,97 @@
+// The ways in which a manager comes by its log: the one it has, a first one, an empty one as a new member, its own without the others.
+// Each answers open storage on which nothing runs yet.
+
+import { join } from "node:path";
+import { SwarmError } from "../proto/base/errors.ts";
+import type { GroupManagerOptions, JoinGroup } from "./api.ts";
+import type { Bootstrapped } from "./bootstrap.ts";
+import { foundGroup } from "./found.ts";
+import { askToJoin } from "./join-group.ts";
+import type { ManagerNetwork } from "./network.ts";
+import type { ManagerLink } from "./peers.ts";
+import type { Member } from "./replication/membership.ts";
+import { nodeDisk } from "./replication/node-disk.ts";
+import { RaftStorage, type RaftStorageOptions } from "./replication/raft-storage.ts";
+import { forceNewCluster } from "./replication/replicated-log-offline.ts";
+import type { Store } from "./store/store.ts";
+import { discardLog } from "./unused-log.ts";
+
+/** Undefined: there is no log, or one that never received anything. */
+export async function usedStorage(options: GroupManagerOptions, signal: AbortSignal): Promise<RaftStorage | undefined> {
+  const storage = await RaftStorage.open(storageOptions(options), signal);
+  if (storage === undefined || storage.lastIndex() > 0) return storage;
+  await storage.close();
+  return undefined;
+}
+
+export async function foundedStorage(
+  options: GroupManagerOptions,
+  founded: { readonly draft: Store; readonly made: Bootstrapped },
+  signal: AbortSignal,
+): Promise<RaftStorage> {
+  const { draft, made } = founded;
+  await discardUnused(options, signal);
+  const self = { nodeId: made.nodeId, addr: options.advertiseAddr };
+  return foundGroup(storageOptions(options), { draft, self, clusterId: made.clusterId }, signal);
+}
+
+export async function joinedStorage(
+  options: GroupManagerOptions & { readonly network: ManagerNetwork },
+  request: JoinGroup,
+  signal: AbortSignal,
+): Promise<{ readonly storage: RaftStorage; readonly contacts: readonly Member[] }> {
+  const { advertiseAddr, clock, logger, network, random } = options;
+  const { clusterId, managers, nodeId } = request;
+  await discardUnused(options, signal);
+  const connect = (addr: string): ManagerLink => network.connect(addr);
+  const asked = { connect, managers, addr: advertiseAddr, clock, random, logger: logger.child("join") };
+  const { clusterId: joined, members, raftId } = await askToJoin(asked, signal);
+  if (joined !== clusterId)
+    throw new SwarmError(
+      "FailedPrecondition",
+      `the managers ${managers.join(", ")} are of cluster ${joined}, and this node is of cluster ${clusterId}`,
+    );
+  const storage = await RaftStorage.create(
+    storageOptions(options),
+    { meta: { raftId, nodeId, clusterId }, hard: { term: 0, vote: 0, commit: 0 }, entries: [] },
+    signal,
+  );
+  return { storage, contacts: members.filter((member) => member.raftId !== raftId) };
+}
+
+export async function forcedStorage(options: GroupManagerOptions, signal: AbortSignal): Promise<RaftStorage> {
+  const storage = await RaftStorage.open(storageOptions(options), signal);
+  if (storage === undefined)
+    throw new SwarmError(
+      "FailedPrecondition",
+      `${join(options.stateDir, "manager")} holds no manager's log: this node was no manager of a cluster, and cannot begin it anew`,
+    );
+  try {
+    await forceNewCluster(storage, { self: { addr: options.advertiseAddr } });
+  } catch (error) {
+    await storage.close();
+    throw error;
+  }
+  return storage;
+}
+
+function storageOptions(options: GroupManagerOptions): RaftStorageOptions {
+  const { disk = nodeDisk, logger, random, segmentBytes, stateDir } = options;
+  return {
+    disk,
+    random,
+    dir: join(stateDir, "manager"),
+    logger: logger.child("log"),
+    ...(segmentBytes !== undefined && { segmentBytes }),
+  };
+}
+
+/** A log that never received anything makes way. */
+async function discardUnused(options: GroupManagerOptions, signal: AbortSignal): Promise<void> {
+  const storage = await RaftStorage.open(storageOptions(options), signal);
+  if (storage === undefined) return;
+  const isUnused = storage.lastIndex() === 0;
+  await storage.close();
+  const { disk, dir } = storageOptions(options);
+  if (isUnused) await discardLog(disk, dir);
+}
