@@ -1,20 +1,74 @@
-// Moments as people write them for Docker: time stamps, seconds since 1970, and how long ago it was.
+// Moments as people write and read them: Docker's forms (time stamps, seconds since 1970, how long ago it was), and times of day.
+// Local time is that of the process, so TZ chooses it.
 
-import { SwarmError } from "./errors.ts";
+import { SwarmError, isSwarmError } from "./errors.ts";
 import { parseDuration } from "./units.ts";
+
+const MINUTE_MS = 60_000;
+const DAY_MS = 86_400_000;
+
+/** For the help of a flag. */
+export const MOMENT_EXAMPLES = '03:12, 2h, 3d, "yesterday 14:00", 2026-01-02T13:23:37Z';
 
 /** Unix milliseconds. Throws InvalidArgument, which calls the value by `name`. */
 export function parseMoment(text: string, { name, nowMs }: { readonly name: string; readonly nowMs: number }): number {
+  const words = text.trim();
+  const atMs = absolute(words) ?? onNamedDay(words, nowMs) ?? lastOnClock(words, nowMs) ?? ago(words, nowMs);
+  if (atMs !== undefined && !Number.isNaN(new Date(atMs).getTime())) return atMs;
+  throw new SwarmError(
+    "InvalidArgument",
+    `invalid value for "${name}": ${text}: it must be a time stamp (2026-01-02T13:23:37Z), a duration (42m, 3d) or a time of day (03:12, "yesterday 14:00")`,
+  );
+}
+
+/** "2026-01-02T14:23:37+01:00", in local time. */
+export function printMoment(atMs: number): string {
+  const eastMs = -new Date(atMs).getTimezoneOffset() * MINUTE_MS;
+  const offset = `${eastMs < 0 ? "-" : "+"}${new Date(Math.abs(eastMs)).toISOString().slice(11, 16)}`;
+  return new Date(atMs + eastMs).toISOString().replace(/\.\d+Z$/, eastMs === 0 ? "Z" : offset);
+}
+
+/** A time without a zone is local; a date alone is midnight in UTC. */
+function absolute(text: string): number | undefined {
   if (/^\d+(\.\d+)?$/.test(text)) return Number(text) * 1000;
-  const stamp = /^\d{4}-\d\d-\d\d/.test(text) ? Date.parse(text) : Number.NaN;
-  if (!Number.isNaN(stamp)) return stamp;
+  const [date, day] = /^\d{4}-\d\d-(\d\d)/.exec(text) ?? [];
+  // Date.parse takes the 30th of February for a day of March.
+  return date !== undefined && new Date(date).getUTCDate() === Number(day) ? Date.parse(text) : undefined;
+}
+
+function timeOfDay(text: string): readonly [hours: number, minutes: number, seconds: number] | undefined {
+  const match = /^([01]?\d|2[0-3]):([0-5]\d)(?::([0-5]\d))?$/.exec(text);
+  return match === null ? undefined : [Number(match[1]), Number(match[2]), Number(match[3] ?? 0)];
+}
+
+function onNamedDay(text: string, nowMs: number): number | undefined {
+  const [, day, rest = "0:00"] = /^(today|yesterday)(?: +(\S+))?$/.exec(text.toLowerCase()) ?? [];
+  const time = timeOfDay(rest);
+  if (day === undefined || time === undefined) return undefined;
+  const now = new Date(nowMs);
+  return new Date(now.getFullYear(), now.getMonth(), now.getDate() - (day === "today" ? 0 : 1), ...time).getTime();
+}
+
+/** Searched minute by minute: when clocks are changed, a day has some times twice, or not at all. */
+function lastOnClock(text: string, nowMs: number): number | undefined {
+  const time = timeOfDay(text);
+  if (time === undefined) return undefined;
+  const [hours, minutes, seconds] = time;
+  for (let atMs = nowMs - (nowMs % MINUTE_MS) + seconds * 1000; atMs > nowMs - 2 * DAY_MS; atMs -= MINUTE_MS) {
+    const at = new Date(atMs);
+    if (atMs <= nowMs && at.getHours() === hours && at.getMinutes() === minutes) return atMs;
+  }
+  return undefined;
+}
+
+/** "2h", "-2h", "1d12h", "now". */
+function ago(text: string, nowMs: number): number | undefined {
+  if (text === "now") return nowMs;
+  const inHours = text.replace(/^-/, "").replace(/^(\d+(?:\.\d+)?)d/, (_, days: string) => `${Number(days) * 24}h`);
   try {
-    return nowMs - parseDuration(text);
+    return nowMs - parseDuration(inHours);
   } catch (error) {
-    throw new SwarmError(
-      "InvalidArgument",
-      `invalid value for "${name}": ${text}: it must be a time stamp (2026-01-02T13:23:37Z) or a duration (42m)`,
-      { cause: error },
-    );
+    if (isSwarmError(error, "InvalidArgument")) return undefined;
+    throw error;
   }
 }

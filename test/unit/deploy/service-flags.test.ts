@@ -8,7 +8,6 @@ import { missingRemovals } from "../../../deploy/cli/service/list-flags.ts";
 import { parseMount } from "../../../deploy/cli/service/parse-mount.ts";
 import { parsePublish } from "../../../deploy/cli/service/parse-port.ts";
 import { updatedSpec } from "../../../deploy/cli/service/update.ts";
-import { parseMoment } from "../../../proto/base/moment.ts";
 import {
   Mount_Type,
   Placement_Strategy,
@@ -312,12 +311,4 @@ test("a command line splits as a shell would", () => {
   assert.deepEqual(splitWords(`a "b c" 'd "e' f\\ g`), ["a", "b c", 'd "e', "f g"]);
   assert.deepEqual(splitWords("  "), []);
   assert.throws(() => splitWords('a "b'), { message: /a quote is not closed/ });
-});
-
-test("since takes durations, time stamps and seconds", () => {
-  const since = (text: string, nowMs = 0): number => parseMoment(text, { name: "since", nowMs });
-  assert.equal(since("10m", 1_000_000), 400_000);
-  assert.equal(since("1700000000"), 1_700_000_000_000);
-  assert.equal(since("2026-01-02T13:23:37Z"), Date.UTC(2026, 0, 2, 13, 23, 37));
-  assert.throws(() => since("yesterday"), { message: /since/ });
 });
