@@ -3,11 +3,11 @@
 import { SwarmError, errorText } from "../../proto/base/errors.ts";
 import { SendImageMessage, type SendImageRequest } from "../../proto/gen/control.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
-import type { StreamFrame } from "../../proto/gen/streams.ts";
 import { familiarReference, parseImageReference } from "../../proto/model/image-reference.ts";
 import type { WholeNode } from "../../proto/model/objects.ts";
 import type { CallContext } from "../../proto/rpc/caller.ts";
 import type { Store } from "../store/store.ts";
+import { silence } from "./ask-nodes.ts";
 import type { TaskStreams } from "./exec.ts";
 import { Merge } from "./merge.ts";
 import { nodeName } from "./node-name.ts";
@@ -85,10 +85,4 @@ async function* sendTo(
   } finally {
     release?.();
   }
-}
-
-/** Who sends an image has no more to say. */
-async function* silence(): AsyncGenerator<StreamFrame, void, undefined> {
-  await Promise.resolve();
-  yield* [];
 }

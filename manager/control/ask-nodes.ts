@@ -1,0 +1,70 @@
+// Asking many nodes for what only they have: a bounded number at a time, each within a deadline.
+
+import { withDeadline } from "../../proto/base/abort.ts";
+import type { Clock } from "../../proto/base/clock.ts";
+import { SwarmError, errorText } from "../../proto/base/errors.ts";
+import type { StreamFrame, StreamOpen } from "../../proto/gen/streams.ts";
+import type { WholeNode } from "../../proto/model/objects.ts";
+import type { TaskStreams } from "./exec.ts";
+import { Merge } from "./merge.ts";
+import { nodeName } from "./node-name.ts";
+
+export interface AskDeps {
+  readonly streams: TaskStreams;
+  readonly clock: Clock;
+}
+
+interface Question {
+  readonly node: WholeNode;
+  readonly kind: StreamOpen["kind"];
+  /** Longest the node may take to say all that it has. */
+  readonly ms: number;
+  /** Returns whether more is wanted. */
+  readonly take: (frame: StreamFrame["frame"]) => boolean;
+}
+
+/** Nodes asked at the same time. */
+const TOGETHER_MAX = 64;
+
+/** The answers in the order in which they come. */
+export function askEach<Node, Answer>(
+  nodes: readonly Node[],
+  ask: (node: Node) => Promise<Answer>,
+): AsyncIterable<Answer> {
+  const merge = new Merge<Answer>();
+  const rest = nodes.values();
+  const lane = async function* (): AsyncGenerator<Answer, void, undefined> {
+    for (const node of rest) yield await ask(node);
+  };
+  for (let count = Math.min(TOGETHER_MAX, nodes.length); count > 0; count -= 1) merge.add(lane());
+  merge.seal();
+  return merge;
+}
+
+/** Returns why the node did not say all; undefined when it did. */
+export async function askNode(
+  { clock, streams }: AskDeps,
+  { kind, ms, node, take }: Question,
+  parent: AbortSignal,
+): Promise<string | undefined> {
+  const target = { nodeId: node.id, nodeName: nodeName(node) };
+  const request = { open: { taskId: "", kind }, input: silence() };
+  try {
+    await withDeadline({ clock, ms, what: `the answer of node ${target.nodeName}`, parent }, async (signal) => {
+      for await (const { frame } of streams.connect(target, request, signal)) {
+        if (frame?.$case === "error") throw new SwarmError("Unavailable", frame.value.message);
+        if (!take(frame)) break;
+      }
+    });
+    return undefined;
+  } catch (error) {
+    parent.throwIfAborted();
+    return errorText(error);
+  }
+}
+
+/** The input of a stream whose reader has nothing to say. */
+export async function* silence(): AsyncGenerator<StreamFrame, void, undefined> {
+  await Promise.resolve();
+  yield* [];
+}
