@@ -6,6 +6,7 @@ import type { Disk } from "../proto/base/disk.ts";
 import type { Logger } from "../proto/base/log.ts";
 import type { Random } from "../proto/base/random.ts";
 import type { NodeSpec_Availability } from "../proto/gen/specs.ts";
+import type { Archive } from "../proto/model/archive.ts";
 import type { RpcChannel } from "../proto/rpc/channel.ts";
 import type { RpcServer } from "../proto/rpc/serve.ts";
 import type { Bootstrap, Bootstrapped } from "./bootstrap.ts";
@@ -21,6 +22,8 @@ export interface GroupManagerOptions {
   readonly dial: (addr: string) => RpcChannel;
   /** How the other managers are reached. Absent: gRPC over `dial`. For tests and the simulator. */
   readonly network?: ManagerNetwork;
+  /** The cluster's Redis, as this node reaches it. */
+  readonly archive?: Archive | undefined;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;

@@ -8,6 +8,7 @@ import type { Logger } from "../proto/base/log.ts";
 import type { Random } from "../proto/base/random.ts";
 import type { NodeCaService } from "../proto/gen/ca.ts";
 import type { RaftMembershipService } from "../proto/gen/raft.ts";
+import type { Archive } from "../proto/model/archive.ts";
 import type { Handlers } from "../proto/rpc/methods.ts";
 import { nodeCaHandlers } from "./ca/serve.ts";
 import { rotateTokens } from "./ca/tokens.ts";
@@ -31,6 +32,8 @@ export interface LeadingOptions {
   readonly term: number;
   readonly store: Store;
   readonly log: GroupLog;
+  /** The cluster's Redis, as this node reaches it. */
+  readonly archive?: Archive | undefined;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
@@ -70,6 +73,7 @@ export class Leading {
       clock,
       random,
       streams,
+      archive: options.archive,
       playOut: (service, signal) =>
         rehearse({ view: store.view(), clock, random, logger: logger.child("rehearsal") }, service, signal),
       members: () => memberFacts(log.members()),

@@ -41,6 +41,7 @@ import type { Logger } from "../../proto/base/log.ts";
 import type { Random } from "../../proto/base/random.ts";
 import type { NodeDescription } from "../../proto/gen/objects.ts";
 import type { RegistryLogin } from "../../proto/gen/specs.ts";
+import { type Archive, NO_ARCHIVE } from "../../proto/model/archive.ts";
 import { VERSION } from "../version.ts";
 import { loginFor } from "../credentials/credentials.ts";
 import { Fullness } from "./fullness.ts";
@@ -68,6 +69,8 @@ export interface Machine {
   readonly peers: ImagePeers;
   /** To registries, as the cluster's managers give them. */
   readonly logins: ClusterLogins;
+  /** The cluster's Redis. */
+  readonly archive: Archive;
   readonly volumes: LocalVolumes;
   /** Of tasks. */
   readonly network: NodeNetworks;
@@ -85,6 +88,7 @@ export interface Machine {
 export async function openMachine(surroundings: Surroundings, signal: AbortSignal): Promise<Machine> {
   const { options, clock, random, logger } = surroundings;
   const { stateDir, runDir, cgroupParent } = options;
+  const archive = NO_ARCHIVE;
   const nodeHostname = hostname();
   const describe = async (): Promise<NodeDescription> =>
     describeNode({
@@ -217,6 +221,7 @@ export async function openMachine(surroundings: Surroundings, signal: AbortSigna
     files,
     images,
     logins,
+    archive,
     peers,
     transfers,
     registries,

@@ -11,9 +11,10 @@ import { RpcServer } from "../../proto/rpc/serve.ts";
 import { callerOf } from "../../proto/rpc/tls-caller.ts";
 import { clientCredentials, serverCredentials } from "../../proto/rpc/tls.ts";
 import type { NodeAddresses } from "./config.ts";
-import type { Surroundings } from "./machine.ts";
+import type { Machine, Surroundings } from "./machine.ts";
 
 export interface ManagerPartOptions extends Surroundings {
+  readonly machine: Machine;
   readonly identity: NodeIdentity;
   readonly addresses: NodeAddresses;
 }
@@ -105,7 +106,7 @@ export async function loadManagers(): Promise<GroupManagers> {
 
 /** `identity` is asked at each connection: it may not be there yet, and is renewed. */
 export function managerOptions(
-  options: Surroundings & { readonly addresses: NodeAddresses },
+  options: Omit<ManagerPartOptions, "identity">,
   identity: () => NodeIdentity,
 ): GroupManagerOptions {
   const { addresses, clock, logger, random } = options;
@@ -113,6 +114,7 @@ export function managerOptions(
     stateDir: options.options.stateDir,
     advertiseAddr: addresses.advertiseAddr,
     dial: (addr) => tlsChannel(addr, clientCredentials(identity().tls)),
+    archive: options.machine.archive,
     clock,
     random,
     logger: logger.child("manager"),

@@ -1,5 +1,6 @@
 // Joins the nouns into the one interface. Reads answer from the last committed state; writes settle when they are durable.
 
+import type { Archive } from "../../proto/model/archive.ts";
 import type { CallContext } from "../../proto/rpc/caller.ts";
 import type { ClusterControl } from "./cluster-control.ts";
 import { capsules } from "./capsules.ts";
@@ -33,6 +34,8 @@ import { watch } from "./watch.ts";
 import { type WhyDeps, why } from "./why.ts";
 
 export interface ControlDeps extends ClusterDeps, NodeDeps, ServiceDeps, WhyDeps, PlanDeps, SendImageDeps {
+  /** The cluster's Redis, as this node reaches it. */
+  readonly archive?: Archive | undefined;
   readonly streams: TaskStreams;
 }
 

@@ -23,21 +23,48 @@ export interface FoundRecord {
   readonly fields: Readonly<Record<string, Uint8Array>>;
 }
 
+/** Both ends belong to it. */
 export interface ArchiveRange {
   readonly sinceMs: UnixMs;
   readonly untilMs: UnixMs;
   readonly newestFirst?: boolean;
 }
 
+/** Records of that time that never reached Redis. */
+export interface Loss {
+  readonly records: number;
+  readonly sinceMs: UnixMs;
+  readonly untilMs: UnixMs;
+}
+
 export interface Archive {
   /** The cluster has a Redis, whether it answers or not. */
   readonly isSet: boolean;
+  /** Calls when a Redis is set, changed or removed, until the answer is called. */
+  onChange(listener: () => void): () => void;
   /** Never waits and never throws. What does not fit the bounded queue is counted as lost. */
   offer(series: Series, record: ArchiveRecord): void;
-  /** For writers that can read their records again. Settles when Redis has them all; throws Unavailable within seconds. */
+  /**
+   * For writers that can read their records again. Settles when Redis has them all; throws Unavailable within seconds. A new try that
+   * begins with the same records doubles none.
+   */
   write(series: Series, records: readonly ArchiveRecord[], signal: AbortSignal): Promise<void>;
   /** Counts records that such a writer no longer has. */
-  lost(topic: Topic, records: number): void;
-  /** Page by page, each writer's in its order. Throws Unavailable within seconds, with the cause. */
+  lost(series: Series, loss: Loss): void;
+  /** How many records the nodes say they lost in spells that touch the range. Throws as `read`. */
+  lostIn(series: Series, range: ArchiveRange, signal: AbortSignal): Promise<number>;
+  /** Page by page, minute by minute; within a minute as they arrived. Throws Unavailable within seconds, with the cause. */
   read(series: Series, range: ArchiveRange, signal: AbortSignal): AsyncIterable<readonly FoundRecord[]>;
 }
+
+export const NO_ARCHIVE: Archive = {
+  isSet: false,
+  onChange: () => () => undefined,
+  offer: () => undefined,
+  write: () => Promise.resolve(),
+  lost: () => undefined,
+  lostIn: () => Promise.resolve(0),
+  read: async function* () {
+    yield* await Promise.resolve([]);
+  },
+};

@@ -2,14 +2,16 @@
 // is plugged into the lab's switch, so that it reaches published ports and nothing else.
 
 import { execFileSync } from "node:child_process";
-import { switchNamespace } from "../../../deploy/lab/lab.ts";
+import { placesOf, switchNamespace } from "../../../deploy/lab/lab.ts";
+import { ApiClient } from "../../support/api-client.ts";
 import { type LoneMachine, openLoneMachine } from "./lone-machine.ts";
+import { type TestLabOptions, openTestLab } from "./test-lab.ts";
 
 const MOVED = "TSSWARM_TEST_MOVED";
 const ADDRESS = "10.77.0.2/24";
 
-/** The first thing that a test file does: its process begins again from the top. */
-export async function openTestcontainers(name: string): Promise<LoneMachine> {
+/** The first thing that a test file does: its process begins again from the top. The containers run on m1, in a cluster or alone. */
+export async function openTestcontainers(name: string, cluster?: Omit<TestLabOptions, "name">): Promise<LoneMachine> {
   if (process.env[MOVED] !== String(process.pid)) {
     const again = [process.execPath, ...process.execArgv, ...process.argv.slice(1)];
     process.execve?.("/usr/bin/unshare", ["unshare", "--net", ...again], {
@@ -18,8 +20,8 @@ export async function openTestcontainers(name: string): Promise<LoneMachine> {
     });
     throw new Error("this Node cannot replace its process");
   }
-  const machine = await openLoneMachine(name);
-  const { api, lab } = machine;
+  const lab = cluster === undefined ? (await openLoneMachine(name)).lab : await openTestLab({ name, ...cluster });
+  const api = new ApiClient(placesOf(lab.lab.name, "m1").socket);
   const hub = switchNamespace(lab.lab.name);
   for (const line of [
     `link add eth0 up type veth peer name tests netns ${hub}`,
@@ -39,5 +41,5 @@ export async function openTestcontainers(name: string): Promise<LoneMachine> {
     // The lab takes everything with it.
     TESTCONTAINERS_RYUK_DISABLED: "true",
   });
-  return machine;
+  return { api, lab };
 }

@@ -1,0 +1,66 @@
+// A real Redis, started by testcontainers on m1. The test and all nodes reach it at an address that stays over restarts.
+
+import assert from "node:assert/strict";
+import { REDIS_IMAGE, importRedis } from "../../support/redis-image.ts";
+import { eventually } from "./bound.ts";
+import type { LoneMachine } from "./lone-machine.ts";
+
+export const REDIS_PASSWORD = "open-sesame";
+
+export interface TestRedis {
+  readonly port: number;
+  /** host:port */
+  readonly addr: string;
+  readonly url: string;
+  /** What redis-cli prints. */
+  cli(...words: readonly string[]): Promise<string>;
+  kill(): Promise<void>;
+  /** With all that it had acknowledged. */
+  start(): Promise<void>;
+}
+
+export interface TestRedisOptions {
+  /** More lines of redis.conf. */
+  readonly config?: (port: number) => readonly string[];
+  /** By path. */
+  readonly files?: Readonly<Record<string, string>>;
+  readonly isSentinel?: boolean;
+}
+
+let imported: Promise<void> | undefined;
+let nextPort = 6379;
+
+/** `machine` is what `openTestcontainers` answered. */
+export async function startRedis({ api, lab }: LoneMachine, options: TestRedisOptions = {}): Promise<TestRedis> {
+  const port = nextPort++;
+  const { GenericContainer, Wait } = await import("testcontainers");
+  await (imported ??= importRedis(api));
+  const config = [`port ${port}`, "unixsocket /data/socket", `requirepass ${REDIS_PASSWORD}`, "appendonly yes"];
+  const files = { ...options.files, "/data/redis.conf": [...config, ...(options.config?.(port) ?? [])].join("\n") };
+  const container = await new GenericContainer(REDIS_IMAGE)
+    .withExposedPorts({ container: port, host: port })
+    .withCopyContentToContainer(Object.entries(files).map(([target, content]) => ({ target, content })))
+    .withCommand(["redis-server", "/data/redis.conf", ...(options.isSentinel === true ? ["--sentinel"] : [])])
+    .withWaitStrategy(Wait.forLogMessage(/ready to accept connections|Sentinel ID/i))
+    .start();
+  const cli: TestRedis["cli"] = async (...words) =>
+    (await container.exec(["redis-cli", "-s", "/data/socket", "-a", REDIS_PASSWORD, ...words])).stdout.trim();
+  const addr = `${lab.address("m1")}:${port}`;
+  return {
+    ...{ port, addr, cli, url: `redis://:${REDIS_PASSWORD}@${addr}` },
+    kill: async () => {
+      await api.ok(`POST /containers/${container.getId()}/kill`);
+      await api.ok(`POST /containers/${container.getId()}/wait`);
+    },
+    start: async () => {
+      await api.ok(`POST /containers/${container.getId()}/start`);
+      await eventually(async () => (await cli("ping")) === "PONG" || undefined);
+    },
+  };
+}
+
+/** Makes it the cluster's. */
+export async function setRedis({ lab }: LoneMachine, { url }: TestRedis): Promise<void> {
+  const ran = await lab.tsswarm(lab.door, ["swarm", "update", "--redis-url-stdin"], { input: url });
+  assert.equal(ran.code, 0, ran.stderr);
+}
