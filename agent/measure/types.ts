@@ -1,6 +1,9 @@
 // One look at what this machine and its containers use. Counters rise until what they count is made anew; readers make rates of them.
 
+import type { CgroupUsage } from "../../native/index.ts";
 import type { UnixMs } from "../../proto/base/clock.ts";
+import type { ContainerView } from "../engine/types.ts";
+import type { StatsSample } from "../engine/usage/stats.ts";
 
 export interface TaskIdentity {
   readonly id: string;
@@ -32,6 +35,13 @@ export interface ContainerSample {
   readonly devices: readonly DeviceSample[];
 }
 
+/** With all that it was made from. */
+export interface DetailedSample extends ContainerSample {
+  readonly view: ContainerView;
+  readonly usage: CgroupUsage;
+  readonly interfaces: StatsSample["interfaces"];
+}
+
 /** What came in at a published port of this node, wherever it was led. */
 export interface PortSample {
   readonly port: number;
@@ -56,15 +66,15 @@ export interface MachineSample {
   readonly diskUsedBytes: number;
 }
 
-export interface NodeSample {
+export interface NodeSample<Container = ContainerSample> {
   readonly atMs: UnixMs;
   readonly monotonicMs: number;
   readonly machine: MachineSample;
   /** Those that run. */
-  readonly containers: readonly ContainerSample[];
+  readonly containers: readonly Container[];
   readonly ports: readonly PortSample[];
 }
 
-export interface Sampler {
-  sample(signal: AbortSignal): Promise<NodeSample>;
+export interface Sampler<Container = ContainerSample> {
+  sample(signal: AbortSignal): Promise<NodeSample<Container>>;
 }

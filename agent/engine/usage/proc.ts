@@ -1,6 +1,6 @@
 // What /proc tells of a process that may end at any moment.
 
-import { createReadStream } from "node:fs";
+import { createReadStream, readFileSync } from "node:fs";
 import { text } from "node:stream/consumers";
 
 /** USER_HZ is 100 on every architecture of ours. */
@@ -13,7 +13,20 @@ export async function procFile(pid: number, name: string): Promise<string> {
   try {
     return await text(createReadStream(`/proc/${pid}/${name}`, { end: BYTES_MAX - 1, highWaterMark: 8192 }));
   } catch (error) {
-    if (["ENOENT", "ESRCH"].includes((error as NodeJS.ErrnoException).code ?? "")) return "";
-    throw error;
+    return emptyIfGone(error);
   }
+}
+
+/** Of its network namespace. Unlike a command line, this never waits for the process. */
+export function netDevices(pid: number): string {
+  try {
+    return readFileSync(`/proc/${pid}/net/dev`, "utf8");
+  } catch (error) {
+    return emptyIfGone(error);
+  }
+}
+
+function emptyIfGone(error: unknown): string {
+  if (["ENOENT", "ESRCH", "ENXIO"].includes((error as NodeJS.ErrnoException).code ?? "")) return "";
+  throw error;
 }

@@ -5,7 +5,7 @@ import { totalmem } from "node:os";
 import type { CgroupUsage } from "../../../native/index.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import type { EngineContainer } from "../types.ts";
-import { TICK_MS, procFile } from "./proc.ts";
+import { TICK_MS, netDevices } from "./proc.ts";
 
 export interface Traffic {
   readonly bytes: number;
@@ -27,9 +27,9 @@ export async function sampleStats(container: EngineContainer, clock: Clock): Pro
   const running = container.running();
   if (running === undefined) return undefined;
   const isOnHost = container.view().config.networkMode === "host";
-  const devices = isOnHost ? "" : await procFile(running.pid, "net/dev");
+  const interfaces = isOnHost ? [] : interfacesOf(running.pid);
   const machine = machineOf(await readFile("/proc/stat", "utf8"));
-  return { ...running.usage(), atMs: clock.now(), machine, interfaces: interfacesOf(devices) };
+  return { ...running.usage(), atMs: clock.now(), machine, interfaces };
 }
 
 /** Of the first line Docker adds up seven numbers, from "user" to "softirq". */
@@ -41,8 +41,8 @@ function machineOf(stat: string): StatsSample["machine"] {
   return { cpuNs: ticks * TICK_MS * 1e6, cpus: stat.match(/^cpu\d/gm)?.length ?? 1, memoryBytes: totalmem() };
 }
 
-function interfacesOf(devices: string): StatsSample["interfaces"] {
-  return [...devices.matchAll(/^ *(?!lo:)(\S+): *(.*)$/gm)].map(([, name = "", rest = ""]) => {
+export function interfacesOf(pid: number): StatsSample["interfaces"] {
+  return [...netDevices(pid).matchAll(/^ *(?!lo:)(\S+): *(.*)$/gm)].map(([, name = "", rest = ""]) => {
     const numbers = rest.split(/ +/).map(Number);
     return { name, received: trafficOf(numbers), sent: trafficOf(numbers.slice(8)) };
   });

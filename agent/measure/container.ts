@@ -1,0 +1,54 @@
+// What one container uses, from its control group (v1 or v2) and its network namespace.
+
+import { isSwarmError } from "../../proto/base/errors.ts";
+import type { ContainerView, EngineContainer } from "../engine/types.ts";
+import { interfacesOf } from "../engine/usage/stats.ts";
+import type { DetailedSample, TaskIdentity } from "./types.ts";
+
+/** Undefined for one that does not run, or has just ended. */
+export function sampleContainer(container: EngineContainer): DetailedSample | undefined {
+  const running = container.running();
+  if (running === undefined) return undefined;
+  const view = container.view();
+  if (view.owner === "build") return undefined;
+  try {
+    const usage = running.usage();
+    // Processes are counted last: with some left, all before was read of a group that was there.
+    if (usage.pids.current === 0) return undefined;
+    const { details, limitBytes, usedBytes } = usage.memory;
+    // Traffic counts for the owner of a namespace alone.
+    const interfaces = /^(host$|container:)/.test(view.config.networkMode) ? [] : interfacesOf(running.pid);
+    return {
+      id: view.id,
+      name: view.name,
+      image: view.config.container.image,
+      task: taskOf(view),
+      cpuUs: Math.round(usage.cpu.totalNs / 1000),
+      workingSetBytes: Math.max(0, usedBytes - (details["total_inactive_file"] ?? details["inactive_file"] ?? 0)),
+      memoryLimitBytes: limitBytes,
+      readBytes: usage.disks.reduce((sum, disk) => sum + disk.readBytes, 0),
+      writtenBytes: usage.disks.reduce((sum, disk) => sum + disk.writtenBytes, 0),
+      processes: usage.pids.current,
+      devices: interfaces.map(({ name, received, sent }) => {
+        return { name, receivedBytes: received.bytes, sentBytes: sent.bytes };
+      }),
+      view,
+      usage,
+      interfaces,
+    };
+  } catch (error) {
+    if (isSwarmError(error, "NotFound")) return undefined;
+    throw error;
+  }
+}
+
+function taskOf({ config, name, owner }: ContainerView): TaskIdentity | undefined {
+  if (owner !== "task") return undefined;
+  const { labels } = config.container;
+  return {
+    id: labels["com.docker.swarm.task.id"] ?? "",
+    name: name.slice(0, name.lastIndexOf(".")),
+    serviceId: labels["com.docker.swarm.service.id"] ?? "",
+    serviceName: labels["com.docker.swarm.service.name"] ?? "",
+  };
+}

@@ -1,0 +1,24 @@
+// What the machine as a whole has and uses.
+
+import { readFileSync } from "node:fs";
+import { statfs } from "node:fs/promises";
+import { freemem, totalmem } from "node:os";
+import { TICK_MS } from "../engine/usage/proc.ts";
+import type { MachineSample } from "./types.ts";
+
+export async function sampleMachine(stateDir: string): Promise<MachineSample> {
+  const { bavail, bfree, blocks, bsize } = await statfs(stateDir);
+  const stat = readFileSync("/proc/stat", "utf8");
+  const [, user = 0, nice = 0, system = 0, , , irq = 0, softirq = 0] = stat.split(/\s+/, 8).map(Number);
+  const memoryBytes = totalmem();
+  const diskUsedBytes = (blocks - bfree) * bsize;
+  return {
+    cpus: stat.match(/^cpu\d/gm)?.length ?? 1,
+    cpuUs: (user + nice + system + irq + softirq) * TICK_MS * 1000,
+    memoryBytes,
+    memoryUsedBytes: memoryBytes - freemem(),
+    // Without what is reserved for root, so that the share in use is that of df.
+    diskBytes: diskUsedBytes + bavail * bsize,
+    diskUsedBytes,
+  };
+}

@@ -1,0 +1,58 @@
+// Figures for Prometheus, as the parts of a daemon give them when asked. A part keeps its own numbers; nothing is registered, so a series
+// is gone with what it is about.
+
+export type MetricLabels = Readonly<Record<string, string>>;
+
+export interface MetricPoint {
+  /** An empty value is left out: to Prometheus that is the same. */
+  readonly labels?: MetricLabels;
+  readonly value: number;
+  /** In a histogram. */
+  readonly suffix?: "_bucket" | "_sum" | "_count";
+}
+
+export interface MetricFamily {
+  readonly name: string;
+  readonly type: "counter" | "gauge" | "histogram";
+  readonly help: string;
+  readonly points: readonly MetricPoint[];
+}
+
+type Points = number | readonly MetricPoint[];
+
+export function gauge(name: string, help: string, points: Points): MetricFamily {
+  return { name, type: "gauge", help, points: typeof points === "number" ? [{ value: points }] : points };
+}
+
+export function counter(name: `${string}_total`, help: string, points: Points): MetricFamily {
+  return { ...gauge(name, help, points), type: "counter" };
+}
+
+const BOUNDS_MS = [0.5, 1, 2.5, 5, 10, 25, 50, 100, 250, 500, 1_000, 2_500, 5_000, 10_000, Infinity];
+
+/** How long something took, each time. */
+export class Durations {
+  readonly #buckets = BOUNDS_MS.map((boundMs) => ({ boundMs, count: 0 }));
+  #count = 0;
+  #sumMs = 0;
+
+  add(ms: number): void {
+    for (const bucket of this.#buckets) if (ms <= bucket.boundMs) bucket.count += 1;
+    this.#count += 1;
+    this.#sumMs += ms;
+  }
+
+  histogram(name: `${string}_seconds`, help: string): MetricFamily {
+    const points = this.#buckets.map(({ boundMs, count }): MetricPoint => {
+      return { suffix: "_bucket", labels: { le: boundText(boundMs / 1000) }, value: count };
+    });
+    points.push({ suffix: "_count", value: this.#count }, { suffix: "_sum", value: this.#sumMs / 1000 });
+    return { name, type: "histogram", help, points };
+  }
+}
+
+/** OpenMetrics' canonical numbers: "0.5", "1.0", "+Inf". */
+function boundText(seconds: number): string {
+  if (seconds === Infinity) return "+Inf";
+  return Number.isInteger(seconds) ? seconds.toFixed(1) : String(seconds);
+}
