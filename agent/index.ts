@@ -44,6 +44,8 @@ export type { NetworkPart } from "./network/part.ts";
 export type * from "./engine/types.ts";
 export { ContainerFiles } from "./engine/files/files.ts";
 export { type StatsSample, sampleStats } from "./engine/usage/stats.ts";
+export type * from "./measure/types.ts";
+export { createSampler } from "./measure/sampler.ts";
 export { processTable } from "./engine/usage/top.ts";
 export { withChanges } from "./build/commit-changes.ts";
 export type { ImageRunConfig } from "./image/image-config.ts";

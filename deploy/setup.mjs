@@ -41,6 +41,7 @@ const UNPACKED = {
   "registry-tools": ["docker-registry", "skopeo", "libgpgme11", "libassuan0", "libdevmapper1.02.1"],
   "image-peers": ["docker.io", "containerd", "runc", "umoci"],
   "build-peers": ["podman", "buildah", "conmon", "runc", "libsubid4", "libglib2.0-0"],
+  prometheus: ["prometheus"],
 };
 
 /** The last line undoes what the npm that runs us ("prepare") was told for itself: `npm pack --dry-run`, `npm install --global`. */
@@ -148,7 +149,7 @@ if (profile !== "build") {
 }
 installPackages(profile);
 
-/** Brings the programs that images are tested and measured with (test/support/registry/tools.ts finds them). */
+/** Brings the programs that tests and benchmarks run (test/support/registry/tools.ts finds them). */
 function unpackTools(name) {
   const folder = join(STAMPS, name);
   if (existsSync(folder)) return;
@@ -208,4 +209,5 @@ step({
   make: () => run(join(ROOT, NODE), ["deploy/bundle.mjs"]),
 });
 if (["images", "bench"].includes(profile)) for (const name of ["registry-tools", "build-peers"]) unpackTools(name);
+if (profile === "test") unpackTools("prometheus");
 if (profile === "bench") unpackTools("image-peers");

@@ -147,6 +147,13 @@ const LAYERS: readonly Layer[] = [
     forbidden: [CLOCK, RANDOM],
   },
   {
+    name: "agent/measure",
+    files: /^agent\/measure\//,
+    may: /^(agent\/(engine|network)\/|native\/index\.ts$|proto\/)/,
+    packages: /^node:/,
+    forbidden: [CLOCK, RANDOM],
+  },
+  {
     name: "agent/build",
     files: /^agent\/build\//,
     may: /^(agent\/(container|engine|image|network|volume)\/|native\/index\.ts$|proto\/)/,

@@ -10,6 +10,7 @@ import {
   ContainerEngine,
   ContainerExecutor,
   ContainerFiles,
+  type DetailedSample,
   Direct,
   EventBus,
   ImagePeers,
@@ -24,10 +25,12 @@ import {
   NodeNetwork,
   NodeNetworks,
   RegistryClient,
+  type Sampler,
   Transfers,
   architecture,
   VirtualAddresses,
   createCompose,
+  createSampler,
   describeNode,
   machineServers,
   openBuilder,
@@ -77,6 +80,7 @@ export interface Machine {
   /** Of people's containers. */
   readonly networks: MachineNetworks;
   readonly engine: ContainerEngine;
+  readonly sampler: Sampler<DetailedSample>;
   readonly files: ContainerFiles;
   readonly builder: () => Promise<Builder>;
   readonly hasBuildCache: () => boolean;
@@ -218,6 +222,7 @@ export async function openMachine(surroundings: Surroundings, signal: AbortSigna
   return {
     ...builds,
     hasBuildCache: () => records.all().length > 0,
+    sampler: createSampler({ engine, stateDir, ports: () => Promise.resolve([]), clock }),
     files,
     images,
     logins,
