@@ -1,7 +1,7 @@
 // What the store tells those who watch it, and how a change looks in the log.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
-import { type StoreChange, StoreChange_Action } from "../../proto/gen/control.ts";
+import { type StoreChange, StoreChange_Action, type StoreChanges } from "../../proto/gen/control.ts";
 import { KINDS, type Kind, type Objects } from "./kinds.ts";
 
 interface EventOf<K extends Kind> {
@@ -16,8 +16,11 @@ interface EventOf<K extends Kind> {
 /** One object that changed. */
 export type StoreEvent = { readonly [K in Kind]: EventOf<K> }[Kind];
 
+/** What an entry of the log says of why it was written. */
+export type Origin = Pick<StoreChanges, "author" | "elected">;
+
 /** One committed transaction. */
-export interface StoreCommit {
+export interface StoreCommit extends Origin {
   /** Index in the log; the version of every object it wrote. */
   readonly version: number;
   /** Clock of the proposer. */

@@ -10,7 +10,7 @@ import { StoreChange_Action, type StoreChanges } from "../../proto/gen/control.t
 import { DEFAULTS } from "../../proto/model/defaults.ts";
 import { type FeatureFinder, features } from "../../proto/model/features.ts";
 import { decodeStored } from "../../proto/model/stored-changes.ts";
-import { type StoreCommit, type StoreEvent, eventOf, wholeObject } from "./events.ts";
+import { type Origin, type StoreCommit, type StoreEvent, eventOf, wholeObject } from "./events.ts";
 import { type LevelGate, OPEN_GATE } from "./level-gate.ts";
 import { logChanges } from "./log-changes.ts";
 import { notTaken } from "./not-taken.ts";
@@ -39,6 +39,7 @@ export interface StoreOptions {
 interface Flight {
   readonly events: readonly StoreEvent[];
   readonly atMs: UnixMs;
+  readonly origin: Origin;
   readonly bytes: number;
   state: "flying" | "committed" | "undone";
   /** Settles, never rejects, when it is known what became of it. */
@@ -113,15 +114,15 @@ export class Store implements ReplayTarget {
    * Throws Unavailable when the log did not take the changes, or those that they were decided over (nothing happened, it is safe
    * to try again), Internal when they may or may not become durable, ResourceExhausted when too many updates wait.
    */
-  update<T>(fn: (tx: WriteTx) => T): Promise<T> {
-    if (this.#waiting.length === 0 && this.#hasRoom()) return this.#execute(fn);
+  update<T>(fn: (tx: WriteTx) => T, origin: Origin = {}): Promise<T> {
+    if (this.#waiting.length === 0 && this.#hasRoom()) return this.#execute(fn, origin);
     if (this.#waiting.length >= WAITING_MAX) {
       return Promise.reject(
         new SwarmError("ResourceExhausted", "the manager has too many changes waiting for its log; try again later"),
       );
     }
     return new Promise((resolve) => {
-      this.#waiting.push(() => resolve(this.#execute(fn)));
+      this.#waiting.push(() => resolve(this.#execute(fn, origin)));
     });
   }
 
@@ -178,14 +179,14 @@ export class Store implements ReplayTarget {
       const event = eventOf(whole.kind, { old, object: after });
       if (event !== undefined) events.push(event);
     }
-    this.#publish(this.#settle({ events, index, atMs: changes.atMs }), { index, atMs: changes.atMs });
+    this.#publish(this.#settle({ events, index, atMs: changes.atMs }), { index, atMs: changes.atMs }, changes);
   }
 
   #hasRoom(): boolean {
     return this.#flights.length < IN_FLIGHT_MAX && this.#flightBytes < IN_FLIGHT_BYTES_MAX;
   }
 
-  async #execute<T>(fn: (tx: WriteTx) => T): Promise<T> {
+  async #execute<T>(fn: (tx: WriteTx) => T, origin: Origin): Promise<T> {
     const proposer = this.#proposer;
     if (proposer === undefined) throw notTaken("this manager does not take changes at the moment");
     const transactions = this.#transactions;
@@ -206,16 +207,16 @@ export class Store implements ReplayTarget {
       throw error;
     }
     const events = transactions.close();
-    if (events.length === 0) {
+    if (events.length === 0 && origin.elected === undefined) {
       await this.#untilTrue();
       return answer;
     }
     const over = Promise.withResolvers<undefined>() as PromiseWithResolvers<unknown> as PromiseWithResolvers<void>;
-    const flight: Flight = { events, atMs, bytes: transactions.changeBytes, state: "flying", over };
+    const flight: Flight = { events, atMs, origin, bytes: transactions.changeBytes, state: "flying", over };
     this.#flights.push(flight);
     this.#flightBytes += flight.bytes;
     try {
-      const changes = logChanges(events, { atMs: flight.atMs, needsLevel: this.#newest.needsLevel });
+      const changes = logChanges(events, { atMs: flight.atMs, needsLevel: this.#newest.needsLevel, ...origin });
       const result = await proposer.propose(changes, (index) => this.#commit(flight, index));
       this.#check(flight, result);
     } finally {
@@ -254,7 +255,11 @@ export class Store implements ReplayTarget {
     this.#flights.shift();
     this.#flightBytes -= flight.bytes;
     flight.state = "committed";
-    this.#publish(this.#settle({ events: flight.events, index, atMs: flight.atMs }), { index, atMs: flight.atMs });
+    this.#publish(
+      this.#settle({ events: flight.events, index, atMs: flight.atMs }),
+      { index, atMs: flight.atMs },
+      flight.origin,
+    );
   }
 
   /** Makes the changes true: the objects get the index as their version. Answers the events as they were against what was true before. */
@@ -266,7 +271,7 @@ export class Store implements ReplayTarget {
     const { atMs, events, index } = entry;
     assert(index > this.#version, "the log is applied in order, each entry once");
     this.#version = index;
-    this.#changedAtMs = atMs;
+    if (events.length > 0) this.#changedAtMs = atMs;
     const settled: StoreEvent[] = [];
     for (const event of events) {
       const { kind, object: written } = event;
@@ -282,9 +287,13 @@ export class Store implements ReplayTarget {
     return settled;
   }
 
-  #publish(events: readonly StoreEvent[], entry: { readonly index: number; readonly atMs: UnixMs }): void {
+  #publish(
+    events: readonly StoreEvent[],
+    entry: { readonly index: number; readonly atMs: UnixMs },
+    { author, elected }: Origin = {},
+  ): void {
     if (this.#listeners.size === 0) return;
-    const commit: StoreCommit = { version: entry.index, atMs: entry.atMs, events };
+    const commit: StoreCommit = { version: entry.index, atMs: entry.atMs, events, author, elected };
     for (const listener of this.#listeners) listener(commit);
   }
 

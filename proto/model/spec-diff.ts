@@ -162,7 +162,7 @@ function inner({ path, key }: Place, name: string): string {
   return path === "" ? snake(name) : `${path}.${snake(name)}`;
 }
 
-function snake(name: string): string {
+export function snake(name: string): string {
   return name.replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`);
 }
 

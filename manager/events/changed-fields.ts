@@ -1,0 +1,33 @@
+// Which fields of a stored object differ, by their names alone. Secret ones are passed over: history does not keep them, and an event is
+// the same whether it is made at once or a week later.
+
+import { snake } from "../../proto/model/spec-diff.ts";
+import { equalValues } from "../control/equal.ts";
+import type { StoreEvent } from "../store/events.ts";
+import { KINDS } from "../store/kinds.ts";
+
+/** Their keys are the user's. */
+const MAP = /(labels|options|sysctls)$/i;
+
+/** "task.container.env" for a field of the specification; with "all" the others too: "cert_expires_at_ms". */
+export function changedFields({ kind, object, old }: StoreEvent, which: "spec" | "all"): readonly string[] {
+  const found: string[] = [];
+  const compare = (pair: readonly unknown[], path: string): void => {
+    if (path === "meta" || Object.hasOwn(KINDS[kind].secrets, path) || equalValues(pair[0], pair[1])) return;
+    const [before, after] = pair.map(fieldsOf);
+    if (before === undefined || after === undefined || MAP.test(path)) found.push(path);
+    else
+      for (const name of Object.keys({ ...before, ...after }))
+        if (path !== "" || which === "all" || name === "spec")
+          compare([before[name], after[name]], path === "" ? name : `${path}.${name}`);
+  };
+  compare([old, object], "");
+  return found.map((path) => snake(path.replace(/^spec\./, ""))).sort();
+}
+
+function fieldsOf(value: unknown): Readonly<Record<string, unknown>> | undefined {
+  if (typeof value !== "object" || value === null || Array.isArray(value) || ArrayBuffer.isView(value))
+    return undefined;
+  const fields = value as Readonly<Record<string, unknown>>;
+  return typeof fields["$case"] === "string" ? { [fields["$case"]]: fields["value"] } : fields;
+}

@@ -1,0 +1,32 @@
+// The turns of a rolling update, read from two states of its service.
+
+import { UpdateStatus_State as State } from "../../proto/gen/objects.ts";
+import type { WholeService } from "../../proto/model/objects.ts";
+import { STACK_LABEL } from "../../proto/model/stack.ts";
+import { updateStateName } from "../../proto/model/update-plan.ts";
+import type { Attributes } from "./outlines.ts";
+
+/** Undefined: no update began, and none changed its state. */
+export function updateTurn(change: {
+  readonly old: WholeService | undefined;
+  readonly object: WholeService;
+}): { readonly action: string; readonly attributes: Attributes } | undefined {
+  const { id, spec, updateStatus: after } = change.object;
+  const before = change.old?.updateStatus;
+  if (after === undefined || after.state === State.UNKNOWN) return undefined;
+  const isSameUpdate = before?.startedAtMs === after.startedAtMs;
+  if (isSameUpdate && before.state === after.state) return undefined;
+  const begins = isSameUpdate && before.state === State.PAUSED ? "resumed" : "started";
+  const isPaused = after.state === State.PAUSED || after.state === State.ROLLBACK_PAUSED;
+  return {
+    action: after.state === State.UPDATING ? begins : updateStateName(after.state),
+    attributes: {
+      name: spec.name,
+      service: spec.name,
+      "service.id": id,
+      stack: spec.labels[STACK_LABEL],
+      image: spec.task.container.image,
+      reason: after.reason || (isPaused ? after.message : ""),
+    },
+  };
+}
