@@ -12,7 +12,15 @@ export { type ContainerRuntimeOptions, openContainerRuntime } from "./container/
 export { defaultInitPath, defaultShimPath } from "./programs.ts";
 export { type FileSystemMount, type ImageFolder, VolumeTool } from "./volume.ts";
 export { readExitFile } from "./container/exit-file.ts";
-export { type LogLineRecord, type ReadLogsOptions, readLogs } from "./container/log-file.ts";
+export {
+  type LogLineRecord,
+  LogReader,
+  type NumberedLine,
+  type ReadLogsOptions,
+  readLogs,
+  tryWatch,
+} from "./container/log-file.ts";
+export { resumeLog } from "./container/log-resume.ts";
 export { STDIN_ANNOTATION } from "./container/plan.ts";
 export { containerCapabilities } from "./container/capabilities.ts";
 export { type Cgroup, type CgroupDriver, openCgroups } from "./cgroup/cgroup.ts";

@@ -9,7 +9,7 @@ import {
   RestartRule_Condition,
 } from "../../proto/gen/containers.ts";
 import { ContainerSpec, Resources } from "../../proto/gen/specs.ts";
-import { logBounds } from "../../proto/model/log-driver.ts";
+import { REDIS_DRIVER, logBounds } from "../../proto/model/log-driver.ts";
 import type { ImageConfig } from "../container/spec-process.ts";
 import { invalid } from "./errors.ts";
 import type { WholeConfig } from "./types.ts";
@@ -46,6 +46,8 @@ export function checkConfig({ autoRemove, container, limits, restart }: WholeCon
   if (stopSignal !== "" && signalNumber(stopSignal) === undefined) throw invalid(`invalid signal: ${stopSignal}`);
   if (autoRemove && restart.condition !== RestartRule_Condition.NO)
     throw invalid("can't create 'AutoRemove' container with restart policy");
+  if (container.logDriver === REDIS_DRIVER)
+    throw invalid("log driver redis is for services: a container has json-file, local or none");
   logBounds(container);
   checkCpus(limits);
 }

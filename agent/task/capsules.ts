@@ -7,6 +7,7 @@ import type { Clock } from "../../proto/base/clock.ts";
 import { errorText } from "../../proto/base/errors.ts";
 import type { Logger } from "../../proto/base/log.ts";
 import { Capsule, type CapsulesOpen } from "../../proto/gen/streams.ts";
+import { isWantedCapsule } from "../../proto/model/capsules.ts";
 
 export interface CapsuleFolderOptions {
   /** `<state>/capsules`. */
@@ -49,7 +50,7 @@ export class CapsuleFolder {
   async *read(wanted: CapsulesOpen): AsyncGenerator<Capsule, void, undefined> {
     for (const name of (await this.#names()).reverse()) {
       const capsule = await this.#read(name);
-      if (capsule === undefined || !matches(capsule, wanted)) continue;
+      if (capsule === undefined || !isWantedCapsule(capsule, wanted)) continue;
       yield wanted.withLog ? capsule : { ...capsule, log: [] };
     }
   }
@@ -111,9 +112,4 @@ export class CapsuleFolder {
       return undefined;
     }
   }
-}
-
-function matches(capsule: Capsule, { service, task }: CapsulesOpen): boolean {
-  const isTask = task === "" || capsule.taskId.startsWith(task) || capsule.taskName === task;
-  return isTask && (service === "" || capsule.serviceName === service || capsule.serviceId.startsWith(service));
 }

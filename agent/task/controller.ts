@@ -11,8 +11,9 @@ import type { ContainerUsage } from "../../proto/gen/local.ts";
 import { type ContainerStatus, ContainerStatus_Health } from "../../proto/gen/objects.ts";
 import type { ContainerSpec, PortConfig } from "../../proto/gen/specs.ts";
 import type { StreamFrame, StreamOpen } from "../../proto/gen/streams.ts";
+import { offerCapsule } from "../../proto/model/capsules.ts";
 import { DEFAULTS } from "../../proto/model/defaults.ts";
-import { logBounds } from "../../proto/model/log-driver.ts";
+import { REDIS_DRIVER, logBounds } from "../../proto/model/log-driver.ts";
 import type { WholeTask } from "../../proto/model/objects.ts";
 import { taskName } from "../../proto/model/task-name.ts";
 import { TaskState, isEnded } from "../../proto/model/task-state.ts";
@@ -76,7 +77,10 @@ export class ContainerController implements Controller {
       id: containerIdOf(task.id),
       title: `${taskName(task)} (${task.id})`,
       onEnd: (exit) => this.#seal(exit),
-      onStep: () => this.#shown?.changed(),
+      onStep: () => {
+        this.#shown?.changed();
+        this.#shipLog();
+      },
     });
     this.#shown = parts.engine?.show({
       ...guestOf(task, parts.node),
@@ -86,6 +90,7 @@ export class ContainerController implements Controller {
       quiesce: (signal) => this.#quiesce(signal),
     });
     if (found.existing.kind === "running") this.#monitor = this.#monitorOf({ adopted: true });
+    this.#shipLog();
   }
 
   /** What its service says of it, also when it has ended. */
@@ -161,7 +166,8 @@ export class ContainerController implements Controller {
     }
   }
 
-  remove(signal: AbortSignal): Promise<void> {
+  async remove(signal: AbortSignal): Promise<void> {
+    if (this.spec.logDriver === REDIS_DRIVER) await this.#parts.shipper?.rescue(this.#unit.dir);
     return this.#unit.remove(signal);
   }
 
@@ -201,6 +207,7 @@ export class ContainerController implements Controller {
 
   close(): void {
     this.#shown?.close();
+    this.#parts.shipper?.release(this.#unit.dir);
     this.#unit.close();
     this.#onClose(this);
   }
@@ -214,6 +221,14 @@ export class ContainerController implements Controller {
     } catch (error) {
       throw notDone(error);
     }
+  }
+
+  #shipLog(): void {
+    const { dir, existing } = this.#unit;
+    if (this.spec.logDriver !== REDIS_DRIVER || !["running", "ended", "lost"].includes(existing.kind)) return;
+    const { id, nodeId, serviceName, slot } = this.#task;
+    const task = { id, serviceName, slot, nodeId, nodeName: this.#parts.node.hostname };
+    this.#parts.shipper?.follow(dir, { task, isEnded: existing.kind !== "running" });
   }
 
   #writesNoMore(): boolean {
@@ -317,7 +332,7 @@ export class ContainerController implements Controller {
 
   /** What is left of it is written down, for people who ask when it is gone. */
   async #seal(exit: ExitRecord): Promise<void> {
-    const { capsules, clock, logger } = this.#parts;
+    const { archive, capsules, clock, logger, node } = this.#parts;
     const monitor = this.#monitor;
     const isUnhealthy = monitor?.health === ContainerStatus_Health.UNHEALTHY;
     try {
@@ -331,7 +346,10 @@ export class ContainerController implements Controller {
           logPath: join(this.#unit.dir, LOG_FILE),
           clock,
         };
-        await capsules.put(await capsuleOf(source, signal));
+        const capsule = await capsuleOf(source, signal);
+        if (archive !== undefined)
+          offerCapsule(archive, { capsule, nodeId: this.#task.nodeId, nodeName: node.hostname });
+        await capsules.put(capsule);
       });
     } catch (error) {
       logger.warn("what is left of a task that ended is not kept", { task: this.#task.id, error: errorText(error) });

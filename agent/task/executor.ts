@@ -146,6 +146,7 @@ export class ContainerExecutor implements Executor {
       await network.detach(id, signal);
       await volumes.forget(id, signal);
     });
+    await this.#options.shipper?.rescue(join(dir, id));
     await removeTree(join(dir, id));
   }
 }

@@ -113,8 +113,8 @@ function* frames(records: readonly LogLineRecord[]): Generator<StreamFrame, void
   let lines: LogLine[] = [];
   for (const record of records) {
     if (record.kind === "line") {
-      const { atUs, stderr, data, partial } = record;
-      lines.push({ atUs, stderr, data, partial });
+      const { atUs, stderr, data, partial, number } = record;
+      lines.push({ atUs, stderr, data, partial, number });
       continue;
     }
     if (lines.length > 0) yield { frame: { $case: "logs", value: { lines } } };

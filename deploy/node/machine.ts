@@ -17,6 +17,7 @@ import {
   ImageProvider,
   ImageStore,
   LocalVolumes,
+  LogShipper,
   MachineNetworks,
   Macvlans,
   Mesh,
@@ -198,8 +199,12 @@ export async function openMachine(surroundings: Surroundings, signal: AbortSigna
     random,
     signal,
   });
+  const spoolDir = join(stateDir, "agent", "unsent-logs");
+  const shipper = new LogShipper({ archive, spoolDir, clock, random, signal, logger: logger.child("logs") });
   const executor: ContainerExecutor = new ContainerExecutor({
     ...parts,
+    archive,
+    shipper,
     engine,
     network,
     dir: join(stateDir, "containers"),
@@ -212,6 +217,7 @@ export async function openMachine(surroundings: Surroundings, signal: AbortSigna
   await volumes.open();
   await networks.open(signal);
   await engine.open();
+  await shipper.open();
   const files = new ContainerFiles({ images, clock });
   const builds = openBuilder({
     ...{ ...buildOptions, records, images, engine, registries, loginsFor },

@@ -8,8 +8,11 @@ import { dirname } from "node:path";
 import type { Clock } from "../../proto/base/clock.ts";
 import { type LogLine, parseLogLine } from "./log-line.ts";
 
+/** Counted from 1, over all files of the log. */
+export type NumberedLine = LogLine & { readonly number: number };
+
 export type LogLineRecord =
-  | LogLine
+  | NumberedLine
   /** So many lines are missing here. */
   | { readonly kind: "lost"; readonly lines: number };
 
@@ -35,7 +38,7 @@ export async function* readLogs(
   signal: AbortSignal,
 ): AsyncGenerator<LogLineRecord, void, undefined> {
   const changes = options.follow ? new Changes(options, signal) : undefined;
-  const reader = new LogReader(options);
+  const reader = new LogReader(options, () => options.path);
   try {
     await reader.begin();
     for (;;) {
@@ -62,23 +65,35 @@ const ROTATED_MAX = 1000;
 const LOOK_MS = 1000;
 const LOOK_UNWATCHED_MS = 200;
 
-class LogReader {
-  readonly #options: ReadLogsOptions;
+type Selection = Pick<ReadLogsOptions, "tail" | "sinceMs" | "stdout" | "stderr">;
+
+export class LogReader {
+  readonly #options: Selection;
+  readonly #path: () => string;
   #file: LogFile | undefined;
   /** Number of the line expected next; 0 before the first. */
   #expected = 0;
   /** Whole lines that match and are still to be left out, for tail. */
   #skip = 0;
 
-  constructor(options: ReadLogsOptions) {
+  /** `path` may change between two reads, to links of the same files. */
+  constructor(options: Selection, path: () => string) {
     this.#options = options;
+    this.#path = path;
+  }
+
+  /** Begins with the file that holds this line, or else with the oldest. */
+  async beginNear(line: number): Promise<void> {
+    const files = await openAll(this.#path());
+    this.#expected = files.findLast((file) => file.first <= line)?.first ?? 0;
+    await closeAll(files);
   }
 
   /** Finds where to begin. */
   async begin(): Promise<void> {
     const { tail } = this.#options;
     if (tail === undefined) return;
-    const files = await openAll(this.#options.path);
+    const files = await openAll(this.#path());
     try {
       let total = 0;
       for (const file of [...files].reverse()) {
@@ -95,10 +110,10 @@ class LogReader {
   /** The next records; undefined when all that is written was read. */
   async next(): Promise<LogLineRecord[] | undefined> {
     for (;;) {
-      this.#file ??= await openFrom(this.#options.path, this.#expected);
+      this.#file ??= await openFrom(this.#path(), this.#expected);
       if (this.#file === undefined) return undefined;
       // Looked at before reading: when it was replaced by then, nothing more is written to the one that is open.
-      const replaced = await this.#file.replaced(this.#options.path);
+      const replaced = await this.#file.replaced(this.#path());
       const lines = await this.#file.read();
       if (lines !== undefined) return this.#select(lines);
       if (!replaced) return undefined;
@@ -122,13 +137,13 @@ class LogReader {
         this.#expected = line.next;
         continue;
       }
-      this.#expected++;
+      const number = this.#expected++;
       if (!this.#matches(line)) continue;
       if (this.#skip > 0) {
         if (!line.partial) this.#skip--;
         continue;
       }
-      records.push(line);
+      records.push(Object.assign(line, { number }));
     }
     return records;
   }
@@ -222,9 +237,10 @@ async function openOne(path: string): Promise<LogFile | "missing" | "empty"> {
 async function openAll(path: string): Promise<LogFile[]> {
   const files = new Map<number, LogFile>();
   // From the newest: a file that is rotated meanwhile moves on in this direction, and is seen twice rather than missed.
-  for (let index = 0; index < ROTATED_MAX; index++) {
+  for (let index = 0, missing = 0; index < ROTATED_MAX && missing < 2; index++) {
     const file = await openOne(index === 0 ? path : `${path}.${index}`);
-    if (file === "missing" && index > 0) break;
+    // In the midst of a rotation one name is free.
+    missing = file === "missing" ? missing + 1 : 0;
     if (file === "missing" || file === "empty") continue;
     if (files.has(file.first)) await file.close();
     else files.set(file.first, file);
@@ -295,7 +311,7 @@ class Changes {
 }
 
 /** Machines bound the number of watches: without one, looking now and then does. */
-function tryWatch(dir: string, onChange: () => void): FSWatcher | undefined {
+export function tryWatch(dir: string, onChange: () => void): FSWatcher | undefined {
   try {
     const watcher = watch(dir, { persistent: false }, onChange);
     watcher.on("error", () => watcher.close());

@@ -15,7 +15,7 @@ export interface Feature {
    * messages too. A new kind of object is its name alone: "Secret". Empty: no field is new, but what one may say; its writer calls `tx.require`.
    */
   readonly fields: readonly string[];
-  /** In place of fields: a new word in an old list of texts. Only for what is refused. */
+  /** In place of fields: a new word in an old text or list of texts. Only for what is refused. */
   readonly word?: { readonly list: string; readonly pattern: RegExp };
   /**
    * While it may not be stored: the write is refused with a sentence, or the fields are left out of it. What is "leave out" never closes
@@ -82,12 +82,22 @@ const GATEWAY_HOSTS: Feature = {
   onNodes: true,
 };
 
+const REDIS_LOGS: Feature = {
+  level: 2,
+  what: "the log driver redis",
+  fields: [],
+  word: { list: "TaskSpec.container.logDriver", pattern: /^redis$/ },
+  otherwise: "refuse",
+  onNodes: true,
+};
+
 /** One that is asked for by name (`tx.allows`, `tx.require`) is a constant of its own, and stands here too. */
 export const FEATURES: readonly Feature[] = [
   IMAGE_DIGEST,
   REGISTRY_LOGINS,
   FILES,
   GATEWAY_HOSTS,
+  REDIS_LOGS,
   STACKS,
   NEARLY_FULL,
   ATTACHMENTS,
@@ -167,7 +177,7 @@ function isSaid(value: unknown, steps: readonly string[], word?: RegExp): boolea
   const part = (value as Readonly<Record<string, unknown>>)[name];
   if (part === undefined) return false;
   if (rest.length > 0) return isSaid(part, rest, word);
-  if (word !== undefined) return (part as readonly string[]).some((text) => word.test(text));
+  if (word !== undefined) return [part as string | readonly string[]].flat().some((text) => word.test(text));
   return form === "optional" || !isDefault(part);
 }
 

@@ -4,8 +4,10 @@ import { SwarmError } from "../base/errors.ts";
 import { parseBytes } from "../base/units.ts";
 import type { ContainerSpec } from "../gen/specs.ts";
 
+/** Keeps what "json-file" keeps, and sends it on to the cluster's Redis. For tasks only. */
+export const REDIS_DRIVER = "redis";
 /** "local" keeps what "json-file" keeps, in the same form. */
-export const LOG_DRIVERS: readonly string[] = ["json-file", "local", "none"];
+export const LOG_DRIVERS: readonly string[] = ["json-file", "local", "none", REDIS_DRIVER];
 export const LOG_OPTIONS: readonly string[] = ["max-size", "max-file"];
 const SIZE_BYTES = { default: 10_485_760, min: 65_536, max: 2 ** 40 } as const;
 const FILES = { default: 5, max: 1_000 } as const;

@@ -43,7 +43,7 @@ function inLimits(set: (value: string) => Partial<Resources>): Flag["set"] {
 export const CONTAINER_FLAGS: readonly Flag[] = [
   {
     flag: "--log-driver <string>",
-    help: 'Logging driver for service ("json-file", "local", "none") (default "json-file")',
+    help: 'Logging driver for service ("json-file", "local", "none", "redis") (default "json-file")',
     set: (spec, logDriver) => ({
       ...spec,
       task: { ...spec.task, container: { ...spec.task.container, logDriver } },

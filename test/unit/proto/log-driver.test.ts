@@ -15,7 +15,7 @@ test("who says nothing keeps five files of ten megabytes, and options say otherw
 
 test("what is not known or not possible is refused with what would be", () => {
   const refused: readonly (readonly [string, Record<string, string>, RegExp])[] = [
-    ["syslog", {}, /^log driver "syslog" is not known: there are json-file, local, none$/],
+    ["syslog", {}, /^log driver "syslog" is not known: there are json-file, local, none, redis$/],
     ["json-file", { labels: "a" }, /^unknown log opt "labels" for json-file log driver: there are max-size, max-file$/],
     ["json-file", { "max-size": "1k" }, /^log opt max-size "1k" is not possible: from 64k to 1t/],
     ["json-file", { "max-file": "0" }, /^log opt max-file "0" is not possible: a whole number from 1 to 1000$/],

@@ -1,0 +1,34 @@
+// How far a task's log has reached Redis, in a file beside the log. It is not synced: a daemon that starts also asks Redis.
+
+import { readFile, rename, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import type { UnixMs } from "../../../proto/base/clock.ts";
+import type { LoggedTask } from "../../../proto/model/archived-logs.ts";
+
+const FILE = "shipped.json";
+const VERSION = 1;
+
+export interface Cursor {
+  readonly task: LoggedTask;
+  /** Number of the last line that Redis has, and the time of its record. */
+  readonly line: number;
+  readonly atMs: UnixMs;
+  /** The task has ended, and that line is its last. */
+  readonly isDone: boolean;
+}
+
+export async function readCursor(dir: string): Promise<Cursor | undefined> {
+  try {
+    const { version, ...cursor } = JSON.parse(await readFile(join(dir, FILE), "utf8")) as Cursor & { version: number };
+    return version === VERSION ? cursor : undefined;
+  } catch {
+    // Not written yet, or emptied by a power cut.
+    return undefined;
+  }
+}
+
+export async function writeCursor(dir: string, cursor: Cursor): Promise<void> {
+  const path = join(dir, FILE);
+  await writeFile(`${path}.tmp`, JSON.stringify({ version: VERSION, ...cursor }), { mode: 0o600 });
+  await rename(`${path}.tmp`, path);
+}

@@ -1,0 +1,140 @@
+// The logs of this node's tasks with the log driver redis. The log of a task that is removed before all was sent is linked into a
+// spool, so that the removal waits for no Redis; when the spool is full its oldest logs are counted as lost.
+
+import { existsSync } from "node:fs";
+import { link, mkdir, readdir, rm, stat } from "node:fs/promises";
+import { basename, join } from "node:path";
+import { resumeLog } from "../../../native/index.ts";
+import { childOf } from "../../../proto/base/abort.ts";
+import { AssertionError } from "../../../proto/base/assert.ts";
+import { SwarmError, errorText } from "../../../proto/base/errors.ts";
+import { Slots } from "../../../proto/base/slots.ts";
+import type { LoggedTask } from "../../../proto/model/archived-logs.ts";
+import { LOG_FILE } from "../../container/files.ts";
+import { type Cursor, readCursor } from "./cursor.ts";
+import { Shipment, type ShipmentParts } from "./shipment.ts";
+
+export interface LogShipperOptions extends Omit<ShipmentParts, "turns"> {
+  readonly spoolDir: string;
+  /** Of the daemon. */
+  readonly signal: AbortSignal;
+}
+
+interface Running {
+  readonly shipment: Shipment;
+  readonly over: Promise<void>;
+  readonly stop: () => void;
+}
+
+const WRITES_MAX = 2;
+const SPOOL_LOGS_MAX = 1_000;
+const SPOOL_BYTES_MAX = 268_435_456;
+
+export class LogShipper {
+  readonly #parts: LogShipperOptions & ShipmentParts;
+  /** By the container's folder. */
+  readonly #followed = new Map<string, Running>();
+  /** By folder in the spool, the oldest first. */
+  readonly #spooled = new Map<string, Running & { readonly bytes: number }>();
+
+  constructor(options: LogShipperOptions) {
+    this.#parts = { ...options, turns: new Slots(WRITES_MAX) };
+  }
+
+  /** Takes up what an earlier daemon left in the spool. */
+  async open(): Promise<void> {
+    const { archive, spoolDir } = this.#parts;
+    archive.onChange(() => {
+      if (!archive.isSet) for (const { stop } of this.#spooled.values()) stop();
+    });
+    for (const name of existsSync(spoolDir) ? await readdir(spoolDir) : []) {
+      const dir = join(spoolDir, name);
+      const cursor = await readCursor(dir);
+      if (cursor === undefined) await rm(dir, { recursive: true, force: true });
+      else await this.#spool(dir, this.#start(dir, cursor));
+    }
+  }
+
+  /** Called at each step of a container that was started. */
+  follow(dir: string, { isEnded, task }: { readonly task: LoggedTask; readonly isEnded: boolean }): void {
+    if (this.#spooled.has(this.#placeOf(dir))) return;
+    const running =
+      this.#followed.get(dir) ?? this.#start(dir, { task, line: 0, atMs: this.#parts.clock.now(), isDone: false });
+    this.#followed.set(dir, running);
+    if (isEnded) running.shipment.end();
+  }
+
+  release(dir: string): void {
+    this.#followed.get(dir)?.stop();
+    this.#followed.delete(dir);
+  }
+
+  /** Before the folder of any task's container is removed. Failures are logged. */
+  async rescue(dir: string): Promise<void> {
+    const { archive, signal } = this.#parts;
+    const place = this.#placeOf(dir);
+    let running = this.#followed.get(dir);
+    this.#followed.delete(dir);
+    const cursor = running?.shipment.cursor ?? (await readCursor(dir));
+    try {
+      // A daemon that has just started does not know yet of the Redis that it sent to.
+      if (cursor?.isDone === false && (archive.isSet || cursor.line > 0) && !this.#spooled.has(place)) {
+        await mkdir(place, { recursive: true, mode: 0o700 });
+        for (const name of await logFiles(dir)) await link(join(dir, name), join(place, name));
+        running ??= this.#start(place, cursor);
+        await running.shipment.moveTo(place, signal);
+        return await this.#spool(place, running);
+      }
+    } catch (error) {
+      this.#failed(dir, error);
+    }
+    running?.stop();
+    await running?.over;
+  }
+
+  #placeOf(dir: string): string {
+    return join(this.#parts.spoolDir, basename(dir));
+  }
+
+  #start(dir: string, cursor: Cursor): Running {
+    const shipment = new Shipment(this.#parts, dir, cursor);
+    const child = childOf(this.#parts.signal);
+    const over = shipment
+      .run(child.signal)
+      .catch((error: unknown) => (child.signal.aborted ? undefined : this.#failed(dir, error)))
+      .finally(() => child.release());
+    return { shipment, over, stop: () => child.abort(new SwarmError("Cancelled", "the log is sent no further")) };
+  }
+
+  async #spool(dir: string, running: Running): Promise<void> {
+    let bytes = 0;
+    for (const name of await logFiles(dir)) bytes += (await stat(join(dir, name))).size;
+    let [logs, total] = [1, bytes];
+    for (const older of [...this.#spooled.values()].reverse()) {
+      total += older.bytes;
+      if (++logs > SPOOL_LOGS_MAX || total > SPOOL_BYTES_MAX) older.stop();
+    }
+    this.#spooled.set(dir, { ...running, bytes });
+    running.shipment.end();
+    void this.#clear(dir, running).catch((error: unknown) => this.#failed(dir, error));
+  }
+
+  async #clear(dir: string, { over, shipment }: Running): Promise<void> {
+    const { clock, signal } = this.#parts;
+    await over;
+    if (signal.aborted) return;
+    this.#spooled.delete(dir);
+    if (!shipment.cursor.isDone)
+      shipment.loseUntil({ number: await resumeLog(join(dir, LOG_FILE)), atMs: clock.now() });
+    await rm(dir, { recursive: true, force: true });
+  }
+
+  #failed(dir: string, error: unknown): void {
+    if (error instanceof AssertionError) throw error;
+    this.#parts.logger.warn("a log cannot be sent to Redis", { container: basename(dir), error: errorText(error) });
+  }
+}
+
+async function logFiles(dir: string): Promise<readonly string[]> {
+  return (await readdir(dir)).filter((name) => name.startsWith(LOG_FILE));
+}

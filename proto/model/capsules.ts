@@ -1,0 +1,40 @@
+// Which capsules a question means, and capsules as the Archive has them: one series lists all without their logs, and each task has
+// a series for its whole capsule.
+
+import type { NodeCapsule } from "../gen/control.ts";
+import { Capsule, type CapsulesOpen } from "../gen/streams.ts";
+import { textIn } from "./archive-use.ts";
+import type { Archive, FoundRecord, Series } from "./archive.ts";
+
+export type WholeCapsule = NodeCapsule & { readonly capsule: Capsule };
+
+export const CAPSULE_LIST: Series = { topic: "capsules", part: "" };
+
+export function capsuleSeries(taskId: string): Series {
+  return { topic: "capsules", part: `task:${taskId}` };
+}
+
+export function isWantedCapsule(capsule: Capsule, { service, task }: CapsulesOpen): boolean {
+  const isTask = task === "" || capsule.taskId.startsWith(task) || capsule.taskName === task;
+  return isTask && (service === "" || capsule.serviceName === service || capsule.serviceId.startsWith(service));
+}
+
+export function offerCapsule(archive: Archive, { capsule, nodeId, nodeName }: WholeCapsule): void {
+  const { endedAtMs: atMs, exitCode, taskId, taskName } = capsule;
+  const fields = { task: taskId, name: taskName, node: nodeId, hostname: nodeName, exit: String(exitCode) };
+  const offer = (series: Series, kept: Capsule): void =>
+    archive.offer(series, { atMs, fields: { ...fields, capsule: Capsule.encode(kept).finish() } });
+  offer(CAPSULE_LIST, { ...capsule, checks: [], log: [] });
+  offer(capsuleSeries(taskId), capsule);
+}
+
+export function archivedCapsule(record: FoundRecord): WholeCapsule | undefined {
+  const bytes = record.fields["capsule"];
+  if (bytes === undefined) return undefined;
+  try {
+    return { nodeId: textIn(record, "node"), nodeName: textIn(record, "hostname"), capsule: Capsule.decode(bytes) };
+  } catch {
+    // Another program wrote it.
+    return undefined;
+  }
+}
