@@ -18,6 +18,8 @@ import { Dispatcher } from "./dispatcher/dispatcher.ts";
 import type { HostProbe } from "./dispatcher/host-watch.ts";
 import { ImageSources } from "./dispatcher/image-sources.ts";
 import { StreamBroker } from "./dispatcher/stream-broker.ts";
+import { signingStore, withAuthors } from "./events/authors.ts";
+import { recordElection } from "./events/election.ts";
 import type { GroupLog } from "./group-log.ts";
 import { Leader } from "./leader.ts";
 import { linearControl, linearRefusals } from "./linear.ts";
@@ -62,14 +64,16 @@ export class Leading {
     const { advertiseAddr: ownAddr = log.self.addr } = options;
     const streams = new StreamBroker({ clock, random });
     this.#options = options;
-    this.nodeCa = linearRefusals(nodeCaHandlers({ store, clock, random, logger: logger.child("ca") }), { log, store });
+    const signing = signingStore(store, log.self.nodeId);
+    const nodeCa = nodeCaHandlers({ store: signing, clock, random, logger: logger.child("ca") });
+    this.nodeCa = linearRefusals(withAuthors(nodeCa), { log, store });
     this.dispatcher = new Dispatcher({
       ...{ store, clock, random, streams, ownAddr, logger: logger.child("dispatcher") },
       ...(probeHost === undefined ? {} : { hosts: { probe: probeHost, ownNodeId: log.self.nodeId } }),
     });
     this.imageSources = new ImageSources({ store });
     const control = createControl({
-      store,
+      store: signing,
       clock,
       random,
       streams,
@@ -82,9 +86,9 @@ export class Leading {
       imageRights: this.imageSources,
       rotateTokens: (rootCa, roles) => rotateTokens(rootCa, roles, random),
     });
-    this.control = linearControl(control, { log, store });
-    const members = { store, log, clock, probe, joining: this.#joining, logger: logger.child("members") };
-    this.membership = linearRefusals(membershipHandlers(members), { log, store });
+    this.control = linearControl(withAuthors(control), { log, store });
+    const members = { store: signing, log, clock, probe, joining: this.#joining, logger: logger.child("members") };
+    this.membership = linearRefusals(withAuthors(membershipHandlers(members)), { log, store });
   }
 
   get term(): number {
@@ -108,6 +112,7 @@ export class Leading {
     const leader = new Leader({ store, clock, random, strict, logger: logger.child("leader") });
     const joining = this.#joining;
     const roles = new RoleManager({ store, log, clock, random, joining, logger: logger.child("roles") });
+    group.spawn((stop) => recordElection({ clock, store }, { nodeId: log.self.nodeId, term: this.term }, stop));
     group.spawn((stop) => leader.run(stop));
     group.spawn((stop) => this.dispatcher.run(stop));
     group.spawn((stop) => roles.run(stop));

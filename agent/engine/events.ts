@@ -1,9 +1,11 @@
 // What happens on this machine, for whoever listens: one ring of the latest events, which every listener reads at its own pace. Publishing
 // never waits, and a listener costs no memory.
 
+import { AsyncLocalStorage } from "node:async_hooks";
 import type { Clock } from "../../proto/base/clock.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
 import { Notice } from "../../proto/base/notice.ts";
+import type { EventFiles } from "./event-files.ts";
 
 export interface EngineEvent {
   /** "container", "image", "volume", "network", "service" ... */
@@ -19,15 +21,51 @@ export interface EngineEvent {
 
 export const EVENTS_KEPT = 4_096;
 
+/** What a container does by itself, whichever request is under way. */
+const UNASKED = /^(die|oom|exec_die|health_status)/;
+
+const requests = new AsyncLocalStorage<{ by?: string }>();
+
+/** Events that `action` causes until it settles name the user. What it leaves behind, a restart by policy say, is nobody's. */
+export async function askedBy<T>(user: string, action: () => T | Promise<T>): Promise<T> {
+  const request: { by?: string } = { by: user };
+  try {
+    return await requests.run(request, action);
+  } finally {
+    delete request.by;
+  }
+}
+
 export class EventBus {
   readonly #clock: Clock;
   readonly #ring: EngineEvent[] = [];
   readonly #listeners = new Set<Notice>();
   #count = 0;
   #lastUs = 0;
+  #files: EventFiles | undefined;
+  #hasForgotten = false;
 
   constructor(clock: Clock) {
     this.#clock = clock;
+  }
+
+  /** One that goes on where the daemon before it ended. */
+  static async open(clock: Clock, files: EventFiles): Promise<EventBus> {
+    const bus = new EventBus(clock);
+    const { events, isAll } = await files.load();
+    bus.#count = bus.#ring.push(...events);
+    bus.#files = files;
+    bus.#hasForgotten = !isAll;
+    return bus;
+  }
+
+  async flush(): Promise<void> {
+    await this.#files?.flush();
+  }
+
+  /** There may have been events before those that are kept. */
+  get hasForgotten(): boolean {
+    return this.#hasForgotten || this.#count > EVENTS_KEPT;
   }
 
   get listeners(): number {
@@ -36,7 +74,10 @@ export class EventBus {
 
   publish(event: Omit<EngineEvent, "atUs">): void {
     this.#lastUs = Math.max(this.#lastUs + 1, Math.floor(this.#clock.now() * 1_000));
-    this.#ring[this.#count++ % EVENTS_KEPT] = { ...event, atUs: this.#lastUs };
+    const asked = UNASKED.test(event.action) ? undefined : requests.getStore();
+    const whole = { ...event, attributes: { ...event.attributes, ...asked }, atUs: this.#lastUs };
+    this.#ring[this.#count++ % EVENTS_KEPT] = whole;
+    this.#files?.add(whole);
     for (const listener of this.#listeners) listener.raise();
   }
 

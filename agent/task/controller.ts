@@ -314,9 +314,13 @@ export class ContainerController implements Controller {
   async #stop(container: Container, signal: AbortSignal): Promise<void> {
     const { clock } = this.#parts;
     await this.#quiesce(signal);
-    await this.#shown?.live.thaw();
+    const send = async (number: number): Promise<void> => {
+      await this.#shown?.live.thaw();
+      if (this.#unit.existing.kind === "running") this.#shown?.live.publish("kill", { signal: String(number) });
+      await container.kill(number, signal);
+    };
     const graceMs = this.#task.spec.container.stopGraceMs ?? DEFAULTS.stopGraceMs;
-    await container.kill(this.#unit.record?.stopSignal ?? SIGKILL, signal);
+    await send(this.#unit.record?.stopSignal ?? SIGKILL);
     try {
       await withDeadline({ clock, ms: graceMs, what: "the stop", parent: signal }, (soon) => this.#unit.ended(soon));
       return;
@@ -324,8 +328,7 @@ export class ContainerController implements Controller {
       if (this.#unit.existing.kind !== "running") return;
       if (signal.aborted || !isSwarmError(error, "DeadlineExceeded")) throw error;
     }
-    await this.#shown?.live.thaw();
-    await container.kill(SIGKILL, signal);
+    await send(SIGKILL);
     const what = "the end of a killed container";
     await withDeadline({ clock, ms: CLEANUP_MS_MAX, what, parent: signal }, (soon) => this.#unit.ended(soon));
   }

@@ -15,11 +15,13 @@ export interface Connection {
   close(): void;
 }
 
-export function openConnection(path: string): Connection {
+/** `sudoUser`: who became root to run the command. */
+export function openConnection(path: string, sudoUser = ""): Connection {
+  const user = sudoUser === "" || sudoUser === "root" ? undefined : `${sudoUser} (as root)`;
   const channel = unixChannel(rpcSocketOf(path));
   return {
-    local: naming(createClient(LocalService, channel), { path, peer: channel.peer }),
-    control: naming(createClient(ControlService, channel), { path, peer: channel.peer }),
+    local: naming(createClient(LocalService, channel), { path, peer: channel.peer }, user),
+    control: naming(createClient(ControlService, channel), { path, peer: channel.peer }, user),
     close: () => channel.close(),
   };
 }
@@ -27,7 +29,11 @@ export function openConnection(path: string): Connection {
 type Method = (request: unknown, options: unknown) => Promise<unknown> | AsyncIterable<unknown>;
 
 /** The client with its errors worded for a person: those of the daemon marked as such, a missing daemon named. */
-function naming<C extends object>(client: C, daemon: { readonly path: string; readonly peer: string }): C {
+function naming<C extends object>(
+  client: C,
+  daemon: { readonly path: string; readonly peer: string },
+  user: string | undefined,
+): C {
   const { path, peer } = daemon;
   const reword = (error: unknown): unknown => {
     if (!isSwarmError(error) || error.code === "Cancelled") return error;
@@ -46,8 +52,8 @@ function naming<C extends object>(client: C, daemon: { readonly path: string; re
   };
   const entries = Object.entries(client as Record<string, Method>).map(([name, method]) => [
     name,
-    (request: unknown, options: unknown) => {
-      const answer = method(request, options);
+    (request: unknown, options: object) => {
+      const answer = method(request, { ...options, user });
       return answer instanceof Promise
         ? answer.catch((error: unknown) => {
             throw reword(error);

@@ -23,7 +23,7 @@ function openContext(
   let connection: Promise<Connection> | undefined;
   const connect = (): Promise<Connection> =>
     (connection ??= import("./connection.ts").then((module) =>
-      module.openConnection(socketPath({ host, env: process.env })),
+      module.openConnection(socketPath({ host, env: process.env }), process.env["SUDO_USER"]),
     ));
   const calls = childOf(signal);
   const context: Context = {

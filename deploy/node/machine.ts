@@ -13,6 +13,7 @@ import {
   type DetailedSample,
   Direct,
   EventBus,
+  EventFiles,
   ImagePeers,
   ImageProvider,
   ImageStore,
@@ -167,7 +168,7 @@ export async function openMachine(surroundings: Surroundings, signal: AbortSigna
     return shared === undefined ? own : [shared, ...own];
   };
   const transfers = new Transfers({ images, registries, clock });
-  const events = new EventBus(clock);
+  const events = await EventBus.open(clock, new EventFiles({ dir: join(stateDir, "events"), logger }));
   const volumes = new LocalVolumes({
     dir: join(stateDir, "volumes"),
     clock,

@@ -83,6 +83,7 @@ async function serve(options: DaemonOptions): Promise<void> {
   await machine.network.save();
   await tending;
   await machine.images.close();
+  await machine.engine.events.flush();
   lock.release();
 }
 

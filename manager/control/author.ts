@@ -6,11 +6,11 @@ import type { ReadTx } from "../store/tx.ts";
 import type { MemberFacts } from "./members.ts";
 import { nodeName } from "./node-name.ts";
 
-/** "root on m1" for the local socket of a manager, "node w1 (its id)" for who called with a node's certificate. */
+/** "root on m1" or "alice on m1" for the sockets of a manager, "node w1 (its id)" for who called with a node's certificate. */
 export function authorOf(
   view: ReadTx,
   context: Pick<CallContext, "caller" | "forwardedBy">,
-  members: readonly MemberFacts[],
+  members: readonly Pick<MemberFacts, "nodeId" | "isLeader">[],
 ): string {
   const { caller, forwardedBy } = context;
   const named = (id: string | undefined): string | undefined => {
@@ -21,7 +21,8 @@ export function authorOf(
     case "local": {
       // Whoever answers leads: a call that nobody passed on came in at the leader's own socket.
       const host = named(forwardedBy ?? members.find(({ isLeader }) => isLeader)?.nodeId);
-      return host === undefined ? "root" : `root on ${host}`;
+      const { user = "root" } = caller;
+      return host === undefined ? user : `${user} on ${host}`;
     }
     case "node":
       return `node ${named(caller.nodeId) ?? ""} (${caller.nodeId})`;

@@ -23,13 +23,18 @@ function clientMethod(method: Method, channel: RpcChannel): unknown {
   if (method.requestStream) {
     return (requests: AsyncIterable<unknown>, options: CallOptions) => {
       const begin = (): ClientDuplexStream<unknown, unknown> =>
-        channel.client.makeBidiStreamRequest(method.path, encode, decode, headersFor(options.forwardedFor));
+        channel.client.makeBidiStreamRequest(
+          method.path,
+          encode,
+          decode,
+          headersFor(options.forwardedFor, options.user),
+        );
       return exchange(begin, requests, { channel, signal: options.signal });
     };
   }
   if (method.responseStream) {
     return (request: unknown, options: CallOptions) => {
-      const headers = headersFor(options.forwardedFor);
+      const headers = headersFor(options.forwardedFor, options.user);
       const begin = (): ClientReadableStream<unknown> =>
         channel.client.makeServerStreamRequest(method.path, encode, decode, request, headers);
       return receive(begin, { channel, signal: options.signal });
@@ -47,7 +52,7 @@ function clientMethod(method: Method, channel: RpcChannel): unknown {
         encode,
         decode,
         request,
-        headersFor(options.forwardedFor),
+        headersFor(options.forwardedFor, options.user),
         { deadline },
         (error, response) => {
           options.signal.removeEventListener("abort", cancel);

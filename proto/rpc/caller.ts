@@ -1,8 +1,13 @@
 // Who is calling: decided once per call by the listener, never by what the request says.
 
+import { plainLine } from "../base/plain-text.ts";
+
+const USER_LENGTH_MAX = 128;
+
 /** The unix socket is for root alone; TLS callers are what their certificate says, or nobody. */
 export type Caller =
-  | { readonly kind: "local" }
+  /** `user` is for the record and gives no right; absent: root. */
+  | { readonly kind: "local"; readonly user?: string }
   | { readonly kind: "anonymous"; readonly addr: string }
   /** It shows a certificate that was good once. Whether it is the cluster's is not known yet: who makes use of it checks its signature. */
   | { readonly kind: "expired"; readonly addr: string; readonly certificate: string }
@@ -16,6 +21,11 @@ export type Caller =
       /** host:port of the other end. */
       readonly addr: string;
     };
+
+/** A user's name, fit to be stored and shown. */
+export function userText(name: string): string {
+  return plainLine(name).slice(0, USER_LENGTH_MAX).toWellFormed();
+}
 
 /** What access tables name. */
 export type CallerKind = "local" | "anonymous" | "expired" | "worker" | "manager";

@@ -23,6 +23,8 @@ export interface CallOptions {
   readonly timeoutMs?: number;
   /** Managers only: the caller in whose name this call is passed on. */
   readonly forwardedFor?: Caller;
+  /** On the local socket: the person who is root there. */
+  readonly user?: string | undefined;
 }
 
 /** One function per method; every failure is a SwarmError with the server's code and sentence. */

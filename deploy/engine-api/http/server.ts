@@ -2,6 +2,7 @@
 
 import { type IncomingMessage, type Server, type ServerResponse, createServer } from "node:http";
 import { Socket } from "node:net";
+import { askedBy } from "../../../agent/index.ts";
 import { abortable, withDeadline } from "../../../proto/base/abort.ts";
 import { AssertionError } from "../../../proto/base/assert.ts";
 import { errorText, isSwarmError } from "../../../proto/base/errors.ts";
@@ -14,6 +15,7 @@ import type { ApiRequest } from "./request.ts";
 import { type Router, createRouter } from "./router.ts";
 import { send, sendRaw, switchToHttp2, wholeText } from "./send.ts";
 import { ApiMessage, RawInput, tend } from "./taken-over.ts";
+import { Users } from "./users.ts";
 
 /** Some clients repeat the whole body in the query. */
 const HEADER_BYTES_MAX = 1024 * 1024;
@@ -37,6 +39,7 @@ export class ApiServer {
   readonly #connections: Connections;
   readonly #http: Server;
   readonly #takenOver = new WeakSet<Socket>();
+  readonly #users = new Users();
 
   constructor(options: ApiServerOptions) {
     this.#options = options;
@@ -108,15 +111,17 @@ export class ApiServer {
     if (isFromWebPage(message)) throw new HttpError(403, "web pages may not call this API without TLS");
     const { route, ...target } = this.#router(message);
     const deadline = { clock: this.#options.clock, ms: BODY_MS, what: "sending the request's body" };
+    const user = await this.#users.at(message.socket);
     const request: ApiRequest = {
       ...target,
       signal,
       body,
-      caller: { kind: "local" },
+      caller: { kind: "local", user },
       header: (name) => String(message.headers[name.toLowerCase()] ?? ""),
       json: () => withDeadline(deadline, (until) => abortable(readFields(body), until)),
     };
-    return route(request, await this.#options.backend);
+    const backend = await this.#options.backend;
+    return askedBy(user, () => route(request, backend));
   }
 
   /** The query is not logged: it may hold the body, and with it secrets. */

@@ -35,9 +35,6 @@ export const WANTED: Readonly<Record<string, readonly RegExp[]>> = {
   "Docker has dropped them too": [
     /^(?!s28_(?!join )).*\.(KernelMemory(TCP)?|BridgeNfIp6?tables|AllowNondistributable\w+|BuilderSize): absent/,
   ],
-  "the managers stop a task through its node's agent": [
-    /^s28_events .*(\.Action: "\w+", not "kill"|\.Attributes\.signal: absent)/,
-  ],
   "a terminal always has a size": [/^(run_it|exec_t) .* no line "terminal stty: /],
 };
 

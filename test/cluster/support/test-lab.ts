@@ -49,7 +49,7 @@ export async function openTestLab(options: TestLabOptions): Promise<TestLab> {
   const lab = planLab({ name, managers, workers, nowMs: systemClock.now(), heartbeatPeriodMs, genericResources });
   const test = new TestLab(lab);
   // Logins are the lab's own as well.
-  Object.assign(process.env, NO_WAY_OUT, { DOCKER_CONFIG: `${test.scratch}/docker` });
+  Object.assign(process.env, NO_WAY_OUT, { DOCKER_CONFIG: `${test.scratch}/docker`, SUDO_USER: "" });
   after(() => test.close());
   for (const signal of ["SIGINT", "SIGTERM"] as const) {
     process.once(signal, () => {

@@ -1,0 +1,88 @@
+// The machine's latest events over a restart of the daemon: a line of JSON each, in two files that take turns. Nothing is synced and
+// nobody waits for the disk; a line that cannot be read is passed over.
+
+import { appendFile, mkdir, readFile, rename } from "node:fs/promises";
+import { join } from "node:path";
+import { errorText } from "../../proto/base/errors.ts";
+import type { Logger } from "../../proto/base/log.ts";
+import { EVENTS_KEPT, type EngineEvent } from "./events.ts";
+
+/** With the version of the format. */
+const [OLDER, NEWER] = ["older-1.jsonl", "newer-1.jsonl"];
+/** Of a file, and of what waits for the disk: more than that is not written. */
+export const EVENT_FILE_BYTES = 4_194_304;
+
+interface Options {
+  readonly dir: string;
+  readonly logger: Logger;
+}
+
+export class EventFiles {
+  readonly #options: Options;
+  #newer = { events: 0, bytes: 0 };
+  #waiting = { events: 0, bytes: 0, text: "" };
+  #written: Promise<void> = Promise.resolve();
+  #isFailing = false;
+
+  constructor(options: Options) {
+    this.#options = options;
+  }
+
+  /** Oldest first. `isAll`: there were none before them. */
+  async load(): Promise<{ readonly events: readonly EngineEvent[]; readonly isAll: boolean }> {
+    // What is not there, or unreadable, must not keep the daemon from starting.
+    const read = (name: string): Promise<string> => readFile(join(this.#options.dir, name), "utf8").catch(() => "");
+    const [older, newer] = await Promise.all([read(OLDER), read(NEWER)]);
+    this.#newer = { events: newer.split("\n").length - 1, bytes: Buffer.byteLength(newer) };
+    return {
+      events: (older + newer).split("\n").slice(-EVENTS_KEPT).flatMap(eventIn),
+      isAll: older === "" && this.#newer.events <= EVENTS_KEPT,
+    };
+  }
+
+  add(event: EngineEvent): void {
+    // The line break comes first, and so ends a line that was torn.
+    const line = `\n${JSON.stringify(event)}`;
+    const { events, text } = this.#waiting;
+    const bytes = this.#waiting.bytes + Buffer.byteLength(line);
+    if (bytes > EVENT_FILE_BYTES) return;
+    this.#waiting = { events: events + 1, bytes, text: text + line };
+    if (events === 0) this.#written = this.#written.then(() => this.#write());
+  }
+
+  /** Settles when what was added is written, or lost. */
+  flush(): Promise<void> {
+    return this.#written;
+  }
+
+  async #write(): Promise<void> {
+    const { dir, logger } = this.#options;
+    const { bytes, events, text } = this.#waiting;
+    this.#waiting = { events: 0, bytes: 0, text: "" };
+    try {
+      if (this.#newer.events === 0 || this.#isFailing) await mkdir(dir, { recursive: true, mode: 0o700 });
+      if (this.#newer.events >= EVENTS_KEPT || this.#newer.bytes + bytes > EVENT_FILE_BYTES) {
+        this.#newer = { events: 0, bytes: 0 };
+        await rename(join(dir, NEWER), join(dir, OLDER));
+      }
+      await appendFile(join(dir, NEWER), text, { mode: 0o600 });
+      this.#newer = { events: this.#newer.events + events, bytes: this.#newer.bytes + bytes };
+      this.#isFailing = false;
+    } catch (error) {
+      if (!this.#isFailing)
+        logger.warn("events cannot be written down: a restart forgets them", { error: errorText(error) });
+      this.#isFailing = true;
+    }
+  }
+}
+
+function eventIn(line: string): readonly EngineEvent[] {
+  try {
+    const event = Object(JSON.parse(line)) as EngineEvent;
+    const hasTexts = [event.type, event.action, event.id].every((text) => typeof text === "string");
+    return hasTexts && Number.isSafeInteger(event.atUs) && event.attributes instanceof Object ? [event] : [];
+  } catch (error) {
+    if (error instanceof SyntaxError) return [];
+    throw error;
+  }
+}

@@ -1,0 +1,27 @@
+// A leader begins with an entry that says so, and changes nothing: every manager then knows who led when.
+
+import type { Clock } from "../../proto/base/clock.ts";
+import { isSwarmError } from "../../proto/base/errors.ts";
+import type { Election } from "../../proto/gen/control.ts";
+import { isNotTaken } from "../store/not-taken.ts";
+import type { Store } from "../store/store.ts";
+
+const RETRY_MS = 1_000;
+
+/** At most once: what may have been written is not tried again. */
+export async function recordElection(
+  { clock, store }: { readonly clock: Clock; readonly store: Store },
+  elected: Election,
+  signal: AbortSignal,
+): Promise<void> {
+  while (!signal.aborted) {
+    try {
+      await store.update(() => undefined, { elected });
+      return;
+    } catch (error) {
+      if (!isSwarmError(error)) throw error;
+      if (!isNotTaken(error)) return;
+    }
+    await clock.sleep(RETRY_MS, signal);
+  }
+}
