@@ -7,6 +7,7 @@ import type { Logger } from "../proto/base/log.ts";
 import type { Random } from "../proto/base/random.ts";
 import type { NodeSpec_Availability } from "../proto/gen/specs.ts";
 import type { Archive } from "../proto/model/archive.ts";
+import type { MetricFamily } from "../proto/model/metrics.ts";
 import type { RpcChannel } from "../proto/rpc/channel.ts";
 import type { RpcServer } from "../proto/rpc/serve.ts";
 import type { Bootstrap, Bootstrapped } from "./bootstrap.ts";
@@ -84,6 +85,8 @@ export interface GroupManager {
   /** Aborts when the group has removed this member (a demotion, or its place was given to another): close the manager. */
   readonly removed: AbortSignal;
   status(): ManagerState;
+  /** Asks no other manager. */
+  metrics(signal: AbortSignal): Promise<readonly MetricFamily[]>;
   /** Calls the listener when `status` may have changed. The answer ends it. */
   subscribe(listener: () => void): () => void;
   /** Adds all that a manager serves. The server may be listening already. */

@@ -8,6 +8,7 @@ import type { Logger } from "../proto/base/log.ts";
 import { Notice } from "../proto/base/notice.ts";
 import type { Random } from "../proto/base/random.ts";
 import { newId } from "../proto/model/ids.ts";
+import { Durations, type MetricFamily, counter } from "../proto/model/metrics.ts";
 import { AllocatePass } from "./allocator/allocate.ts";
 import { FileRollPass } from "./files/roll.ts";
 import { FileSweepPass } from "./files/sweep.ts";
@@ -71,9 +72,18 @@ const IDLE_MAX_MS = 86_400_000;
 export class Leader {
   readonly #options: LeaderOptions;
   readonly #wake: Notice = new Notice();
+  readonly #runTimes: Durations = new Durations();
+  #failures = 0;
 
   constructor(options: LeaderOptions) {
     this.#options = options;
+  }
+
+  metrics(): readonly MetricFamily[] {
+    return [
+      this.#runTimes.histogram("tsswarm_passes_duration_seconds", "A run of all passes, without its commit."),
+      counter("tsswarm_passes_failures_total", "Passes that failed and are tried again.", this.#failures),
+    ];
   }
 
   /** Leads until the signal aborts. Rejects for a failed assertion outside the passes, and in strict mode for any failed pass. */
@@ -113,7 +123,13 @@ export class Leader {
     const { signal } = options;
     while (!signal.aborted) {
       const now = clock.now();
-      const { changed, next } = await store.update((tx) => runner.run(tx, now));
+      const { changed, next } = await store.update((tx) => {
+        const before = { ms: clock.monotonicMs(), failures: runner.failures };
+        const result = runner.run(tx, now);
+        this.#runTimes.add(clock.monotonicMs() - before.ms);
+        this.#failures += runner.failures - before.failures;
+        return result;
+      });
       if (changed) options.onCommit();
       else if (next !== null && next <= now) await this.#wait(now + PAUSE_MS, signal);
       else {

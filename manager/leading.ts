@@ -9,6 +9,7 @@ import type { Random } from "../proto/base/random.ts";
 import type { NodeCaService } from "../proto/gen/ca.ts";
 import type { RaftMembershipService } from "../proto/gen/raft.ts";
 import type { Archive } from "../proto/model/archive.ts";
+import type { MetricFamily } from "../proto/model/metrics.ts";
 import type { Handlers } from "../proto/rpc/methods.ts";
 import { nodeCaHandlers } from "./ca/serve.ts";
 import { rotateTokens } from "./ca/tokens.ts";
@@ -55,6 +56,7 @@ export class Leading {
   readonly nodeCa: Handlers<NodeCaService>;
   readonly membership: Handlers<RaftMembershipService>;
   readonly #options: LeadingOptions;
+  readonly #leader: Leader;
   readonly #over: AbortController = new AbortController();
   /** Nodes whose membership a join is changing. */
   readonly #joining = new Set<string>();
@@ -64,6 +66,7 @@ export class Leading {
     const { advertiseAddr: ownAddr = log.self.addr } = options;
     const streams = new StreamBroker({ clock, random });
     this.#options = options;
+    this.#leader = new Leader({ store, clock, random, strict: options.strict, logger: logger.child("leader") });
     const signing = signingStore(store, log.self.nodeId);
     const nodeCa = nodeCaHandlers({ store: signing, clock, random, logger: logger.child("ca") });
     this.nodeCa = linearRefusals(withAuthors(nodeCa), { log, store });
@@ -100,6 +103,10 @@ export class Leading {
     return this.#over.signal;
   }
 
+  metrics(): readonly MetricFamily[] {
+    return this.#leader.metrics();
+  }
+
   /** Ends `run` and the streams that were answered here. */
   end(reason: SwarmError): void {
     this.#over.abort(reason);
@@ -107,13 +114,12 @@ export class Leading {
 
   /** Settles after `end`. Rejects for a failed assertion, and in strict mode for a failed pass. */
   async run(): Promise<void> {
-    const { clock, log, logger, random, store, strict } = this.#options;
+    const { clock, log, logger, random, store } = this.#options;
     const group = new Group(this.signal);
-    const leader = new Leader({ store, clock, random, strict, logger: logger.child("leader") });
     const joining = this.#joining;
     const roles = new RoleManager({ store, log, clock, random, joining, logger: logger.child("roles") });
     group.spawn((stop) => recordElection({ clock, store }, { nodeId: log.self.nodeId, term: this.term }, stop));
-    group.spawn((stop) => leader.run(stop));
+    group.spawn((stop) => this.#leader.run(stop));
     group.spawn((stop) => this.dispatcher.run(stop));
     group.spawn((stop) => roles.run(stop));
     try {

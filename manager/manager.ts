@@ -9,6 +9,7 @@ import { ControlService } from "../proto/gen/control.ts";
 import { DispatcherService } from "../proto/gen/dispatcher.ts";
 import { NetworksService } from "../proto/gen/networks.ts";
 import { RaftMembershipService } from "../proto/gen/raft.ts";
+import type { MetricFamily } from "../proto/model/metrics.ts";
 import type { Caller } from "../proto/rpc/caller.ts";
 import type { Handlers } from "../proto/rpc/methods.ts";
 import type { RpcServer } from "../proto/rpc/serve.ts";
@@ -32,6 +33,7 @@ import { Levels } from "./levels.ts";
 import { CONTROL_READS } from "./linear.ts";
 import { memberFacts } from "./member-facts.ts";
 import { forcedStorage, foundedStorage, joinedStorage, usedStorage } from "./member-storage.ts";
+import { managerMetrics } from "./metrics/metrics.ts";
 import type { ManagerNetwork, RaftTransport } from "./network.ts";
 import { checkKnown } from "./older-leader.ts";
 import { Peers } from "./peers.ts";
@@ -243,6 +245,11 @@ export class Manager implements GroupManager {
       leader: leader === undefined ? undefined : { nodeId: leader.nodeId, addr: leader.addr },
       members: memberFacts(this.#log.members()),
     };
+  }
+
+  metrics(signal: AbortSignal): Promise<readonly MetricFamily[]> {
+    const { leading } = this.#leadership;
+    return managerMetrics({ log: this.#log, view: this.#store.view(), leading, clock: this.#options.clock }, signal);
   }
 
   subscribe(listener: () => void): () => void {

@@ -149,7 +149,7 @@ const LAYERS: readonly Layer[] = [
   {
     name: "agent/measure",
     files: /^agent\/measure\//,
-    may: /^(agent\/(engine|network)\/|native\/index\.ts$|proto\/)/,
+    may: /^(agent\/(container|engine|network)\/|native\/index\.ts$|proto\/)/,
     packages: /^node:/,
     forbidden: [CLOCK, RANDOM],
   },

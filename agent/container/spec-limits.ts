@@ -6,7 +6,8 @@ import { SwarmError } from "../../proto/base/errors.ts";
 import { isNetworkSysctl } from "../../proto/model/sysctl.ts";
 import type { ContainerRequest } from "./request.ts";
 
-const PERIOD_US = 100_000;
+/** The kernel's own, too. */
+export const PERIOD_US = 100_000;
 /** The kernel takes no shorter quota. */
 const QUOTA_US_MIN = 1_000;
 

@@ -252,11 +252,12 @@ export class ImageStore implements ImageCalls {
 
   usage(): Promise<StoreUsage> {
     const { content, images, layers } = this.#parts;
+    const inUse = this.#options.inUse();
     const sizes = {
       images,
       layerBytes: (chainId: string) => layers.sizeBytes(chainId),
       contentBytes: (digest: string) => content.sizeBytes(digest),
-      containers: (id: string) => this.#options.inUse().get(id) ?? 0,
+      containers: (id: string) => inUse.get(id) ?? 0,
     };
     return Promise.resolve(usageOf(sizes));
   }

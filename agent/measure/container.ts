@@ -1,6 +1,7 @@
 // What one container uses, from its control group (v1 or v2) and its network namespace.
 
 import { isSwarmError } from "../../proto/base/errors.ts";
+import { PERIOD_US, specResources } from "../container/spec-limits.ts";
 import type { ContainerView, EngineContainer } from "../engine/types.ts";
 import { interfacesOf } from "../engine/usage/stats.ts";
 import type { DetailedSample, TaskIdentity } from "./types.ts";
@@ -16,6 +17,7 @@ export function sampleContainer(container: EngineContainer): DetailedSample | un
     // Processes are counted last: with some left, all before was read of a group that was there.
     if (usage.pids.current === 0) return undefined;
     const { details, limitBytes, usedBytes } = usage.memory;
+    const { period = PERIOD_US, quota } = specResources(view.config).cpu ?? {};
     // Traffic counts for the owner of a namespace alone.
     const interfaces = /^(host$|container:)/.test(view.config.networkMode) ? [] : interfacesOf(running.pid);
     return {
@@ -33,6 +35,7 @@ export function sampleContainer(container: EngineContainer): DetailedSample | un
         return { name, receivedBytes: received.bytes, sentBytes: sent.bytes };
       }),
       view,
+      cpuLimit: quota === undefined ? undefined : { quotaUs: quota, periodUs: period },
       usage,
       interfaces,
     };

@@ -38,6 +38,7 @@ export interface ContainerSample {
 /** With all that it was made from. */
 export interface DetailedSample extends ContainerSample {
   readonly view: ContainerView;
+  readonly cpuLimit: { readonly quotaUs: number; readonly periodUs: number } | undefined;
   readonly usage: CgroupUsage;
   readonly interfaces: StatsSample["interfaces"];
 }

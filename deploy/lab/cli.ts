@@ -24,6 +24,7 @@ interface UpOptions extends Named {
   readonly managers: string;
   readonly workers: string;
   readonly dispatcherHeartbeat?: string;
+  readonly metrics?: boolean;
   readonly nodeGenericResource?: readonly string[];
 }
 
@@ -52,6 +53,7 @@ export function addLab(command: Command, context: Context): void {
       "What the nodes declare beside their machine ([NODE:]gpu=4, [NODE:]gpu=UUID1)",
       collect,
     )
+    .option("--metrics", "Serve metrics on port 9323 of every node")
     .action(async (options: UpOptions) => {
       mustBeRoot();
       const managers = wholeNumber(options.managers, { flag: "--managers", min: 1, max: MANAGERS_MAX });
@@ -64,6 +66,7 @@ export function addLab(command: Command, context: Context): void {
         workers,
         nowMs: context.now(),
         heartbeatPeriodMs,
+        metrics: options.metrics,
         genericResources: options.nodeGenericResource,
       });
       await labUp(lab, signal);

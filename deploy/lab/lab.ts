@@ -24,6 +24,8 @@ export interface Lab {
   readonly heartbeatPeriodMs?: number;
   /** What daemons declare beside their machine, by node: "gpu=4". Absent: nothing. */
   readonly genericResources?: Readonly<Record<string, readonly string[]>>;
+  /** Every daemon serves metrics. */
+  readonly metrics?: true;
 }
 
 /** Where all nodes are. A registry there needs no certificate. */
@@ -86,6 +88,7 @@ export function planLab(options: {
   readonly heartbeatPeriodMs?: number | undefined;
   /** "gpu=4" for every node, "w1:gpu=4" for one. */
   readonly genericResources?: readonly string[] | undefined;
+  readonly metrics?: boolean | undefined;
 }): Lab {
   const { name, managers, workers, heartbeatPeriodMs, genericResources = [] } = options;
   if (!NAME.test(name)) {
@@ -111,6 +114,7 @@ export function planLab(options: {
     createdAtMs: options.nowMs,
     ...(heartbeatPeriodMs === undefined ? {} : { heartbeatPeriodMs }),
     ...(genericResources.length === 0 ? {} : { genericResources: declaredBy(nodes, genericResources) }),
+    ...(options.metrics === true ? { metrics: true } : {}),
     nodes: nodes.map((node, index) => ({ ...node, address: `10.77.0.${11 + index}` })),
   };
 }

@@ -36,6 +36,7 @@ export async function startDaemon(lab: Lab, node: LabNode): Promise<void> {
       ...["--cgroup-parent", places.cgroupParent],
       ...["--advertise-addr", node.address],
       ...["--insecure-registry", LAB_NETWORK],
+      ...(lab.metrics === true ? ["--metrics-addr", "0.0.0.0"] : []),
       ...(lab.genericResources?.[node.name] ?? []).flatMap((text) => ["--node-generic-resource", text]),
     ];
     // Every program of the chain replaces itself by the next, so that the pid stays the daemon's.

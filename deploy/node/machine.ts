@@ -47,6 +47,7 @@ import type { Random } from "../../proto/base/random.ts";
 import type { NodeDescription } from "../../proto/gen/objects.ts";
 import type { RegistryLogin } from "../../proto/gen/specs.ts";
 import { type Archive, NO_ARCHIVE } from "../../proto/model/archive.ts";
+import type { OwnPort } from "../../proto/model/own-ports.ts";
 import { VERSION } from "../version.ts";
 import { loginFor } from "../credentials/credentials.ts";
 import { Fullness } from "./fullness.ts";
@@ -105,9 +106,13 @@ export async function openMachine(surroundings: Surroundings, signal: AbortSigna
       dataPath: await network.dataPath(),
       diskNearlyFull: await fullness.look(),
     });
-  const apiPorts = options.api.ports.map(
-    ({ port }) => ({ port, protocol: "tcp", use: "Docker's API is served there" }) as const,
-  );
+  const apiPorts = options.api.ports.map(({ port }): OwnPort => ({
+    port,
+    protocol: "tcp",
+    use: "Docker's API is served there",
+  }));
+  if (options.metricsAddr !== undefined)
+    apiPorts.push({ port: options.metricsAddr.port, protocol: "tcp", use: "metrics are served there" });
   const networkOptions = { dir: join(stateDir, "network"), clock, logger: logger.child("network") };
   const bridge = new NodeNetwork(networkOptions);
   const network: NodeNetworks = new NodeNetworks({

@@ -44,6 +44,10 @@ async function serve(options: DaemonOptions): Promise<void> {
   const surroundings = { options, clock: systemClock, random: systemRandom, logger };
   logger.info("starting", { version: VERSION, pid: process.pid, state: options.stateDir });
   const api = await openEngineApi(surroundings);
+  const { metricsAddr } = options;
+  const metrics =
+    metricsAddr &&
+    (await (await import("./metrics/metrics.ts")).openMetrics(surroundings, metricsAddr, stopping.signal));
   const machine = await openMachine(surroundings, stopping.signal);
   const node = new SwarmNode({
     ...surroundings,
@@ -59,6 +63,7 @@ async function serve(options: DaemonOptions): Promise<void> {
   });
   const tending = machine.images.run(stopping.signal);
   await node.start(stopping.signal);
+  metrics?.ready({ machine, node });
   const local = localDoor(node);
   const control = controlDoor(node);
   const serving = api.run({ local, control, machine, role: () => node.role() }, stopping.signal);

@@ -141,6 +141,10 @@ export class SwarmNode {
     return this.manager().control;
   }
 
+  get membership(): Membership | undefined {
+    return this.#membership;
+  }
+
   role(): "none" | "worker" | "manager" {
     if (this.#membership === undefined) return "none";
     return this.#membership.manager === undefined ? "worker" : "manager";

@@ -12,6 +12,7 @@ import { parseNodeResources } from "../../proto/model/generic-resource.ts";
 import { checkUlimit, parseUlimit } from "../../proto/model/ulimit.ts";
 import { versionLine } from "../version.ts";
 import { type ApiOptions, addApiFlags, apiOptionsOf } from "./api/options.ts";
+import { METRICS_PORT, type MetricsAddr, parseMetricsAddr } from "./metrics/address.ts";
 
 export interface DaemonOptions {
   readonly stateDir: string;
@@ -19,6 +20,8 @@ export interface DaemonOptions {
   /** Path of the local socket. */
   readonly socket: string;
   readonly api: ApiOptions;
+  /** Undefined: none are served. */
+  readonly metricsAddr: MetricsAddr | undefined;
   /** ADDRESS[:PORT] others reach this node at; empty: to be chosen. */
   readonly advertiseAddr: string;
   readonly listenAddr: string;
@@ -58,6 +61,7 @@ export function parseDaemonOptions(argv: readonly string[]): DaemonOptions {
       `Port where other nodes get images from this one, 0 for none (default ${DEFAULTS.imagePort})`,
       parsePort,
     )
+    .option("--metrics-addr <address>", `Address to serve metrics on (IP[:PORT], port ${METRICS_PORT}; default none)`)
     .option("--cgroup-parent <path>", "Parent of the containers' cgroups", "/tsswarm")
     .option(
       "--label <label>",
@@ -112,6 +116,7 @@ export function parseDaemonOptions(argv: readonly string[]): DaemonOptions {
     listenAddr: string;
     advertiseAddr: string;
     imagePort?: number;
+    metricsAddr?: string;
     cgroupParent: string;
     label: readonly string[];
     nodeGenericResource: readonly string[];
@@ -135,7 +140,7 @@ export function parseDaemonOptions(argv: readonly string[]): DaemonOptions {
   }
   const labels = labelsOf(given.label);
   const genericResources = parseNodeResources(given.nodeGenericResource);
-  const addresses = { listenAddr, advertiseAddr, imagePort };
+  const addresses = { listenAddr, advertiseAddr, imagePort, metricsAddr: parseMetricsAddr(given.metricsAddr ?? "") };
   const defaultUlimits = ulimitsOf(given.defaultUlimit);
   const registries = {
     registryMirrors: given.registryMirror.map(checkMirror),

@@ -7,6 +7,7 @@ import { assert } from "../../proto/base/assert.ts";
 import type { Clock } from "../../proto/base/clock.ts";
 import type { StoreChanges } from "../../proto/gen/control.ts";
 import { DEFAULTS } from "../../proto/model/defaults.ts";
+import { Durations } from "../../proto/model/metrics.ts";
 import { encodeStored } from "../../proto/model/stored-changes.ts";
 import type { ProposalResult } from "../store/proposer.ts";
 
@@ -47,6 +48,7 @@ export interface ProposalsOptions {
 }
 
 export class Proposals {
+  readonly commitTimes: Durations = new Durations();
   readonly #options: ProposalsOptions;
   #queue: Waiting[] = [];
   /** In the log, by index, oldest first. */
@@ -111,6 +113,7 @@ export class Proposals {
     }
     this.#flights.shift();
     this.#release([head]);
+    this.commitTimes.add(this.#options.clock.monotonicMs() - head.sinceMs);
     head.onCommit(head.index);
     head.resolve({ kind: "committed", index: head.index });
     return true;

@@ -127,6 +127,10 @@ export class ReplicatedLog implements Proposer {
     return this.#loop.applied.index;
   }
 
+  get commitTimes(): Proposals["commitTimes"] {
+    return this.#proposals.commitTimes;
+  }
+
   status(): LeadershipState {
     const status = this.#loop.node.basicStatus();
     const isLeader = this.#leads(status);

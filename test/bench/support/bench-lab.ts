@@ -32,12 +32,17 @@ export class BenchLab {
 
   /** Runs the body on a fresh lab of so many managers (one where it is not said) and workers. */
   static async with<T>(
-    options: { readonly name: string; readonly managers?: number; readonly workers: number },
+    options: {
+      readonly name: string;
+      readonly managers?: number;
+      readonly workers: number;
+      readonly metrics?: boolean;
+    },
     body: (bench: BenchLab) => Promise<T>,
     signal: AbortSignal,
   ): Promise<T> {
-    const { name, managers = 1, workers } = options;
-    const lab = planLab({ name: `b${process.pid}-${name}`, managers, workers, nowMs: systemClock.now() });
+    const { name, managers = 1, workers, metrics } = options;
+    const lab = planLab({ name: `b${process.pid}-${name}`, managers, workers, metrics, nowMs: systemClock.now() });
     await labUp(lab, signal);
     const bench = new BenchLab(lab);
     try {

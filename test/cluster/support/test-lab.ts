@@ -35,6 +35,7 @@ export interface TestLabOptions {
   readonly heartbeatPeriodMs?: number;
   /** "gpu=4" for every node, "w1:gpu=4" for one. */
   readonly genericResources?: readonly string[];
+  readonly metrics?: boolean;
   /** Makes it in another way. Absent: as `lab up` does. */
   readonly up?: (lab: Lab) => Promise<void>;
 }
@@ -45,8 +46,7 @@ const NO_WAY_OUT = { HTTPS_PROXY: "http://127.0.0.1:9", HTTP_PROXY: "http://127.
 /** To be called at the top of a test file: registers the taking down for the end of the process. */
 export async function openTestLab(options: TestLabOptions): Promise<TestLab> {
   const name = `t${process.pid}-${options.name}`;
-  const { managers = 1, workers, heartbeatPeriodMs, genericResources } = options;
-  const lab = planLab({ name, managers, workers, nowMs: systemClock.now(), heartbeatPeriodMs, genericResources });
+  const lab = planLab({ managers: 1, ...options, name, nowMs: systemClock.now() });
   const test = new TestLab(lab);
   // Logins are the lab's own as well.
   Object.assign(process.env, NO_WAY_OUT, { DOCKER_CONFIG: `${test.scratch}/docker`, SUDO_USER: "" });

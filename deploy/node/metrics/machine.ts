@@ -1,0 +1,51 @@
+// Metrics of a machine beside those of single containers: its CPUs, memory and disk, its published ports and images, and the daemon itself.
+
+import { readdir } from "node:fs/promises";
+import type { MachineSample, PortSample } from "../../../agent/index.ts";
+import { type MetricFamily, type MetricPoint, counter, gauge } from "../../../proto/model/metrics.ts";
+import { VERSION } from "../../version.ts";
+import type { Machine } from "../machine.ts";
+
+export function machineFamilies(machine: MachineSample): MetricFamily[] {
+  return [
+    gauge("machine_cpu_cores", "Logical CPUs.", machine.cpus),
+    gauge("machine_memory_bytes", "Memory installed.", machine.memoryBytes),
+    counter("tsswarm_machine_cpu_seconds_total", "Busy time of all CPUs.", machine.cpuUs / 1e6),
+    gauge("tsswarm_machine_memory_used_bytes", "Memory that is not available.", machine.memoryUsedBytes),
+    gauge("tsswarm_disk_size_bytes", "Size of the state folder's file system.", machine.diskBytes),
+    gauge("tsswarm_disk_used_bytes", "Used space of the state folder's file system.", machine.diskUsedBytes),
+  ];
+}
+
+export function portFamilies(ports: readonly PortSample[]): MetricFamily[] {
+  const each = (key: "connections" | "receivedBytes" | "sentBytes"): MetricPoint[] =>
+    ports.map((port) => ({
+      labels: { port: String(port.port), protocol: port.protocol, service: port.serviceName },
+      value: port[key],
+    }));
+  return [
+    counter("tsswarm_port_connections_total", "Connections begun at a published port.", each("connections")),
+    counter("tsswarm_port_receive_bytes_total", "Bytes from clients of a published port.", each("receivedBytes")),
+    counter("tsswarm_port_transmit_bytes_total", "Bytes to clients of a published port.", each("sentBytes")),
+  ];
+}
+
+export async function imageFamilies(store: Machine["images"]): Promise<MetricFamily[]> {
+  const { images, reclaimableBytes, sizeBytes } = await store.usage();
+  return [
+    gauge("tsswarm_images", "Images on this node.", images.length),
+    gauge("tsswarm_images_size_bytes", "Disk space of images.", sizeBytes),
+    gauge("tsswarm_images_reclaimable_bytes", "Disk space of images that no container uses.", reclaimableBytes),
+  ];
+}
+
+export async function processFamilies(): Promise<MetricFamily[]> {
+  const { system, user } = process.cpuUsage();
+  return [
+    gauge("tsswarm_build_info", "The daemon's version.", [{ labels: { version: VERSION }, value: 1 }]),
+    counter("process_cpu_seconds_total", "CPU time of the daemon.", (user + system) / 1e6),
+    gauge("process_resident_memory_bytes", "Resident memory of the daemon.", process.memoryUsage.rss()),
+    gauge("process_open_fds", "File descriptors of the daemon.", (await readdir("/proc/self/fd")).length),
+    gauge("process_start_time_seconds", "When the daemon started.", Math.floor(performance.timeOrigin / 1000)),
+  ];
+}

@@ -1,0 +1,57 @@
+// Metrics as a part of the daemon: which parts are asked at a scrape. Loaded only with --metrics-addr. It listens before the machine is
+// opened, so that a port in use is told before anything has begun; requests wait until the daemon is ready.
+
+import { type MetricFamily, gauge } from "../../../proto/model/metrics.ts";
+import { joinHostPort } from "../addresses.ts";
+import type { Machine, Surroundings } from "../machine.ts";
+import type { Membership } from "../membership.ts";
+import type { SwarmNode } from "../node.ts";
+import type { MetricsAddr } from "./address.ts";
+import { ContainerLabels } from "./container-labels.ts";
+import { containerFamilies } from "./containers.ts";
+import { imageFamilies, machineFamilies, portFamilies, processFamilies } from "./machine.ts";
+import { MetricsServer } from "./server.ts";
+
+interface Parts {
+  readonly machine: Machine;
+  readonly node: SwarmNode;
+}
+
+/** Serves until the signal aborts. */
+export async function openMetrics(
+  { clock, logger: parent }: Surroundings,
+  addr: MetricsAddr,
+  signal: AbortSignal,
+): Promise<{ readonly ready: (parts: Parts) => void }> {
+  const logger = parent.child("metrics");
+  const parts = Promise.withResolvers<Parts>();
+  const labels = new ContainerLabels();
+  const collect = async (): Promise<MetricFamily[]> => {
+    const { machine, node } = await parts.promise;
+    const sample = await machine.sampler.sample(signal);
+    return [
+      ...(node.membership === undefined ? [] : await memberFamilies(node.membership, signal)),
+      ...machineFamilies(sample.machine),
+      ...portFamilies(sample.ports),
+      ...(await imageFamilies(machine.images)),
+      ...(await processFamilies()),
+      ...containerFamilies(labels.of(sample.containers), sample.atMs),
+    ];
+  };
+  const server = new MetricsServer({ collect, clock, logger });
+  await server.listen(addr);
+  signal.addEventListener("abort", () => server.close(), { once: true });
+  logger.info("listening for scrapes", { addr: joinHostPort(addr) });
+  return { ready: parts.resolve };
+}
+
+async function memberFamilies({ agent, identity, manager }: Membership, signal: AbortSignal): Promise<MetricFamily[]> {
+  const { clusterId, expiresAtMs, nodeId, role } = identity.facts;
+  const labels = { cluster_id: clusterId, node_id: nodeId, role };
+  return [
+    gauge("tsswarm_node_info", "This node's place in its cluster.", [{ labels, value: 1 }]),
+    gauge("tsswarm_node_connected", "1 with a session at a manager.", Number(agent.connection.kind === "connected")),
+    gauge("tsswarm_node_certificate_expiry_time_seconds", "When its certificate expires.", expiresAtMs / 1000),
+    ...((await manager?.metrics(signal)) ?? []),
+  ];
+}

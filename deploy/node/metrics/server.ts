@@ -1,0 +1,108 @@
+// Answers GET /metrics. Nobody is asked who they are, so nobody may hold much: a connection carries one request and lasts a minute at most
+// (proto/rpc/listener.ts), few answers are on their way at once, and those who ask together share one look at the node.
+
+import { type IncomingMessage, type ServerResponse, createServer } from "node:http";
+import { pipeline } from "node:stream/promises";
+import { constants, createGzip } from "node:zlib";
+import { AssertionError } from "../../../proto/base/assert.ts";
+import type { Clock } from "../../../proto/base/clock.ts";
+import { SwarmError, errorText } from "../../../proto/base/errors.ts";
+import type { Logger } from "../../../proto/base/log.ts";
+import type { MetricFamily } from "../../../proto/model/metrics.ts";
+import { Listener } from "../../../proto/rpc/listener.ts";
+import type { MetricsAddr } from "./address.ts";
+import { CONTENT_TYPES, type TextFormat, metricsText } from "./text.ts";
+
+export const ANSWERS_MAX = 16;
+const GZIP = { level: constants.Z_BEST_SPEED };
+
+export interface MetricsServerOptions {
+  readonly collect: () => Promise<readonly MetricFamily[]>;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+export class MetricsServer {
+  readonly #options: MetricsServerOptions;
+  readonly #listener: Listener;
+  #collecting: Promise<readonly MetricFamily[] | undefined> | undefined;
+  #answers = 0;
+
+  constructor(options: MetricsServerOptions) {
+    this.#options = options;
+    const http = createServer((request, response) => void this.#route(request, response));
+    http.maxRequestsPerSocket = 1;
+    this.#listener = new Listener((socket) => http.emit("connection", socket));
+  }
+
+  /** Settles with the port. */
+  listen(addr: MetricsAddr): Promise<number> {
+    return this.#listener.listen(addr).catch((error: unknown) => {
+      const message = `metrics cannot be served: ${errorText(error)}; choose another --metrics-addr`;
+      throw new SwarmError("FailedPrecondition", message, { cause: error });
+    });
+  }
+
+  close(): void {
+    this.#listener.stop();
+    this.#listener.cut();
+  }
+
+  async #route(request: IncomingMessage, response: ServerResponse): Promise<void> {
+    const { method = "", url = "" } = request;
+    response.setHeader("Connection", "close");
+    if (url.split("?", 1)[0] !== "/metrics") refuse(response, 404, "metrics are at /metrics");
+    else if (!["GET", "HEAD"].includes(method)) refuse(response.setHeader("Allow", "GET, HEAD"), 405, "use GET");
+    else if (this.#answers >= ANSWERS_MAX) refuse(response, 503, `${ANSWERS_MAX} scrapes are under way; try again`);
+    else {
+      this.#answers += 1;
+      await this.#answer(request, response);
+      this.#answers -= 1;
+    }
+  }
+
+  async #answer({ headers }: IncomingMessage, response: ServerResponse): Promise<void> {
+    const families = await (this.#collecting ??= this.#collect().finally(() => (this.#collecting = undefined)));
+    if (families === undefined) {
+      refuse(response, 500, "metrics cannot be collected; the daemon's log says why");
+      return;
+    }
+    const open = weightOf("application/openmetrics-text", headers.accept);
+    const format = open > 0 && open >= weightOf("text/plain", headers.accept) ? "openMetrics" : "classic";
+    const isPacked = weightOf("gzip", headers["accept-encoding"]) > 0;
+    response.setHeader("Content-Type", CONTENT_TYPES[format]).setHeader("Vary", "Accept, Accept-Encoding");
+    if (isPacked) response.setHeader("Content-Encoding", "gzip");
+    const text = this.#inTurns(families, format);
+    await (isPacked ? pipeline(text, createGzip(GZIP), response) : pipeline(text, response)).catch((error: unknown) =>
+      this.#options.logger.debug("a scrape was not read to its end", { error: errorText(error) }),
+    );
+  }
+
+  async #collect(): Promise<readonly MetricFamily[] | undefined> {
+    try {
+      return await this.#options.collect();
+    } catch (error) {
+      if (error instanceof AssertionError) throw error;
+      this.#options.logger.warn("metrics cannot be collected", { error: errorText(error) });
+      return undefined;
+    }
+  }
+
+  async *#inTurns(families: readonly MetricFamily[], format: TextFormat): AsyncGenerator<string> {
+    for (const piece of metricsText(families, format)) {
+      yield piece;
+      await new Promise<void>((resolve) => this.#options.clock.after(0, resolve));
+    }
+  }
+}
+
+function refuse(response: ServerResponse, status: number, sentence: string): void {
+  response.writeHead(status, { "Content-Type": "text/plain; charset=utf-8" }).end(`${sentence}\n`);
+}
+
+/** The "q" that an Accept header gives to the name; 0 where it is not named. */
+function weightOf(name: string, header = ""): number {
+  const entries = header.toLowerCase().split(",");
+  const named = entries.filter((entry) => entry.split(";", 1)[0]?.trim() === name);
+  return Math.max(0, ...named.map((entry) => Number(/;\s*q=([\d.]+)/.exec(entry)?.[1] ?? 1)));
+}

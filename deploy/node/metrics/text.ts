@@ -1,0 +1,50 @@
+// Metrics as text: OpenMetrics 1.0, or Prometheus' older format 0.0.4. Pure.
+
+import type { MetricFamily, MetricLabels } from "../../../proto/model/metrics.ts";
+
+export const CONTENT_TYPES = {
+  openMetrics: "application/openmetrics-text; version=1.0.0; charset=utf-8",
+  classic: "text/plain; version=0.0.4; charset=utf-8",
+} as const;
+
+export type TextFormat = keyof typeof CONTENT_TYPES;
+
+const PIECE_CHARACTERS = 100_000;
+const NO_LABELS: MetricLabels = {};
+
+/** In pieces of whole lines. A family without points is left out. */
+export function* metricsText(families: readonly MetricFamily[], format: TextFormat): Generator<string> {
+  // A container's labels are the same object in all its families.
+  const written = new Map<MetricLabels, string>();
+  let piece = "";
+  for (const family of families) {
+    if (family.points.length > 0) piece += heading(family, format);
+    for (const { labels = NO_LABELS, suffix = "", value } of family.points) {
+      const braces = written.get(labels) ?? labelsText(labels);
+      written.set(labels, braces);
+      piece += `${family.name}${suffix}${braces} ${value}\n`;
+      if (piece.length < PIECE_CHARACTERS) continue;
+      yield piece;
+      piece = "";
+    }
+  }
+  yield format === "openMetrics" ? `${piece}# EOF\n` : piece;
+}
+
+function heading({ help, name, type }: MetricFamily, format: TextFormat): string {
+  if (format === "classic") return `# HELP ${name} ${escaped(help, /[\\\n]/g)}\n# TYPE ${name} ${type}\n`;
+  const family = type === "counter" ? name.slice(0, -"_total".length) : name;
+  return `# HELP ${family} ${escaped(help)}\n# TYPE ${family} ${type}\n`;
+}
+
+function labelsText(labels: MetricLabels): string {
+  const pairs = Object.entries(labels)
+    .filter(([, value]) => value !== "")
+    .map(([name, value]) => `${name}="${escaped(value)}"`);
+  return pairs.length === 0 ? "" : `{${pairs.join(",")}}`;
+}
+
+/** Other control characters have no escape, and would steer the terminal of who reads with curl. */
+function escaped(text: string, special = /[\\"\p{Cc}]/gu): string {
+  return text.replace(special, (found) => ({ "\\": "\\\\", '"': '\\"', "\n": "\\n" })[found] ?? "\uFFFD");
+}

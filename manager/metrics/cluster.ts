@@ -1,0 +1,59 @@
+// Metrics of the cluster's services and nodes, counted from the store at each scrape.
+
+import type { Clock } from "../../proto/base/clock.ts";
+import { NodeStatus_State } from "../../proto/gen/objects.ts";
+import { NodeRole, NodeSpec_Availability } from "../../proto/gen/specs.ts";
+import { type MetricFamily, type MetricPoint, gauge } from "../../proto/model/metrics.ts";
+import { modeOf } from "../../proto/model/service-mode.ts";
+import { STACK_LABEL } from "../../proto/model/stack.ts";
+import { TaskState, taskStateName } from "../../proto/model/task-state.ts";
+import { serviceWithCounts } from "../control/service-counts.ts";
+import type { ReadTx } from "../store/tx.ts";
+
+/** Services and tasks that are counted before others get the event loop. */
+const OBJECTS_A_TURN = 5_000;
+
+export async function serviceFamilies(view: ReadTx, clock: Clock, signal: AbortSignal): Promise<MetricFamily[]> {
+  const desired: MetricPoint[] = [];
+  const running: MetricPoint[] = [];
+  const states: MetricPoint[] = [];
+  let counted = 0;
+  for (const service of view.services.all()) {
+    const { spec } = service;
+    const labels = { service: spec.name, stack: spec.labels[STACK_LABEL] ?? "", mode: modeOf(spec) };
+    const { desiredTasks, runningTasks } = serviceWithCounts(view, service);
+    desired.push({ labels, value: desiredTasks });
+    running.push({ labels, value: runningTasks });
+    const tasks = view.tasks.byService(service.id);
+    const counts = new Map<TaskState, number>([[TaskState.RUNNING, 0]]);
+    for (const { status } of tasks) counts.set(status.state, (counts.get(status.state) ?? 0) + 1);
+    for (const [state, value] of counts) states.push({ labels: { ...labels, state: taskStateName(state) }, value });
+    counted += 1 + tasks.length;
+    if (counted < OBJECTS_A_TURN) continue;
+    counted = 0;
+    await clock.sleep(0, signal);
+  }
+  return [
+    gauge("tsswarm_service_desired_replicas", "Replicas that a service should have.", desired),
+    gauge("tsswarm_service_running_replicas", "Replicas that run, on nodes that are not down.", running),
+    gauge("tsswarm_service_tasks", "Tasks by state, with the ended ones that are kept.", states),
+  ];
+}
+
+/** Every combination, so that "none is down" is a 0 and not a gap. */
+export function nodeFamily(view: ReadTx): MetricFamily {
+  const groups = Map.groupBy(view.nodes.all(), (node) => `${node.role} ${node.status.state} ${node.spec.availability}`);
+  const points: MetricPoint[] = [];
+  for (const role of named(NodeRole))
+    for (const state of named(NodeStatus_State))
+      for (const availability of named(NodeSpec_Availability))
+        points.push({
+          labels: { role: role.name, state: state.name, availability: availability.name },
+          value: groups.get(`${role.value} ${state.value} ${availability.value}`)?.length ?? 0,
+        });
+  return gauge("tsswarm_nodes", "Nodes of the cluster.", points);
+}
+
+function named(values: Readonly<Record<string, number>>): readonly { readonly name: string; readonly value: number }[] {
+  return Object.entries(values).map(([name, value]) => ({ name: name.toLowerCase(), value }));
+}

@@ -1,0 +1,46 @@
+// A manager's metrics, from its own memory: they are there without a quorum too. What is about the whole cluster comes from the leader
+// alone, so that a sum over all nodes counts it once.
+
+import type { Clock } from "../../proto/base/clock.ts";
+import { type MetricFamily, gauge } from "../../proto/model/metrics.ts";
+import type { ManagerMember } from "../api.ts";
+import type { Leading } from "../leading.ts";
+import { memberFacts } from "../member-facts.ts";
+import type { ReplicatedLog } from "../replication/replicated-log.ts";
+import type { ReadTx } from "../store/tx.ts";
+import { nodeFamily, serviceFamilies } from "./cluster.ts";
+
+interface Parts {
+  readonly log: ReplicatedLog;
+  readonly view: ReadTx;
+  readonly leading: Leading | undefined;
+  readonly clock: Clock;
+}
+
+export async function managerMetrics(parts: Parts, signal: AbortSignal): Promise<MetricFamily[]> {
+  const { clock, leading, log, view } = parts;
+  const { leader, role, term } = log.status();
+  const own = [
+    gauge("tsswarm_raft_term", "The term of Raft, which rises with each election.", term),
+    gauge("tsswarm_raft_is_leader", "1 on the leader.", Number(role === "leader")),
+    gauge("tsswarm_raft_has_leader", "1 while this manager knows of a leader.", Number(leader !== undefined)),
+    gauge("tsswarm_raft_applied_index", "The last entry of the log that is applied here.", log.appliedIndex),
+    log.commitTimes.histogram("tsswarm_raft_commit_duration_seconds", "From entering this leader's log to the commit."),
+  ];
+  if (leading === undefined) return own;
+  return [
+    ...own,
+    memberFamily(memberFacts(log.members())),
+    ...leading.metrics(),
+    nodeFamily(view),
+    ...(await serviceFamilies(view, clock, signal)),
+  ];
+}
+
+function memberFamily(members: readonly ManagerMember[]): MetricFamily {
+  const voters = members.filter(({ isLearner }) => !isLearner);
+  const reachable = voters.filter(({ isReachable }) => isReachable).length;
+  const counts = { reachable, unreachable: voters.length - reachable, learner: members.length - voters.length };
+  const points = Object.entries(counts).map(([state, value]) => ({ labels: { state }, value }));
+  return gauge("tsswarm_raft_members", "Managers as the leader sees them.", points);
+}

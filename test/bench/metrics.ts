@@ -1,0 +1,66 @@
+// A scrape of a node with 200 running tasks, as curl times it. The peer is a floor and no rival: `cat` of the kernel's files that the
+// figures come from, which parses nothing and serves nothing.
+
+import assert from "node:assert/strict";
+import { existsSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { placesOf } from "../../deploy/lab/lab.ts";
+import { childGroups, processesIn } from "../../native/cgroup/cgroup-files.ts";
+import { detectCgroups } from "../../native/cgroup/cgroup-layout.ts";
+import { runProgram } from "../cluster/support/program.ts";
+import type { Bench, BenchRow } from "./main.ts";
+import { BenchLab } from "./support/bench-lab.ts";
+import { rounded } from "./support/figures.ts";
+import { inTurns } from "./support/in-turns.ts";
+
+const CONTAINERS = 200;
+const RUNS = 30;
+/** Of v1 and v2: those that are there count. */
+const FILES = `cpu.stat cpuacct.usage cpuacct.stat pids.current io.stat blkio.throttle.io_service_bytes_recursive
+  blkio.throttle.io_serviced_recursive memory.stat memory.current memory.max memory.usage_in_bytes memory.limit_in_bytes`;
+
+export const bench: Bench = (signal) =>
+  BenchLab.with({ name: "metr", workers: 0, metrics: true }, (lab) => measure(lab, signal), signal);
+
+async function measure(lab: BenchLab, signal: AbortSignal): Promise<readonly BenchRow[]> {
+  await lab.timeService({ name: "web", replicas: CONTAINERS }, signal);
+  const { cgroupParent, netns } = placesOf(lab.lab.name, "m1");
+  const curl = ["nsenter", `--net=/run/netns/${netns}`, "curl", "-sf", "--noproxy", "*", "127.0.0.1:9323/metrics"];
+  assert.equal((await runProgram(curl)).stdout.match(/^container_last_seen/gm)?.length, CONTAINERS);
+  const scrape = (encoding: string): Promise<number> =>
+    printedMs([...curl, "-H", `Accept-Encoding: ${encoding}`, "-o", "/dev/null", "-w", "%{stderr}%{time_total}"]);
+  const cat = ["bash", "-c", 'TIMEFORMAT=%R; time cat "$@" >/dev/null', "-", ...filesOf(cgroupParent)];
+  const rows: BenchRow[] = [];
+  for (const encoding of ["identity", "gzip"]) {
+    const what = `scrape of ${CONTAINERS} containers, ${encoding}`;
+    const beforeMs = cpuMs(lab.pidOf("m1"));
+    const rivals = [() => scrape(encoding), () => printedMs(cat)];
+    rows.push(await inTurns({ what, peer_name: "cat of the files", runs: RUNS }, rivals));
+    const ours = rounded((cpuMs(lab.pidOf("m1")) - beforeMs) / (RUNS + 1));
+    rows.push({ what: `${what}: CPU time of the daemon`, unit: "ms", ours, runs: RUNS });
+  }
+  return rows;
+}
+
+/** Of a program that prints its seconds to stderr. */
+async function printedMs(words: readonly string[]): Promise<number> {
+  const { code, stderr } = await runProgram(words, { env: { LC_ALL: "C" } });
+  assert.equal(code, 0, stderr);
+  return Number(stderr) * 1000;
+}
+
+function filesOf(cgroupParent: string): readonly string[] {
+  const { v1, v2 = "" } = detectCgroups();
+  const parentOf = (file: string): string => join(v1.get(file.replace(/\..*/, "")) ?? v2, cgroupParent);
+  return childGroups(parentOf("pids"))
+    .flatMap((group) => [
+      ...FILES.split(/\s+/).map((file) => join(parentOf(file), group, file)),
+      `/proc/${processesIn(join(parentOf("pids"), group))[0]}/net/dev`,
+    ])
+    .filter((path) => existsSync(path));
+}
+
+function cpuMs(pid: number): number {
+  const fields = readFileSync(`/proc/${pid}/stat`, "utf8").replace(/.*\) /, "").split(" ");
+  return (Number(fields[11]) + Number(fields[12])) * 10;
+}
