@@ -1,22 +1,27 @@
-// What is left on the nodes of tasks that have ended: each node that is up is asked, and those that do not answer are named.
+// What is left on the nodes of tasks that have ended: each node that is up is asked, and those that do not answer are named. The
+// Archive adds what they do not have.
 
+import { isSwarmError } from "../../proto/base/errors.ts";
 import type { CapsulesMessage, CapsulesRequest, NodeCapsule } from "../../proto/gen/control.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import type { StreamFrame } from "../../proto/gen/streams.ts";
+import { type Archive, NO_ARCHIVE } from "../../proto/model/archive.ts";
 import type { WholeNode } from "../../proto/model/objects.ts";
 import type { CallContext } from "../../proto/rpc/caller.ts";
 import type { Store } from "../store/store.ts";
+import { archivedCapsules } from "./archived/capsules.ts";
 import { type AskDeps, askEach, askNode } from "./ask-nodes.ts";
 import { nodeName } from "./node-name.ts";
 import { findNode } from "./nodes.ts";
 
 export interface CapsulesDeps extends AskDeps {
   readonly store: Store;
+  readonly archive?: Archive | undefined;
 }
 
 /** Longest a node may take to say all that it has. */
 const ANSWER_MS_MAX = 5_000;
-/** Of one node, with their logs and without: 64 KiB each, or a few hundred bytes. */
+/** Of one node or of the Archive, with their logs and without: 64 KiB each, or a few hundred bytes. */
 const WITH_LOG_MAX = 20;
 const CAPSULES_MAX = 1_000;
 
@@ -27,23 +32,40 @@ export async function* capsules(
   { signal }: CallContext,
 ): AsyncGenerator<CapsulesMessage, void, undefined> {
   const view = deps.store.view();
-  const nodes = request.nodeRef === "" ? view.nodes.all() : [findNode(view, request.nodeRef)];
-  yield* askEach(nodes, (node) => capsulesOf(deps, { node, request }, signal));
+  const { archive = NO_ARCHIVE } = deps;
+  const shown = new Set<string>();
+  const max = request.withLog ? WITH_LOG_MAX : CAPSULES_MAX;
+  const fromArchive = (nodeRef: string): Promise<CapsulesMessage> =>
+    archivedCapsules(archive, { request: { ...request, nodeRef }, shown, max }, signal);
+  let named: WholeNode | undefined;
+  try {
+    if (request.nodeRef !== "") named = findNode(view, request.nodeRef);
+  } catch (error) {
+    if (isSwarmError(error, "NotFound") && archive.isSet) yield await fromArchive(request.nodeRef);
+    if (shown.size === 0) throw error;
+    return;
+  }
+  const nodes = named === undefined ? view.nodes.all() : [named];
+  for await (const message of askEach(nodes, (node) => capsulesOf(deps, { node, request, max }, signal))) {
+    for (const { capsule } of message.capsules) shown.add(capsule?.taskId ?? "");
+    yield message;
+  }
+  if (archive.isSet) yield await fromArchive(named?.id ?? "");
 }
 
 async function capsulesOf(
   deps: CapsulesDeps,
-  asked: { readonly node: WholeNode; readonly request: CapsulesRequest },
+  asked: { readonly node: WholeNode; readonly request: CapsulesRequest; readonly max: number },
   signal: AbortSignal,
 ): Promise<CapsulesMessage> {
-  const { node, request } = asked;
+  const { max, node, request } = asked;
   const name = nodeName(node);
+  const outcome = deps.archive?.isSet === true ? "is shown as far as it reached Redis" : "is missing";
   if (node.status.state === NodeStatus_State.DOWN)
-    return { capsules: [], warning: `node ${name} is down: what is left of its tasks is missing` };
+    return { capsules: [], warning: `node ${name} is down: what is left of its tasks ${outcome}` };
   const { service, task, withLog } = request;
   const kind = { $case: "capsules", value: { service, task, withLog } } as const;
   const found: NodeCapsule[] = [];
-  const max = withLog ? WITH_LOG_MAX : CAPSULES_MAX;
   const take = (frame: StreamFrame["frame"]): boolean => {
     if (frame?.$case === "capsule") found.push({ nodeId: node.id, nodeName: name, capsule: frame.value });
     return found.length < max;

@@ -1,6 +1,6 @@
 // Logs of a service or of single tasks: one stream per task from its node, merged in the order of time, and with `follow` as the lines
 // come. A node that cannot answer costs a warning that names it, never the call. With `follow`, tasks that appear later are joined in,
-// and a stream that breaks is taken up where it broke.
+// and a stream that breaks is taken up where it broke. Of tasks with the log driver redis, the Archive gives what nodes do not.
 
 import { abortable, childOf, withDeadline } from "../../proto/base/abort.ts";
 import type { Clock } from "../../proto/base/clock.ts";
@@ -8,21 +8,22 @@ import { SwarmError, errorText, isSwarmError } from "../../proto/base/errors.ts"
 import type { LogsMessage, LogsRequest, TaskLogLine } from "../../proto/gen/control.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import type { StreamFrame, StreamOpen } from "../../proto/gen/streams.ts";
+import { type Archive, NO_ARCHIVE } from "../../proto/model/archive.ts";
+import { hourOf } from "../../proto/model/archived-logs.ts";
 import type { WholeTask } from "../../proto/model/objects.ts";
-import { TaskState } from "../../proto/model/task-state.ts";
 import type { CallContext } from "../../proto/rpc/caller.ts";
 import { taskName } from "../../proto/model/task-name.ts";
 import type { Store } from "../store/store.ts";
+import { ArchivedLogs, type ListedTask } from "./archived/logs.ts";
+import { JoinedLog, type Lines, type LogsFrom } from "./archived/task-log.ts";
+import { silence } from "./ask-nodes.ts";
 import { committedChanges } from "./changes.ts";
 import type { TaskStreams } from "./exec.ts";
+import { type Wanted, hasLogs, isArchived, wantedTasks } from "./logs-wanted.ts";
 import { Merge } from "./merge.ts";
-import { mergeByTime } from "./merge-by-time.ts";
+import { type Later, mergeByTime } from "./merge-by-time.ts";
 import { nodeName } from "./node-name.ts";
-import { findService } from "./services.ts";
-import { findTask } from "./tasks.ts";
-import { checkList, refused } from "./validate.ts";
 
-const TASK_REFS_MAX = 1_000;
 /** Streams read, and so put in order, at the same time when logs are not followed. */
 const TOGETHER_MAX = 256;
 /** Longest a node may take for its next lines when logs are not followed. */
@@ -34,7 +35,10 @@ interface LogsDeps {
   readonly store: Store;
   readonly streams: TaskStreams;
   readonly clock: Clock;
+  readonly archive?: Archive | undefined;
 }
+
+type Reading = LogsFrom & { readonly follow: boolean };
 
 /** Ends when every log was read to its end; with `follow` for a service, when the service is gone. */
 export async function* logs(
@@ -42,64 +46,29 @@ export async function* logs(
   request: LogsRequest,
   { signal }: CallContext,
 ): AsyncGenerator<LogsMessage, void, undefined> {
-  const wanted = wantedTasks(deps.store, request);
   const stop = childOf(signal);
-  const reader = new TaskLogs({ ...deps, request, signal: stop.signal });
+  const archived = new ArchivedLogs(deps.archive ?? NO_ARCHIVE, request, stop.signal);
+  const reader = new TaskLogs({ ...deps, request, signal: stop.signal }, archived);
   try {
-    if (!request.follow) {
-      yield* reader.inOrder(wanted.now());
-      return;
-    }
+    const wanted = await wantedTasks(deps.store, request, archived);
+    // Who follows gets in order what is joined with the Archive, and all else as it comes.
+    yield* reader.inOrder(
+      wanted.now().filter((task) => !request.follow || isArchived(task)),
+      wanted.listed ?? [],
+    );
+    if (!request.follow) return;
     const merge = new Merge<LogsMessage>();
     merge.add(reader.follow(wanted, merge));
     merge.seal();
     yield* merge;
+  } catch (error) {
+    // What is not found may be in a Redis that is away.
+    yield* archived.notes;
+    throw error;
   } finally {
     stop.abort(new SwarmError("Cancelled", "nobody reads these logs any more"));
     stop.release();
   }
-}
-
-interface Wanted {
-  readonly now: () => readonly WholeTask[];
-  /** Of one task, should it have logs: is it among those asked for? */
-  readonly includes: (task: WholeTask) => boolean;
-  /** No task will be added. */
-  readonly isOver: () => boolean;
-}
-
-function wantedTasks(store: Store, request: LogsRequest): Wanted {
-  if (!request.stdout && !request.stderr) throw refused("stdout", "logs need stdout, stderr or both");
-  if ((request.serviceRef === "") === (request.taskRefs.length === 0))
-    throw refused("service_ref", "logs are of one service or of named tasks");
-  const view = store.view();
-  if (request.serviceRef !== "") {
-    const { id } = findService(view, request.serviceRef);
-    return {
-      now: () => [...store.view().tasks.byService(id)].filter(hasLogs),
-      includes: (task) => task.serviceId === id,
-      isOver: () => store.view().services.get(id) === undefined,
-    };
-  }
-  checkList({ path: "task_refs", value: request.taskRefs }, TASK_REFS_MAX, () => undefined);
-  const ids = new Set(request.taskRefs.map((ref) => findTask(view, ref).id));
-  const found = (): WholeTask[] => [...ids].flatMap((id) => store.view().tasks.get(id) ?? []);
-  return {
-    now: () => found().filter(hasLogs),
-    includes: (task) => ids.has(task.id),
-    isOver: () => found().every((task) => hasLogs(task)),
-  };
-}
-
-/** It was started, so its node holds what it said. */
-function hasLogs(task: WholeTask): boolean {
-  const { state } = task.status;
-  return task.nodeId !== "" && state >= TaskState.STARTING && state !== TaskState.REJECTED;
-}
-
-interface LogsFrom {
-  readonly tail: number | undefined;
-  readonly sinceMs: number;
 }
 
 /** What was read of a log already, so that it can be taken up after its last line. */
@@ -109,15 +78,19 @@ class Seen {
   #atLast = 0;
   /** Of them, those that come again. */
   #again = 0;
-  #isBroken = false;
+  readonly #first: LogsFrom;
 
-  from({ sinceMs, tail }: LogsRequest): LogsFrom {
+  constructor(first: LogsFrom) {
+    this.#first = first;
+  }
+
+  from(): LogsFrom {
     this.#again = this.#atLast;
-    return this.#lastUs < 0 ? { tail, sinceMs } : { tail: undefined, sinceMs: Math.floor(this.#lastUs / 1_000) };
+    return this.#lastUs < 0 ? this.#first : { tail: undefined, sinceMs: Math.floor(this.#lastUs / 1_000) };
   }
 
   fresh(lines: readonly TaskLogLine[]): readonly TaskLogLine[] {
-    const fresh = lines.filter(({ line }) => {
+    return lines.filter(({ line }) => {
       const atUs = line?.atUs ?? 0;
       if (this.#again > 0) {
         if (atUs < this.#lastUs) return false;
@@ -128,14 +101,6 @@ class Seen {
       this.#lastUs = atUs;
       return true;
     });
-    if (fresh.length > 0) this.#isBroken = false;
-    return fresh;
-  }
-
-  isFirstBreak(): boolean {
-    const isFirst = !this.#isBroken;
-    this.#isBroken = true;
-    return isFirst;
   }
 }
 
@@ -147,32 +112,66 @@ class TaskLogs {
   readonly #down = new Set<string>();
   /** Names of nodes that did not say all. */
   readonly #silent = new Set<string>();
+  readonly #archived: ArchivedLogs;
+  /** By task. */
+  readonly #joined = new Map<string, JoinedLog>();
 
-  constructor(options: LogsDeps & { readonly request: LogsRequest; readonly signal: AbortSignal }) {
+  constructor(
+    options: LogsDeps & { readonly request: LogsRequest; readonly signal: AbortSignal },
+    archived: ArchivedLogs,
+  ) {
+    this.#archived = archived;
     this.#deps = options;
     this.#request = options.request;
     this.#signal = options.signal;
   }
 
   /** By time, as far as so many streams can be compared; at the end, who is missing. */
-  async *inOrder(tasks: readonly WholeTask[]): AsyncGenerator<LogsMessage, void, undefined> {
+  async *inOrder(
+    tasks: readonly WholeTask[],
+    listed: readonly ListedTask[],
+  ): AsyncGenerator<LogsMessage, void, undefined> {
     const oldest = [...tasks].sort((a, b) => a.meta.createdAtMs - b.meta.createdAtMs);
-    for (let from = 0; from < oldest.length; from += TOGETHER_MAX) {
-      const notes: LogsMessage[] = [];
-      const sources = oldest.slice(from, from + TOGETHER_MAX).map((task) => this.#linesOf(task, notes));
-      for await (const lines of mergeByTime(sources, ({ line }) => line?.atUs ?? 0)) {
+    const { notes } = this.#archived;
+    const ids = new Set(tasks.map(({ id }) => id));
+    const forgotten = listed.filter(({ id }) => !ids.has(id)).map((task) => this.#fromArchive(task));
+    while (oldest.length + forgotten.length + notes.length > 0) {
+      const sources = oldest.splice(0, TOGETHER_MAX).map((task) => {
+        const askNode = (): Lines => this.#linesOf(task, notes);
+        return isArchived(task) ? this.#join(task, this.#request.tail, listed).whole(askNode) : askNode();
+      });
+      for await (const lines of mergeByTime(sources, ({ line }) => line?.atUs ?? 0, forgotten.splice(0))) {
         yield* notes.splice(0);
         yield { lines, warning: "" };
       }
-      yield* notes;
+      yield* notes.splice(0);
     }
-    if (this.#silent.size > 0) yield warning(`nodes that did not answer: ${[...this.#silent].sort().join(", ")}`);
+    if (this.#silent.size > 0 && !this.#request.follow)
+      yield warning(`nodes that did not answer: ${[...this.#silent].sort().join(", ")}`);
+  }
+
+  #fromArchive(task: ListedTask): Later<TaskLogLine> {
+    const { sinceMs, tail } = this.#request;
+    const log = new JoinedLog(this.#archived, task, { tail, sinceMs: Math.max(sinceMs, hourOf(task.firstAtMs)) });
+    this.#joined.set(task.id, log);
+    return { at: task.firstAtMs * 1_000, source: log.rest() };
+  }
+
+  #join(task: WholeTask, tail: number | undefined, listed: readonly ListedTask[] = []): JoinedLog {
+    const { sinceMs } = this.#request;
+    const node = this.#deps.store.view().nodes.get(task.nodeId);
+    const name = node === undefined ? listed.find(({ nodeId }) => nodeId === task.nodeId)?.nodeName : nodeName(node);
+    const log =
+      this.#joined.get(task.id) ??
+      new JoinedLog(this.#archived, { ...task, nodeName: name ?? task.nodeId }, { sinceMs, tail });
+    this.#joined.set(task.id, log);
+    return log;
   }
 
   /** The lines alone; what else is to be said goes into `notes`. A node that is silent for too long has no more. */
-  async *#linesOf(task: WholeTask, notes: LogsMessage[]): AsyncGenerator<readonly TaskLogLine[], void, undefined> {
+  async *#linesOf(task: WholeTask, notes: LogsMessage[]): Lines {
     const { clock } = this.#deps;
-    const messages = this.#read(task, { tail: this.#request.tail, sinceMs: this.#request.sinceMs });
+    const messages = this.#read(task, { tail: this.#request.tail, sinceMs: this.#request.sinceMs, follow: false });
     try {
       for (;;) {
         const what = "the next lines";
@@ -213,14 +212,20 @@ class TaskLogs {
 
   /** On and on, over breaks, until the task's log is read to its end. */
   async *#readOn(task: WholeTask, tail: number | undefined): AsyncGenerator<LogsMessage, void, undefined> {
-    const seen = new Seen();
-    for (let from: LogsFrom = { tail, sinceMs: this.#request.sinceMs }; ; from = seen.from(this.#request)) {
-      let isBroken = false;
-      for await (const message of this.#read(task, from)) {
-        if (message.warning !== "") isBroken = true;
+    const seen = isArchived(task) ? this.#join(task, tail) : new Seen({ tail, sinceMs: this.#request.sinceMs });
+    // A break is told once, until the log is read again.
+    for (let isTold = this.#down.has(task.nodeId); ;) {
+      let isBroken = this.#deps.store.view().nodes.get(task.nodeId)?.status.state === NodeStatus_State.DOWN;
+      for await (const message of this.#read(task, { ...seen.from(), follow: true })) {
         const lines = seen.fresh(message.lines);
-        // Told once, until it is read again.
-        if (lines.length > 0 || (message.warning !== "" && seen.isFirstBreak())) yield { ...message, lines };
+        if (message.warning === "" && lines.length === 0) continue;
+        if (lines.length > 0 || !isTold) yield { ...message, lines };
+        isTold = message.warning !== "";
+        isBroken ||= isTold;
+      }
+      if (isBroken && seen instanceof JoinedLog) {
+        for await (const lines of seen.rest()) yield { lines, warning: "" };
+        yield* this.#archived.notes.splice(0);
       }
       const { store, clock } = this.#deps;
       const now = store.view().tasks.get(task.id);
@@ -237,17 +242,19 @@ class TaskLogs {
     return warning(`logs of task ${taskName(task)} on node ${name} are incomplete: ${errorText(error)}`);
   }
 
-  async *#read(task: WholeTask, from: LogsFrom): AsyncGenerator<LogsMessage, void, undefined> {
+  async *#read(task: WholeTask, from: Reading): AsyncGenerator<LogsMessage, void, undefined> {
+    const isKept = isArchived(task) && this.#archived.answers;
     const node = this.#deps.store.view().nodes.get(task.nodeId);
     if (node === undefined) {
-      yield warning(`task ${taskName(task)}: its node was removed from the cluster, and its logs with it`);
+      if (!isKept) yield warning(`task ${taskName(task)}: its node was removed from the cluster, and its logs with it`);
       return;
     }
     if (node.status.state === NodeStatus_State.DOWN) {
       const told = this.#down.has(node.id);
       this.#down.add(node.id);
-      this.#silent.add(nodeName(node));
-      if (!told) yield warning(`node ${nodeName(node)} is down: the logs of its tasks are missing`);
+      if (!isKept) this.#silent.add(nodeName(node));
+      const outcome = isKept ? "are shown as far as they reached Redis" : "are missing";
+      if (!told) yield warning(`node ${nodeName(node)} is down: the logs of its tasks ${outcome}`);
       return;
     }
     const target = { nodeId: node.id, nodeName: nodeName(node) };
@@ -265,8 +272,8 @@ class TaskLogs {
     }
   }
 
-  #open(task: WholeTask, { sinceMs, tail }: LogsFrom): StreamOpen {
-    const { follow, stdout, stderr } = this.#request;
+  #open(task: WholeTask, { follow, sinceMs, tail }: Reading): StreamOpen {
+    const { stdout, stderr } = this.#request;
     return { taskId: task.id, kind: { $case: "logs", value: { follow, tail, sinceMs, stdout, stderr } } };
   }
 }
@@ -292,10 +299,4 @@ function messageOf(
 
 function warning(text: string): LogsMessage {
   return { lines: [], warning: text };
-}
-
-/** Readers of logs have nothing to say. */
-async function* silence(): AsyncGenerator<StreamFrame, void, undefined> {
-  await Promise.resolve();
-  yield* [];
 }

@@ -3,6 +3,12 @@
 /** A stream of batches, each in order and none before the one before it. What ends early has nothing more. */
 export type Timed<T> = AsyncIterator<readonly T[]>;
 
+/** A stream that has nothing before `at`, and is not read until the others are there. */
+export interface Later<T> {
+  readonly at: number;
+  readonly source: Timed<T>;
+}
+
 interface Head<T> {
   readonly source: Timed<T>;
   batch: readonly T[];
@@ -11,21 +17,33 @@ interface Head<T> {
 
 /** Items of one batch that comes out. */
 const TOGETHER_MAX = 512;
+/** Beyond so many streams a later one waits for another to end, and is out of order. */
+const HEADS_MAX = 512;
 
 /** Ends when every source has. Leaving the loop ends them. */
 export async function* mergeByTime<T>(
   sources: readonly Timed<T>[],
   atOf: (item: T) => number,
+  later: readonly Later<T>[] = [],
 ): AsyncGenerator<readonly T[], void, undefined> {
   let heads: readonly Head<T>[] = sources.map((source) => ({ source, batch: [], position: 0 }));
+  const waiting = later.toSorted((a, b) => b.at - a.at);
   try {
     for (;;) {
       await Promise.all(heads.filter(isEmpty).map(refill));
       heads = heads.filter((head) => !isEmpty(head));
+      const next = heads.length < HEADS_MAX ? waiting.at(-1) : undefined;
+      const isDue = (): boolean =>
+        next !== undefined && heads.every(({ batch, position }) => atOf(batch[position] as T) >= next.at);
+      if (next !== undefined && isDue()) {
+        heads = [...heads, { source: next.source, batch: [], position: 0 }];
+        waiting.pop();
+        continue;
+      }
       if (heads.length === 0) return;
       const together: T[] = [];
       // Until one of them has nothing more to compare with.
-      while (together.length < TOGETHER_MAX && !heads.some(isEmpty)) together.push(takeFirst(heads, atOf));
+      while (together.length < TOGETHER_MAX && !heads.some(isEmpty) && !isDue()) together.push(takeFirst(heads, atOf));
       yield together;
     }
   } finally {

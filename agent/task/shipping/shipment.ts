@@ -66,7 +66,8 @@ export class Shipment {
 
   /** Counts the lines after the cursor and before this one as lost. */
   loseUntil({ atMs, number }: { readonly number: number; readonly atMs: number }): void {
-    const { line, task, atMs: sinceMs } = this.#cursor;
+    const { line, task } = this.#cursor;
+    const sinceMs = Math.min(this.#cursor.atMs, atMs);
     const records = number - line - 1;
     if (records > 0) this.#parts.archive.lost(listingSeries(task.serviceName), { records, sinceMs, untilMs: atMs });
     this.#cursor = { ...this.#cursor, line: number - 1 };

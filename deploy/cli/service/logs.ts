@@ -2,6 +2,7 @@
 
 import { parseMoment } from "../../../proto/base/moment.ts";
 import { nanoTime } from "../../../proto/base/nano-time.ts";
+import { plainLine } from "../../../proto/base/plain-text.ts";
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import type { TaskLogLine } from "../../../proto/gen/control.ts";
 import { wholeNode } from "../../../proto/model/objects.ts";
@@ -52,6 +53,9 @@ export async function showLogs(context: Context, ref: string, flags: LogsFlags):
         if (line !== undefined) await show(line);
       }
     }
+  } catch (error) {
+    if (!isSwarmError(error, "NotFound")) throw error;
+    throw new SwarmError("NotFound", `no such task or service: ${ref}`, { cause: error });
   } finally {
     for (const line of joined.rest()) await show(line);
   }
@@ -63,7 +67,7 @@ interface LogsTarget {
   readonly taskRefs: readonly string[];
 }
 
-/** A service where there is one of that name, else a task. */
+/** A service where there is one of that name, else a task, else what Redis may have under that name. */
 async function targetOf(context: Context, ref: string): Promise<LogsTarget> {
   const { signal } = context;
   const control = await context.control();
@@ -78,7 +82,7 @@ async function targetOf(context: Context, ref: string): Promise<LogsTarget> {
     return { serviceRef: "", taskRefs: [task.id] };
   } catch (error) {
     if (!isSwarmError(error, "NotFound")) throw error;
-    throw new SwarmError("NotFound", `no such task or service: ${ref}`, { cause: error });
+    return { serviceRef: ref, taskRefs: [] };
   }
 }
 
@@ -101,7 +105,11 @@ async function labeller(
     for (const node of nodes.map(wholeNode)) hostnames.set(node.id, node.description.hostname);
   };
   let width = 0;
-  return async ({ taskId, nodeId }) => {
+  return async ({ taskId, nodeId, origin }) => {
+    if (origin !== undefined && !taskNames.has(taskId)) {
+      taskNames.set(taskId, plainLine(taskName({ ...origin, nodeId })));
+      hostnames.set(nodeId, plainLine(origin.nodeName));
+    }
     if (flags.resolve && !taskNames.has(taskId)) {
       await look();
       // A task that has gone already keeps its id for a name.

@@ -8,6 +8,7 @@ import { type JoinedLine, JoinedLines } from "../../docker/swarm/joined-lines.ts
 import { type Output, outputStream } from "../http/answer.ts";
 import type { ApiRequest } from "../http/request.ts";
 import type { Routes } from "../route.ts";
+import { noteLoggedTask } from "./logged-tasks.ts";
 
 export const SWARM_LOG_ROUTES: Routes = {
   "GET /services/{ref}/logs": async (request, { control }) => {
@@ -54,7 +55,9 @@ async function* outputOf(messages: AsyncIterable<LogsMessage>, print: Printer): 
 
 function printer(serviceId: string, { query }: ApiRequest): Printer {
   const [withTime, withDetails] = [query.boolean("timestamps"), query.boolean("details")];
-  return ({ data, first: { line, nodeId, taskId }, isWhole }) => {
+  return ({ data, first, isWhole }) => {
+    const { line, nodeId, taskId } = first;
+    if (withDetails) noteLoggedTask(first, serviceId);
     const time = withTime ? `${nanoTime(line?.atUs ?? 0)} ` : "";
     const details = withDetails
       ? `com.docker.swarm.node.id=${nodeId},com.docker.swarm.service.id=${serviceId},com.docker.swarm.task.id=${taskId} `

@@ -1,5 +1,6 @@
 // The routes for tasks.
 
+import { isSwarmError } from "../../../proto/base/errors.ts";
 import type { Task } from "../../../proto/gen/objects.ts";
 import { compileFilters, hasLabel } from "../../../proto/model/filters.ts";
 import { wholeTask } from "../../../proto/model/objects.ts";
@@ -9,16 +10,27 @@ import { jsonList } from "../http/json-list.ts";
 import type { ApiRequest } from "../http/request.ts";
 import { takeSwitch } from "../http/switch-filter.ts";
 import type { Backend, Routes } from "../route.ts";
+import { loggedTask } from "./logged-tasks.ts";
 import { networksById } from "./networks-by-id.ts";
 import { upToDate } from "./progress.ts";
 
 export const TASK_ROUTES: Routes = {
   "GET /tasks": list,
   "GET /tasks/{ref}": async (request, backend) => {
-    const task = wholeTask(await backend.control.getTask({ ref: request.ref }, request));
+    const task = wholeTask(await find(request, backend));
     return json(apiTaskJson(task, await networksById(request, backend)));
   },
 };
+
+async function find(request: ApiRequest, { control }: Backend): Promise<Task> {
+  try {
+    return await control.getTask({ ref: request.ref }, request);
+  } catch (error) {
+    const forgotten = isSwarmError(error, "NotFound") ? loggedTask(request.ref) : undefined;
+    if (forgotten === undefined) throw error;
+    return forgotten;
+  }
+}
 
 async function list(request: ApiRequest, backend: Backend): Promise<Answer> {
   const { isOn, others } = takeSwitch(request.query.filters(), "_up-to-date");

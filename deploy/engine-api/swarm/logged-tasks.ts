@@ -1,0 +1,22 @@
+// Tasks whose lines were lately sent from Redis. Docker's command inspects the task of each line for its slot and gives up at one
+// that is not found, so those that the store has forgotten are answered from here.
+
+import type { TaskLogLine } from "../../../proto/gen/control.ts";
+import { Task } from "../../../proto/gen/objects.ts";
+import { TaskState } from "../../../proto/model/task-state.ts";
+
+const TASKS_MAX = 20_000;
+/** The one that was sent longest ago stands first. */
+const tasks = new Map<string, Pick<Task, "serviceId" | "nodeId" | "slot">>();
+
+export function noteLoggedTask({ nodeId, origin, taskId }: TaskLogLine, serviceId: string): void {
+  if (origin === undefined) return;
+  tasks.delete(taskId);
+  tasks.set(taskId, { serviceId, nodeId, slot: origin.slot });
+  if (tasks.size > TASKS_MAX) tasks.delete(tasks.keys().next().value ?? "");
+}
+
+export function loggedTask(id: string): Task | undefined {
+  const known = tasks.get(id);
+  return known && Task.create({ ...known, id, desiredState: TaskState.REMOVE, status: { state: TaskState.REMOVE } });
+}

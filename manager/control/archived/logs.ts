@@ -1,0 +1,147 @@
+// What the Archive has of the logs that one request asks for. A Redis that does not answer costs one warning, and is not asked again.
+
+import type { UnixMs } from "../../../proto/base/clock.ts";
+import { isSwarmError } from "../../../proto/base/errors.ts";
+import type { LogsMessage, LogsRequest } from "../../../proto/gen/control.ts";
+import type { LogLine } from "../../../proto/gen/streams.ts";
+import type { Archive, ArchiveRange, FoundRecord, Series } from "../../../proto/model/archive.ts";
+import {
+  type LoggedTask,
+  archivedLine,
+  hourOf,
+  lineSeries,
+  listedTask,
+  listingSeries,
+} from "../../../proto/model/archived-logs.ts";
+import { taskName } from "../../../proto/model/task-name.ts";
+import { NAME_MAX } from "../validate-names.ts";
+
+export interface ListedTask extends LoggedTask {
+  /** Time of its first line, as far back as was asked. */
+  readonly firstAtMs: UnixMs;
+}
+
+/** Lines by their numbers, and a time before which none of them lies. */
+export interface Stretch {
+  readonly after: number;
+  readonly before: number;
+  readonly sinceMs: UnixMs;
+  /** So many of the last; undefined: all. */
+  readonly tail: number | undefined;
+}
+
+const TASKS_MAX = 20_000;
+
+export class ArchivedLogs {
+  /** Warnings, for the caller to take out. */
+  readonly notes: LogsMessage[] = [];
+  readonly #archive: Archive;
+  readonly #request: LogsRequest;
+  readonly #signal: AbortSignal;
+  #isAway = false;
+
+  constructor(archive: Archive, request: LogsRequest, signal: AbortSignal) {
+    this.#archive = archive;
+    this.#request = request;
+    this.#signal = signal;
+  }
+
+  get answers(): boolean {
+    return this.#archive.isSet && !this.#isAway;
+  }
+
+  /** Of every service that had this name. */
+  async tasksOf(serviceName: string): Promise<readonly ListedTask[]> {
+    const tasks = new Map<string, ListedTask>();
+    const range = { sinceMs: hourOf(this.#request.sinceMs), untilMs: Infinity, newestFirst: true };
+    for await (const page of this.#read(listingSeries(serviceName), range)) {
+      for (const record of page) {
+        const task = listedTask(record);
+        tasks.set(task.id, { ...task, firstAtMs: Math.min(record.atMs, tasks.get(task.id)?.firstAtMs ?? Infinity) });
+      }
+      if (tasks.size < TASKS_MAX) continue;
+      this.#warn(`only the last ${tasks.size} tasks of service ${serviceName} are read from Redis`);
+      break;
+    }
+    return [...tasks.values()];
+  }
+
+  /** By what stands before their lines: "web", "web.1" or "web.1.nhhule1rnbn4". A service's name may have dots itself. */
+  async tasksCalled(ref: string): Promise<readonly ListedTask[]> {
+    const words = ref.split(".");
+    for (const cut of [0, 1, 2].slice(0, words.length)) {
+      const name = words.slice(0, words.length - cut).join(".");
+      const all = name.length > NAME_MAX ? [] : await this.tasksOf(name);
+      const tasks = all.filter((task) => `${taskName(task)}.${task.id}`.startsWith(cut === 2 ? ref : `${ref}.`));
+      if (tasks.length > 0) return tasks;
+    }
+    return [];
+  }
+
+  async tellLosses(serviceName: string): Promise<void> {
+    if (!this.answers) return;
+    const range = { sinceMs: this.#request.sinceMs, untilMs: Infinity };
+    try {
+      const lost = await this.#archive.lostIn(listingSeries(serviceName), range, this.#signal);
+      if (lost > 0) this.#warn(`${lost} lines of service ${serviceName} were dropped before they reached Redis`);
+    } catch (error) {
+      this.#failed(error);
+    }
+  }
+
+  /** In their order, each once. */
+  async *lines(taskId: string, stretch: Stretch): AsyncGenerator<readonly LogLine[], void, undefined> {
+    if (stretch.tail === 0) return;
+    const start = await this.#startOf(taskId, stretch);
+    let { after } = start;
+    for await (const page of this.#read(lineSeries(taskId), { sinceMs: start.sinceMs, untilMs: Infinity })) {
+      const lines: LogLine[] = [];
+      for (const line of page.map(archivedLine)) {
+        if (line.number > after && line.number < stretch.before && this.#isWanted(line)) lines.push(line);
+        after = Math.max(after, line.number);
+      }
+      if (lines.length > 0) yield lines;
+      if (after >= stretch.before - 1) return;
+    }
+  }
+
+  /** Goes back over the tail's whole lines. */
+  async #startOf(taskId: string, stretch: Stretch): Promise<Pick<Stretch, "after" | "sinceMs">> {
+    let { before, tail } = stretch;
+    if (tail === undefined) return stretch;
+    const range = { sinceMs: stretch.sinceMs, untilMs: Infinity, newestFirst: true };
+    for await (const page of this.#read(lineSeries(taskId), range)) {
+      for (const record of page) {
+        const line = archivedLine(record);
+        if (line.number >= before || line.partial || !this.#isWanted(line)) continue;
+        before = line.number;
+        if (tail-- === 0) return { after: line.number, sinceMs: record.atMs };
+      }
+    }
+    return stretch;
+  }
+
+  #isWanted(line: LogLine): boolean {
+    const { sinceMs, stderr, stdout } = this.#request;
+    return (line.stderr ? stderr : stdout) && line.atUs >= sinceMs * 1_000;
+  }
+
+  async *#read(series: Series, range: ArchiveRange): AsyncGenerator<readonly FoundRecord[], void, undefined> {
+    try {
+      if (this.answers) yield* this.#archive.read(series, range, this.#signal);
+    } catch (error) {
+      this.#failed(error);
+    }
+  }
+
+  #failed(error: unknown): void {
+    this.#signal.throwIfAborted();
+    if (!isSwarmError(error)) throw error;
+    if (!this.#isAway) this.#warn(`only the logs that nodes have are shown: ${error.message}`);
+    this.#isAway = true;
+  }
+
+  #warn(warning: string): void {
+    this.notes.push({ lines: [], warning });
+  }
+}
