@@ -5,6 +5,7 @@ import type { ImageSourcesService } from "../proto/gen/blobs.ts";
 import type { NodeCaService } from "../proto/gen/ca.ts";
 import type { ControlService } from "../proto/gen/control.ts";
 import type { DispatcherService } from "../proto/gen/dispatcher.ts";
+import type { HistorySegmentsService } from "../proto/gen/history-segments.ts";
 import type { NetworksService } from "../proto/gen/networks.ts";
 import type { RaftMembershipService, RaftService } from "../proto/gen/raft.ts";
 import type { CallerKind } from "../proto/rpc/caller.ts";
@@ -22,6 +23,7 @@ interface AccessTable {
   readonly imageSources: Access<ImageSourcesService>;
   readonly nodeCa: Access<NodeCaService>;
   readonly raftMembership: Access<RaftMembershipService>;
+  readonly historySegments: Access<HistorySegmentsService>;
   readonly raft: Access<RaftService>;
 }
 
@@ -99,6 +101,9 @@ export const ACCESS: AccessTable = {
   raftMembership: {
     join: MANAGERS,
     leave: MANAGERS,
+  },
+  historySegments: {
+    fetch: MANAGERS,
   },
   raft: {
     messages: MANAGERS,

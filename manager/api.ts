@@ -11,6 +11,7 @@ import type { MetricFamily } from "../proto/model/metrics.ts";
 import type { RpcChannel } from "../proto/rpc/channel.ts";
 import type { RpcServer } from "../proto/rpc/serve.ts";
 import type { Bootstrap, Bootstrapped } from "./bootstrap.ts";
+import type { History } from "./history/types.ts";
 import type { ManagerNetwork } from "./network.ts";
 import type { ClusterControl } from "./control/cluster-control.ts";
 
@@ -82,6 +83,8 @@ export interface GroupManager {
   readonly clusterId: string;
   /** The cluster's API for the local socket: answered here by the leader, and by the leader through this one otherwise. */
   readonly control: ClusterControl;
+  /** What this manager remembers; needs no leader. */
+  readonly history: History;
   /** Aborts when the group has removed this member (a demotion, or its place was given to another): close the manager. */
   readonly removed: AbortSignal;
   status(): ManagerState;

@@ -22,6 +22,7 @@ import { StreamBroker } from "./dispatcher/stream-broker.ts";
 import { signingStore, withAuthors } from "./events/authors.ts";
 import { recordElection } from "./events/election.ts";
 import type { GroupLog } from "./group-log.ts";
+import type { History } from "./history/types.ts";
 import { Leader } from "./leader.ts";
 import { linearControl, linearRefusals } from "./linear.ts";
 import { memberFacts } from "./member-facts.ts";
@@ -35,6 +36,7 @@ export interface LeadingOptions {
   readonly term: number;
   readonly store: Store;
   readonly log: GroupLog;
+  readonly history: History;
   /** The cluster's Redis, as this node reaches it. */
   readonly archive?: Archive | undefined;
   readonly clock: Clock;

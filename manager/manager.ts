@@ -7,6 +7,7 @@ import { ImageSourcesService } from "../proto/gen/blobs.ts";
 import { NodeCaService } from "../proto/gen/ca.ts";
 import { ControlService } from "../proto/gen/control.ts";
 import { DispatcherService } from "../proto/gen/dispatcher.ts";
+import { HistorySegmentsService } from "../proto/gen/history-segments.ts";
 import { NetworksService } from "../proto/gen/networks.ts";
 import { RaftMembershipService } from "../proto/gen/raft.ts";
 import type { MetricFamily } from "../proto/model/metrics.ts";
@@ -26,13 +27,16 @@ import type { ClusterControl } from "./control/cluster-control.ts";
 import { dispatcherDoor, imageSourcesDoor, networksDoor } from "./dispatcher-door.ts";
 import { draftStore } from "./found.ts";
 import { grpcNetwork } from "./grpc-network.ts";
+import { segmentHandlers, segmentSources } from "./history/exchange.ts";
+import { HistoryKeeper } from "./history/keeper.ts";
+import type { History } from "./history/types.ts";
 import { lead } from "./lead.ts";
 import { leaderDoor } from "./leader-door.ts";
 import { Leadership } from "./leadership.ts";
 import { Levels } from "./levels.ts";
 import { CONTROL_READS } from "./linear.ts";
 import { memberFacts } from "./member-facts.ts";
-import { forcedStorage, foundedStorage, joinedStorage, usedStorage } from "./member-storage.ts";
+import { forcedStorage, foundedStorage, joinedStorage, storageOptions, usedStorage } from "./member-storage.ts";
 import { managerMetrics } from "./metrics/metrics.ts";
 import type { ManagerNetwork, RaftTransport } from "./network.ts";
 import { checkKnown } from "./older-leader.ts";
@@ -50,6 +54,7 @@ interface Parts {
   readonly network: ManagerNetwork;
   readonly store: Store;
   readonly log: ReplicatedLog;
+  readonly keeper: HistoryKeeper;
   readonly raft: RaftTransport;
   readonly clusterId: string;
 }
@@ -58,10 +63,12 @@ export class Manager implements GroupManager {
   readonly nodeId: string;
   readonly clusterId: string;
   readonly control: ClusterControl;
+  readonly history: History;
   readonly #options: GroupManagerOptions;
   readonly #network: ManagerNetwork;
   readonly #store: Store;
   readonly #log: ReplicatedLog;
+  readonly #keeper: HistoryKeeper;
   readonly #raft: RaftTransport;
   readonly #peers: Peers;
   readonly #leadership: Leadership;
@@ -78,6 +85,8 @@ export class Manager implements GroupManager {
     this.#network = network;
     this.#store = store;
     this.#log = log;
+    this.#keeper = parts.keeper;
+    this.history = parts.keeper.history;
     this.#raft = parts.raft;
     this.nodeId = log.self.nodeId;
     this.clusterId = parts.clusterId;
@@ -207,6 +216,13 @@ export class Manager implements GroupManager {
     const store = new Store({ now: () => clock.now() });
     let raft: RaftTransport | undefined;
     try {
+      const keeper = await HistoryKeeper.open({
+        ...storageOptions(options),
+        clock,
+        store,
+        storage,
+        logger: logger.child("history"),
+      });
       const log = await ReplicatedLog.open(
         {
           storage,
@@ -226,7 +242,7 @@ export class Manager implements GroupManager {
       );
       store.attach(log, new Levels({ log, store }));
       if (raft === undefined) throw new Error("the log took no transport");
-      return new Manager(options, { network, store, log, raft, clusterId: storage.meta.clusterId });
+      return new Manager(options, { network, store, log, keeper, raft, clusterId: storage.meta.clusterId });
     } catch (error) {
       raft?.close();
       await storage.close();
@@ -263,15 +279,23 @@ export class Manager implements GroupManager {
     server.add(ImageSourcesService, this.#imageSources, ACCESS.imageSources);
     server.add(NodeCaService, this.#nodeCa, ACCESS.nodeCa);
     server.add(RaftMembershipService, this.#membership, ACCESS.raftMembership);
+    server.add(HistorySegmentsService, segmentHandlers(this.#keeper, this.#store), ACCESS.historySegments);
     this.#raft.register(server);
   }
 
   async run(signal: AbortSignal): Promise<void> {
     const { advertiseAddr, clock, logger, random, strict = false } = this.#options;
-    const parts = { store: this.#store, log: this.#log, leadership: this.#leadership, network: this.#network };
+    const parts = {
+      store: this.#store,
+      log: this.#log,
+      history: this.history,
+      leadership: this.#leadership,
+      network: this.#network,
+    };
     const self = { log: this.#log, membership: this.#membership, caller: this.#self };
     const group = new Group(signal);
     group.spawn((stop) => this.#log.run(stop));
+    group.spawn((stop) => this.#keeper.run(() => segmentSources(this.#log, this.#peers), stop));
     group.spawn((stop) => lead({ ...parts, advertiseAddr, clock, logger, random, strict }, stop));
     group.spawn((stop) => announce(this.#options, self, stop));
     await group.join();
@@ -328,6 +352,7 @@ export class Manager implements GroupManager {
     this.#peers.close();
     this.#raft.close();
     await this.#log.close();
+    await this.#keeper.close();
     this.#store.attach(undefined);
   }
 

@@ -75,7 +75,7 @@ export async function forcedStorage(options: GroupManagerOptions, signal: AbortS
   return storage;
 }
 
-function storageOptions(options: GroupManagerOptions): RaftStorageOptions {
+export function storageOptions(options: GroupManagerOptions): RaftStorageOptions {
   const { disk = nodeDisk, logger, random, segmentBytes, stateDir } = options;
   return {
     disk,

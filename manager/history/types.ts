@@ -18,6 +18,11 @@ export interface Reach {
   readonly diskBytes: number;
 }
 
+export interface PastView extends ReadTx {
+  /** The node that was elected last; empty: not known. */
+  readonly leaderId: string;
+}
+
 export interface PastCommit extends StoreCommit {
   /** The state right after it; good until the next commit is asked for. */
   readonly view: ReadTx;
@@ -32,7 +37,10 @@ export interface CommitRange {
 export interface History {
   reach(): Reach;
   /** Throws FailedPrecondition, saying how far history reaches, for a moment before that or in a gap. */
-  stateAt(atMs: UnixMs, signal: AbortSignal): Promise<ReadTx>;
-  /** In the log's order, each once, at the reader's pace: one that falls behind reads on from the files. */
+  stateAt(atMs: UnixMs, signal: AbortSignal): Promise<PastView>;
+  /**
+   * In the log's order, each once, at the reader's pace: one that falls behind reads on from the files. What lies before the reach or in a
+   * gap is left out. Throws ResourceExhausted when too many read.
+   */
   commits(range: CommitRange, signal: AbortSignal): AsyncIterable<PastCommit>;
 }

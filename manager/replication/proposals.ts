@@ -9,7 +9,7 @@ import type { StoreChanges } from "../../proto/gen/control.ts";
 import { DEFAULTS } from "../../proto/model/defaults.ts";
 import { Durations } from "../../proto/model/metrics.ts";
 import { encodeStored } from "../../proto/model/stored-changes.ts";
-import type { ProposalResult } from "../store/proposer.ts";
+import type { OnCommit, ProposalResult } from "../store/proposer.ts";
 
 /** Proposals that wait or are on their way; more are dropped. */
 const WAITING_MAX = 10_000;
@@ -21,7 +21,7 @@ const SETTLING_HOPS = 8;
 
 interface Waiting {
   readonly bytes: Uint8Array;
-  readonly onCommit: (index: Index) => void;
+  readonly onCommit: OnCommit;
   readonly resolve: (result: ProposalResult) => void;
 }
 
@@ -70,7 +70,7 @@ export class Proposals {
     return this.#flights.length;
   }
 
-  propose(changes: StoreChanges, onCommit: (index: number) => void): Promise<ProposalResult> {
+  propose(changes: StoreChanges, onCommit: OnCommit): Promise<ProposalResult> {
     const bytes = encodeStored(changes);
     const refusal = this.#refusal(bytes.length);
     if (refusal !== undefined) return Promise.resolve(this.#dropped(refusal));
@@ -114,7 +114,7 @@ export class Proposals {
     this.#flights.shift();
     this.#release([head]);
     this.commitTimes.add(this.#options.clock.monotonicMs() - head.sinceMs);
-    head.onCommit(head.index);
+    head.onCommit(head.index, head.bytes);
     head.resolve({ kind: "committed", index: head.index });
     return true;
   }

@@ -7,7 +7,7 @@ import { SwarmError, errorText } from "../../proto/base/errors.ts";
 import type { StoreChanges } from "../../proto/gen/control.ts";
 import { type Program, THIS_PROGRAM } from "../../proto/model/levels.ts";
 import { decodeStored } from "../../proto/model/stored-changes.ts";
-import type { ProposalResult, Proposer } from "../store/proposer.ts";
+import type { OnCommit, ProposalResult, Proposer } from "../store/proposer.ts";
 import { Gathering } from "./gathering.ts";
 import { HandOver } from "./hand-over.ts";
 import type { Member } from "./membership.ts";
@@ -58,7 +58,7 @@ export class ReplicatedLog implements Proposer {
         afterTurn: (status) => this.#afterTurn(status),
         onRead: (state) => this.#reads.answered(state),
         onChanges: (entry) => {
-          if (!this.#proposals.committed(entry)) options.target.apply(decode(entry), entry.index);
+          if (!this.#proposals.committed(entry)) options.target.apply(decode(entry), entry.index, entry.data);
         },
         onApplied: (entry) => this.#changes.applied(entry),
         onSnapshot: ({ index, bytes }) => {
@@ -153,7 +153,7 @@ export class ReplicatedLog implements Proposer {
     };
   }
 
-  propose(changes: StoreChanges, onCommit: (index: number) => void): Promise<ProposalResult> {
+  propose(changes: StoreChanges, onCommit: OnCommit): Promise<ProposalResult> {
     return this.#proposals.propose(changes, onCommit);
   }
 

@@ -11,17 +11,33 @@ export type ProposalResult =
   /** It may or may not become durable; the process must learn which by reading the log again. */
   | { readonly kind: "ambiguous"; readonly reason: string };
 
+/** `bytes`: the changes as the log has encoded them. */
+export type OnCommit = (index: number, bytes?: Uint8Array) => void;
+
 export interface Proposer {
   /**
    * Makes one change set durable. At most 1.5 MiB encoded. Several proposals may be in flight; they commit in the order of the
    * calls, and `onCommit` runs synchronously in that order, before the promise settles. One that is dropped or ambiguous takes
    * with it every later one that was proposed before its promise settled: those were made over the state it would have led to.
    */
-  propose(changes: StoreChanges, onCommit: (index: number) => void): Promise<ProposalResult>;
+  propose(changes: StoreChanges, onCommit: OnCommit): Promise<ProposalResult>;
 }
 
 /** What a log hands back when it is opened: the newest snapshot, then every committed change set after it, in order. */
 export interface ReplayTarget {
   restore(snapshot: Uint8Array, index: number): void;
-  apply(changes: StoreChanges, index: number): void;
+  apply(changes: StoreChanges, index: number, bytes?: Uint8Array): void;
+}
+
+export interface LoggedEntry {
+  readonly changes: StoreChanges;
+  readonly index: number;
+  readonly bytes: Uint8Array | undefined;
+}
+
+/** Is told as soon as the store holds it, before those who watch. It must be quick and must not throw. */
+export interface EntryListener {
+  committed(entry: LoggedEntry): void;
+  /** The store has taken a snapshot, and not the entries that led to it. */
+  restored(): void;
 }

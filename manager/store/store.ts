@@ -14,7 +14,7 @@ import { type Origin, type StoreCommit, type StoreEvent, eventOf, wholeObject } 
 import { type LevelGate, OPEN_GATE } from "./level-gate.ts";
 import { logChanges } from "./log-changes.ts";
 import { notTaken } from "./not-taken.ts";
-import type { ProposalResult, Proposer, ReplayTarget } from "./proposer.ts";
+import type { EntryListener, LoggedEntry, ProposalResult, Proposer, ReplayTarget } from "./proposer.ts";
 import { type Saving, savedTables } from "./snapshot.ts";
 import { KIND_NAMES, type Kind, type Objects } from "./kinds.ts";
 import { Tables } from "./tables.ts";
@@ -65,6 +65,7 @@ export class Store implements ReplayTarget {
   readonly #waiting: (() => void)[] = [];
   readonly #listeners = new Set<(commit: StoreCommit) => void>();
   #proposer: Proposer | undefined;
+  #recorder: EntryListener | undefined;
 
   constructor(options: StoreOptions) {
     this.#now = options.now;
@@ -76,6 +77,11 @@ export class Store implements ReplayTarget {
   attach(proposer: Proposer | undefined, gate: LevelGate = OPEN_GATE): void {
     this.#proposer = proposer;
     this.#gate = gate;
+  }
+
+  /** From now on the entries of the log are handed to this one as well. */
+  recordTo(recorder: EntryListener | undefined): void {
+    this.#recorder = recorder;
   }
 
   /** What a manager must know to hold what is committed; 0: nothing new. */
@@ -164,11 +170,12 @@ export class Store implements ReplayTarget {
     }
     this.#version = index;
     this.#changedAtMs = newest.updatedAtMs;
+    this.#recorder?.restored();
     if (events.length > 0) this.#publish(events, { index, atMs: this.#now() });
   }
 
   /** Takes one committed entry of the log that did not come from this store. */
-  apply(changes: StoreChanges, index: number): void {
+  apply(changes: StoreChanges, index: number, bytes?: Uint8Array): void {
     this.#undoFrom(0);
     const events: StoreEvent[] = [];
     for (const { action, object } of changes.changes) {
@@ -179,7 +186,7 @@ export class Store implements ReplayTarget {
       const event = eventOf(whole.kind, { old, object: after });
       if (event !== undefined) events.push(event);
     }
-    this.#publish(this.#settle({ events, index, atMs: changes.atMs }), { index, atMs: changes.atMs }, changes);
+    this.#publish(this.#settle(events, { changes, index, bytes }), { index, atMs: changes.atMs }, changes);
   }
 
   #hasRoom(): boolean {
@@ -217,7 +224,7 @@ export class Store implements ReplayTarget {
     this.#flightBytes += flight.bytes;
     try {
       const changes = logChanges(events, { atMs: flight.atMs, needsLevel: this.#newest.needsLevel, ...origin });
-      const result = await proposer.propose(changes, (index) => this.#commit(flight, index));
+      const result = await proposer.propose(changes, (index, bytes) => this.#commit(flight, { changes, index, bytes }));
       this.#check(flight, result);
     } finally {
       this.#undo(flight);
@@ -249,29 +256,21 @@ export class Store implements ReplayTarget {
     );
   }
 
-  #commit(flight: Flight, index: number): void {
+  #commit(flight: Flight, entry: LoggedEntry): void {
     assert(flight.state === "flying", "no proposal is committed after an earlier one was dropped");
     assert(this.#flights[0] === flight, "proposals are committed in the order in which they were made");
     this.#flights.shift();
     this.#flightBytes -= flight.bytes;
     flight.state = "committed";
-    this.#publish(
-      this.#settle({ events: flight.events, index, atMs: flight.atMs }),
-      { index, atMs: flight.atMs },
-      flight.origin,
-    );
+    this.#publish(this.#settle(flight.events, entry), { index: entry.index, atMs: flight.atMs }, flight.origin);
   }
 
   /** Makes the changes true: the objects get the index as their version. Answers the events as they were against what was true before. */
-  #settle(entry: {
-    readonly events: readonly StoreEvent[];
-    readonly index: number;
-    readonly atMs: UnixMs;
-  }): readonly StoreEvent[] {
-    const { atMs, events, index } = entry;
+  #settle(events: readonly StoreEvent[], entry: LoggedEntry): readonly StoreEvent[] {
+    const { changes, index } = entry;
     assert(index > this.#version, "the log is applied in order, each entry once");
     this.#version = index;
-    if (events.length > 0) this.#changedAtMs = atMs;
+    if (events.length > 0) this.#changedAtMs = changes.atMs;
     const settled: StoreEvent[] = [];
     for (const event of events) {
       const { kind, object: written } = event;
@@ -284,6 +283,7 @@ export class Store implements ReplayTarget {
       const change = eventOf(kind, { old, object });
       if (change !== undefined) settled.push(change);
     }
+    this.#recorder?.committed(entry);
     return settled;
   }
 

@@ -4,6 +4,9 @@
 import { EMPTY_HARD_STATE, type RaftId } from "raft-ts";
 import { draftStore, foundGroup } from "../../manager/found.ts";
 import type { HostProbe } from "../../manager/dispatcher/host-watch.ts";
+import type { Source } from "../../manager/history/fetcher.ts";
+import { HistoryKeeper } from "../../manager/history/keeper.ts";
+import type { History } from "../../manager/history/types.ts";
 import { Leading } from "../../manager/leading.ts";
 import { RaftStorage } from "../../manager/replication/raft-storage.ts";
 import { ReplicatedLog } from "../../manager/replication/replicated-log.ts";
@@ -50,6 +53,8 @@ export interface Running extends Watched {
   readonly log: ReplicatedLog;
   readonly store: Store;
   readonly storage: RaftStorage;
+  readonly keeper: HistoryKeeper;
+  readonly history: History;
   /** What it does as the leader; undefined while it is not. */
   leading: Leading | undefined;
 }
@@ -142,7 +147,8 @@ export class Machine {
     const { checks, network, logger, snapshotEvery } = this.#world;
     const random = seededRandom(this.#random.int(0, 2 ** 31));
     const log = logger(this.name, process);
-    const storage = await this.#storage({ process, random, logger: log, signal });
+    const disk = this.#slowDisk(process, random);
+    const storage = await this.#storage({ disk, process, random, logger: log, signal });
     if (storage === undefined) {
       // It joined and has got nothing yet: it joins again, under a new id.
       this.wipe();
@@ -151,6 +157,15 @@ export class Machine {
     const { raftId } = storage.meta;
     this.raftId = raftId;
     const store = new Store({ now: () => process.clock.now() });
+    const keeper = await HistoryKeeper.open({
+      disk,
+      dir: DIR,
+      clock: process.clock,
+      random,
+      logger: log,
+      store,
+      storage,
+    });
     const watched = this.#watchedStore(store);
     const replicated = await ReplicatedLog.open(
       {
@@ -162,7 +177,8 @@ export class Machine {
         snapshot: watched.snapshot,
         snapshotEvery,
         trace: (event) => checks.traced(this.name, event),
-        transport: (receiver) => network.attach({ name: this.name, addr: this.addr, raftId, process, receiver }),
+        transport: (receiver) =>
+          network.attach({ name: this.name, addr: this.addr, raftId, process, receiver, keeper }),
       },
       signal,
     );
@@ -173,6 +189,8 @@ export class Machine {
       process,
       storage,
       store,
+      keeper,
+      history: keeper.history,
       log: replicated,
       leading: undefined,
       get appliedIndex(): number {
@@ -189,22 +207,18 @@ export class Machine {
     checks.started(running);
     this.#running = running;
     this.#trace(`runs as ${raftId}, applied ${replicated.appliedIndex}`);
+    const sources = (): readonly Source[] =>
+      replicated.members().flatMap((member) => (member.isSelf ? [] : [network.historyOf(member, this.addr)]));
     const group = new Group(signal);
     group.spawn((stop) => replicated.run(stop));
+    group.spawn((stop) => keeper.run(sources, stop));
     group.spawn((stop) => this.#lead(running, { random, logger: log, stop }));
     await group.join();
   }
 
-  /** Undefined: there is an empty log. */
-  async #storage(life: {
-    readonly process: SimProcess;
-    readonly random: Random;
-    readonly logger: Logger;
-    readonly signal: AbortSignal;
-  }): Promise<RaftStorage | undefined> {
-    const { process, random, logger, signal } = life;
-    const { scheduler, clusterId, segmentBytes, keptEntries, checks, fill } = this.#world;
-    const disk = new SlowDisk({
+  #slowDisk(process: SimProcess, random: Random): SlowDisk {
+    const { scheduler } = this.#world;
+    return new SlowDisk({
       disk: this.#disk,
       state: this.diskState,
       process,
@@ -215,6 +229,18 @@ export class Machine {
         scheduler.after(RESTART_MS, () => this.boot());
       },
     });
+  }
+
+  /** Undefined: there is an empty log. */
+  async #storage(life: {
+    readonly disk: SlowDisk;
+    readonly process: SimProcess;
+    readonly random: Random;
+    readonly logger: Logger;
+    readonly signal: AbortSignal;
+  }): Promise<RaftStorage | undefined> {
+    const { disk, process, random, logger, signal } = life;
+    const { clusterId, segmentBytes, keptEntries, checks, fill } = this.#world;
     const options = { disk, dir: DIR, random, logger, segmentBytes, keptEntries };
     const found = await RaftStorage.open(options, signal);
     const self = { nodeId: this.name, addr: this.addr };
@@ -249,9 +275,9 @@ export class Machine {
           checks.restored(name, { bytes, index });
           store.restore(bytes, index);
         },
-        apply: (changes, index) => {
+        apply: (changes, index, bytes) => {
           wrote(changes, index);
-          store.apply(changes, index);
+          store.apply(changes, index, bytes);
           onWrite(store);
         },
       },
@@ -261,9 +287,9 @@ export class Machine {
       },
       proposer: (log) => ({
         propose: (changes, onCommit) =>
-          log.propose(changes, (index) => {
+          log.propose(changes, (index, bytes) => {
             wrote(changes, index);
-            onCommit(index);
+            onCommit(index, bytes);
             onWrite(store);
           }),
       }),
@@ -275,7 +301,7 @@ export class Machine {
     running: Running,
     options: { readonly random: Random; readonly logger: Logger; readonly stop: AbortSignal },
   ): Promise<void> {
-    const { process, store, log } = running;
+    const { process, store, log, history } = running;
     const { random, logger, stop } = options;
     const { clock } = process;
     const changed = new Notice();
@@ -286,7 +312,18 @@ export class Machine {
         this.#trace(`leads in term ${term}`);
         const probe = (): Promise<void> => Promise.resolve();
         const probeHost = this.#world.probeHost(process);
-        const leading = new Leading({ term, store, log, clock, random, logger, strict: true, probe, probeHost });
+        const leading = new Leading({
+          term,
+          store,
+          log,
+          history,
+          clock,
+          random,
+          logger,
+          strict: true,
+          probe,
+          probeHost,
+        });
         running.leading = leading;
         const work = leading.run();
         work.catch((error: unknown) => this.#died(process, error));

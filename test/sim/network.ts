@@ -2,12 +2,15 @@
 // links are cut, in one direction or both; snapshots travel piece by piece and can be cut in the middle.
 
 import type { Message, RaftId } from "raft-ts";
+import type { Source } from "../../manager/history/fetcher.ts";
+import type { HistoryKeeper } from "../../manager/history/keeper.ts";
 import type { Member } from "../../manager/replication/membership.ts";
 import type { OutgoingSnapshot, Transport, TransportReceiver } from "../../manager/replication/transport.ts";
 import { messageFromWire, messageToWire } from "../../manager/replication/grpc/raft-wire.ts";
 import { THIS_PROGRAM } from "../../proto/model/levels.ts";
 import { aborted } from "../../proto/base/abort.ts";
 import { defined } from "../../proto/base/assert.ts";
+import type { IndexRange } from "../../proto/gen/history-segments.ts";
 import { RaftMessage } from "../../proto/gen/raft.ts";
 import type { Random } from "../../proto/base/random.ts";
 import { errorText, SwarmError } from "../../proto/base/errors.ts";
@@ -31,6 +34,7 @@ export interface Endpoint {
   readonly raftId: RaftId;
   readonly process: SimProcess;
   readonly receiver: TransportReceiver;
+  readonly keeper: HistoryKeeper;
   /** When each peer was last heard. */
   readonly heard: Map<RaftId, number>;
 }
@@ -97,6 +101,21 @@ export class Network {
       },
       programOf: () => THIS_PROGRAM,
     };
+  }
+
+  /** The history of a member, as the manager at an address gets it: block by block, until either is cut off or the member dies. */
+  historyOf(member: Member, addr: string): Source {
+    const from = defined(this.#endpoints.get(addr), "the end of who asks");
+    return async function* (this: Network, range: IndexRange) {
+      const to = this.#endpoints.get(member.addr);
+      const lost = new SwarmError("Unavailable", `no connection to ${member.addr}`);
+      if (to?.process.isAlive !== true || !this.#isJoined(from, member)) throw lost;
+      for await (const block of untilDeath(to.keeper.serve(range), to.process)) {
+        await this.#wait(from.process, this.#options.state.delayMs);
+        if (!this.#isJoined(from, member)) throw lost;
+        yield block;
+      }
+    }.bind(this);
   }
 
   #send(
@@ -214,10 +233,7 @@ export class Network {
 }
 
 /** What a process sends until it dies: then its connections end, though what it waited for never comes. */
-async function* untilDeath(
-  chunks: AsyncIterable<Uint8Array>,
-  process: SimProcess,
-): AsyncGenerator<Uint8Array, void, undefined> {
+async function* untilDeath<T>(chunks: AsyncIterable<T>, process: SimProcess): AsyncGenerator<T, void, undefined> {
   const death = aborted(process.death).then(() => undefined);
   const iterator = chunks[Symbol.asyncIterator]();
   for (;;) {

@@ -1,0 +1,57 @@
+// States and entries as the compressed blocks of a segment, and back. Pure. A block is small enough to be made or read in one turn
+// of the event loop.
+
+import { constants, zstdCompressSync, zstdDecompressSync } from "node:zlib";
+import { StoreChange_Action, StoreChanges } from "../../proto/gen/control.ts";
+import {
+  type SegmentBlock,
+  SegmentEntries,
+  type SegmentEntry,
+  type SegmentSpan,
+} from "../../proto/gen/history-segments.ts";
+import { type KindAndObject, messageOf, wholeObject } from "../store/events.ts";
+
+/** Before compression; a block ends with the object or entry that takes it beyond this. */
+export const BLOCK_BYTES = 131_072;
+/** Well above a block that ends with the largest transaction. */
+export const BLOCK_BYTES_MAX = 4_194_304;
+
+/** The beginning of a segment. The empty block of entries at its end shows that the state is whole. */
+export function* stateBlocks(state: readonly KindAndObject[], span: SegmentSpan): Generator<SegmentBlock, void> {
+  const empty = StoreChanges.create();
+  let pieces: Uint8Array[] = [];
+  let sizeBytes = 0;
+  for (const [position, { kind, object }] of state.entries()) {
+    const changes = [{ action: StoreChange_Action.CREATE, object: messageOf(kind, object) }];
+    const piece = StoreChanges.encode({ ...empty, changes }).finish();
+    pieces.push(piece);
+    sizeBytes += piece.length;
+    if (sizeBytes < BLOCK_BYTES && position < state.length - 1) continue;
+    yield { span: undefined, packed: pack(Buffer.concat(pieces)) };
+    pieces = [];
+    sizeBytes = 0;
+  }
+  yield entriesBlock([], span);
+}
+
+export function entriesBlock(entries: readonly SegmentEntry[], span: SegmentSpan): SegmentBlock {
+  return { span, packed: pack(SegmentEntries.encode({ entries }).finish()) };
+}
+
+export function objectsOf(block: SegmentBlock): readonly KindAndObject[] {
+  return StoreChanges.decode(unpack(block)).changes.flatMap(({ object }) =>
+    object === undefined ? [] : [wholeObject(object)],
+  );
+}
+
+export function entriesOf(block: SegmentBlock): readonly SegmentEntry[] {
+  return SegmentEntries.decode(unpack(block)).entries;
+}
+
+function pack(bytes: Uint8Array): Uint8Array {
+  return zstdCompressSync(bytes, { params: { [constants.ZSTD_c_compressionLevel]: 1 } });
+}
+
+function unpack({ packed }: SegmentBlock): Uint8Array {
+  return zstdDecompressSync(packed, { maxOutputLength: BLOCK_BYTES_MAX });
+}

@@ -1,0 +1,32 @@
+// The call by which managers get segments from each other, at both its ends.
+
+import { HistorySegmentsService } from "../../proto/gen/history-segments.ts";
+import type { Handlers } from "../../proto/rpc/methods.ts";
+import { checkOperator } from "../admission.ts";
+import type { GroupLog } from "../group-log.ts";
+import type { Peers } from "../peers.ts";
+import type { Store } from "../store/store.ts";
+import type { Source } from "./fetcher.ts";
+import type { HistoryKeeper } from "./keeper.ts";
+
+export function segmentHandlers(keeper: HistoryKeeper, store: Store): Handlers<HistorySegmentsService> {
+  return {
+    async *fetch(range, context) {
+      checkOperator(store.view(), context);
+      yield* keeper.serve(range);
+    },
+  };
+}
+
+/** The leader first: it is known to be there, and to have the newest entries. */
+export function segmentSources(log: GroupLog, peers: Peers): readonly Source[] {
+  return log
+    .members()
+    .filter(({ isSelf }) => !isSelf)
+    .sort((a, b) => Number(b.isLeader) - Number(a.isLeader))
+    .map(
+      ({ addr }) =>
+        (range, signal) =>
+          peers.to(addr).client(HistorySegmentsService).fetch(range, { signal }),
+    );
+}

@@ -1,0 +1,110 @@
+// Gets from the other managers the segments that this one lacks, the newest first. Blocks travel unsealed inside TLS, since each
+// manager has keys of its own. A manager that is away, or of a release without history, is asked again later.
+
+import { withDeadline } from "../../proto/base/abort.ts";
+import { Backoff } from "../../proto/base/backoff.ts";
+import type { Clock } from "../../proto/base/clock.ts";
+import { SwarmError } from "../../proto/base/errors.ts";
+import type { Logger } from "../../proto/base/log.ts";
+import { Notice } from "../../proto/base/notice.ts";
+import type { Random } from "../../proto/base/random.ts";
+import type { IndexRange, SegmentBlock } from "../../proto/gen/history-segments.ts";
+import type { Store } from "../store/store.ts";
+import { failureText } from "./failure.ts";
+import type { Segments } from "./segments.ts";
+import type { Writer } from "./writer.ts";
+
+const AGAIN_FIRST_MS = 1_000;
+/** Also how often segments expire in a cluster where nothing changes. */
+const AGAIN_MAX_MS = 3_600_000;
+const SEGMENT_TIMEOUT_MS = 60_000;
+const SEGMENT_BYTES_MAX = 128 * 1_048_576;
+
+/** Another manager's HistorySegments.Fetch. */
+export type Source = (range: IndexRange, signal: AbortSignal) => AsyncIterable<SegmentBlock>;
+
+export interface FetcherOptions {
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+  readonly store: Store;
+  readonly segments: Segments;
+  readonly writer: Writer;
+  readonly onProgress: () => void;
+}
+
+export class Fetcher {
+  readonly #options: FetcherOptions;
+  readonly #due = new Notice();
+  readonly #backoff: Backoff;
+  #sources: (() => readonly Source[]) | undefined;
+  /** Since the last loss. */
+  #rounds = 0;
+
+  constructor(options: FetcherOptions) {
+    this.#options = options;
+    this.#backoff = new Backoff({ firstMs: AGAIN_FIRST_MS, maxMs: AGAIN_MAX_MS, random: options.random });
+  }
+
+  /** A gap may be filled in a moment. The first round often comes before this manager has caught up. */
+  get isFetching(): boolean {
+    return this.#rounds < 2 && (this.#sources?.().length ?? 0) > 0;
+  }
+
+  /** Something is missing that was not before. */
+  want(): void {
+    this.#rounds = 0;
+    this.#backoff.reset();
+    this.#due.raise();
+  }
+
+  async run(sources: () => readonly Source[], signal: AbortSignal): Promise<void> {
+    const { clock, logger, onProgress, writer } = this.#options;
+    this.#sources = sources;
+    for (;;) {
+      const cancel = clock.after(this.#backoff.nextMs(), () => this.#due.raise());
+      await this.#due.wait(signal).finally(cancel);
+      await writer.flush();
+      for (const source of sources()) {
+        try {
+          await this.#fetchAll(source, signal);
+        } catch (error) {
+          logger.debug("history cannot be fetched from a manager now", { error: failureText(error) });
+          signal.throwIfAborted();
+        }
+      }
+      this.#rounds += 1;
+      onProgress();
+    }
+  }
+
+  async #fetchAll(source: Source, parent: AbortSignal): Promise<void> {
+    const { clock, onProgress, segments, store, writer } = this.#options;
+    const deadline = { clock, parent, ms: SEGMENT_TIMEOUT_MS, what: "fetching a segment" };
+    for (let below = Infinity; ;) {
+      const wanted = segments.wanted().findLast(({ after }) => after < below);
+      if (wanted === undefined) return;
+      const range = { after: wanted.after, upTo: Math.min(wanted.upTo, below) };
+      const blocks = await withDeadline(deadline, (signal) => gather(source(range, signal)));
+      // Never what this manager's log lacks: --force-new-cluster would give those indexes to other entries.
+      const end = blocks.findLastIndex(({ span }) => span !== undefined && span.lastIndex <= store.version);
+      const span = blocks[end]?.span;
+      below = Math.min(range.upTo - 1, blocks.at(-1)?.span?.baseIndex ?? range.after);
+      if (span === undefined || span.lastIndex <= range.after) continue;
+      await writer.adopt(span, blocks.slice(0, end + 1));
+      onProgress();
+    }
+  }
+}
+
+async function gather(stream: AsyncIterable<SegmentBlock>): Promise<readonly SegmentBlock[]> {
+  const blocks: SegmentBlock[] = [];
+  let sizeBytes = 0;
+  for await (const block of stream) {
+    blocks.push(block);
+    sizeBytes += block.packed.length;
+    if (sizeBytes > SEGMENT_BYTES_MAX)
+      throw new SwarmError("ResourceExhausted", `a segment has more than ${SEGMENT_BYTES_MAX} bytes`);
+  }
+  return blocks;
+}

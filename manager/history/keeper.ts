@@ -1,0 +1,102 @@
+// A manager's history with its parts joined: the recorder at the store, the writer at the disk, the fetcher at the other managers,
+// and the reader for who asks. Nothing that goes wrong with its files stops the manager.
+
+import type { Clock } from "../../proto/base/clock.ts";
+import { Group } from "../../proto/base/group.ts";
+import type { IndexRange, SegmentBlock } from "../../proto/gen/history-segments.ts";
+import { type LoggedEntries, loggedChanges } from "../replication/logged-changes.ts";
+import type { Store } from "../store/store.ts";
+import { Fetcher, type Source } from "./fetcher.ts";
+import { type Folder, type FoundFile, loadFiles } from "./folder.ts";
+import { Reader } from "./reader.ts";
+import { Recorder } from "./recorder.ts";
+import { Segment } from "./segment.ts";
+import { Segments } from "./segments.ts";
+import type { History } from "./types.ts";
+import { Writer } from "./writer.ts";
+
+/** Files of another format get another folder. */
+const FOLDER = "history/v1";
+
+export interface KeeperOptions extends Omit<Folder, "raftId"> {
+  /** Of the manager's state. */
+  readonly dir: string;
+  readonly clock: Clock;
+  readonly store: Store;
+  readonly storage: LoggedEntries;
+  /** Absent: 512 MiB. */
+  readonly keepBytes?: number;
+}
+
+export class HistoryKeeper {
+  readonly #segments: Segments;
+  readonly #recorder: Recorder;
+  readonly #writer: Writer;
+  readonly #fetcher: Fetcher;
+  readonly #reader: Reader;
+
+  private constructor(options: KeeperOptions & Folder, files: readonly FoundFile[]) {
+    const segments = new Segments(options.keepBytes);
+    const onLoss = (): void => {
+      this.#recorder.recover();
+      this.#fetcher.want();
+    };
+    const parts = { ...options, segments, onLoss };
+    for (const found of files) segments.add(new Segment(parts, found));
+    this.#segments = segments;
+    this.#writer = new Writer({ ...parts, isCurrent: (segment) => segment === this.#recorder.current });
+    this.#fetcher = new Fetcher({ ...parts, writer: this.#writer, onProgress: () => this.#reader.wake() });
+    this.#reader = new Reader({ ...parts, isFetching: () => this.#fetcher.isFetching });
+    this.#recorder = new Recorder({
+      ...parts,
+      logged: (range) => loggedChanges(options.storage, range),
+      onRecord: (sizeBytes) => {
+        this.#writer.recorded(sizeBytes);
+        this.#reader.wake();
+      },
+    });
+    this.#recorder.restored();
+    options.store.recordTo(this.#recorder);
+  }
+
+  /** Open it before the log fills the store: what a crash kept from the files is recorded as the log is replayed. */
+  static async open(options: KeeperOptions): Promise<HistoryKeeper> {
+    const { dir, storage } = options;
+    const inFolder = { ...options, dir: `${dir}/${FOLDER}`, raftId: storage.meta.raftId };
+    return new HistoryKeeper(inFolder, await loadFiles(inFolder, storage.lastIndex()));
+  }
+
+  get history(): History {
+    return this.#reader;
+  }
+
+  /** Writes, and fetches from the other managers, until the signal aborts. */
+  async run(sources: () => readonly Source[], signal: AbortSignal): Promise<void> {
+    const group = new Group(signal);
+    group.spawn((stop) => this.#writer.run(stop));
+    group.spawn((stop) => this.#fetcher.run(sources, stop));
+    await group.join();
+  }
+
+  /** Answers another manager's HistorySegments.Fetch. */
+  async *serve(range: IndexRange): AsyncGenerator<SegmentBlock, void> {
+    const segment = this.#segments.within(range);
+    if (segment === undefined) return;
+    await this.flush();
+    for await (const block of segment.blocks()) {
+      yield block;
+      if ((block.span?.lastIndex ?? 0) >= range.upTo) return;
+    }
+  }
+
+  /** Writes what waits, where the disk takes it. */
+  flush(): Promise<void> {
+    return this.#writer.flush();
+  }
+
+  /** Stop `run` and the log first. */
+  close(): Promise<void> {
+    this.#reader.close();
+    return this.flush();
+  }
+}

@@ -1,0 +1,39 @@
+// What history keeps of states and entries: everything but the fields that their kinds call secret.
+
+import type { StoreChanges } from "../../proto/gen/control.ts";
+import type { SegmentEntry } from "../../proto/gen/history-segments.ts";
+import { encodeStored } from "../../proto/model/stored-changes.ts";
+import type { Caller } from "../../proto/rpc/caller.ts";
+import { shownTo } from "../control/shown.ts";
+import { type KindAndObject, messageOf, wholeObject } from "../store/events.ts";
+import { KINDS, KIND_NAMES, type Kind } from "../store/kinds.ts";
+import type { LoggedEntry } from "../store/proposer.ts";
+import type { ReadTx } from "../store/tx.ts";
+
+const ANYBODY: Caller = { kind: "anonymous", addr: "" };
+
+export const WITH_SECRETS: ReadonlySet<Kind> = new Set(
+  KIND_NAMES.filter((kind) => Object.keys(KINDS[kind].secrets).length > 0),
+);
+
+/** Fixed at the call, for the objects are frozen. */
+export function keptState(view: ReadTx): readonly KindAndObject[] {
+  return KIND_NAMES.flatMap((kind) =>
+    view[`${kind}s`].all().map((object) => ({ kind, object: shownTo(ANYBODY, kind, object) }) as KindAndObject),
+  );
+}
+
+export function keptEntry({ bytes, changes, index }: LoggedEntry): SegmentEntry {
+  const hasSecrets = changes.changes.some(({ object }) => object !== undefined && WITH_SECRETS.has(object.$case));
+  const kept = hasSecrets ? encodeStored(withoutSecrets(changes)) : (bytes ?? encodeStored(changes));
+  return { index, atMs: changes.atMs, changes: kept };
+}
+
+function withoutSecrets(entry: StoreChanges): StoreChanges {
+  const changes = entry.changes.map((change) => {
+    if (change.object === undefined) return change;
+    const { kind, object } = wholeObject(change.object);
+    return { ...change, object: messageOf(kind, shownTo(ANYBODY, kind, object)) };
+  });
+  return { ...entry, changes };
+}

@@ -1,0 +1,161 @@
+// Answers what is asked of the history, from the segments. Each reader holds a state of its own, so their number is bounded.
+
+import type { UnixMs } from "../../proto/base/clock.ts";
+import { SwarmError } from "../../proto/base/errors.ts";
+import { Notice } from "../../proto/base/notice.ts";
+import { Slots } from "../../proto/base/slots.ts";
+import { Cursor, type CursorOptions } from "./cursor.ts";
+import type { Segment } from "./segment.ts";
+import type { CommitRange, History, PastCommit, PastView, Reach } from "./types.ts";
+
+const READERS_MAX = 128;
+/** Of them, those that began in the past and have not reached the present. */
+const PAST_READERS_MAX = 16;
+const LOADING_MAX = 2;
+/** A reader waits so long at a gap that is being fetched. */
+const GAP_WAIT_MS = 5_000;
+/** The wall clock may be set meanwhile. */
+const LOOK_AGAIN_MS = 60_000;
+
+export interface ReaderOptions extends CursorOptions {
+  readonly isFetching: () => boolean;
+}
+
+export class Reader implements History {
+  readonly #options: ReaderOptions;
+  readonly #loading = new Slots(LOADING_MAX);
+  readonly #readers = new Set<Notice>();
+  readonly #inPast = new Set<Notice>();
+  #isClosed = false;
+
+  constructor(options: ReaderOptions) {
+    this.#options = options;
+  }
+
+  /** There may be more to read. */
+  wake(): void {
+    for (const reader of this.#readers) reader.raise();
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.wake();
+  }
+
+  reach(): Reach {
+    const { clock, segments } = this.#options;
+    const gaps = segments.gaps().map(({ fromMs, toMs }) => ({ fromMs, toMs }));
+    return { fromMs: segments.all[0]?.span.fromMs ?? clock.now(), gaps, diskBytes: segments.diskBytes };
+  }
+
+  async stateAt(atMs: UnixMs, signal: AbortSignal): Promise<PastView> {
+    const reader = this.#admit({ isPast: false });
+    try {
+      return await this.#loading.run(() => this.#stateAt(atMs, signal), signal);
+    } finally {
+      this.#readers.delete(reader);
+    }
+  }
+
+  commits({ from, until }: CommitRange, signal: AbortSignal): AsyncIterable<PastCommit> {
+    // "now" is the moment of the call, however late the first commit is asked for.
+    return this.#commits({ from: from === "now" ? { afterIndex: this.#options.store.version } : from, until }, signal);
+  }
+
+  async #stateAt(atMs: UnixMs, signal: AbortSignal): Promise<PastView> {
+    const { segments, store } = this.#options;
+    const cursor = new Cursor(this.#options, signal);
+    if (!(await cursor.toSegment(() => segments.before(atMs)))) throw this.#unknown(atMs);
+    const lastIndex = Math.max(store.version, ...segments.all.map(({ span }) => span.lastIndex));
+    for await (const entry of cursor.entries(lastIndex)) {
+      if (entry.atMs > atMs) return cursor.view();
+      await cursor.apply(entry);
+    }
+    const gap = segments.gaps().find(({ after }) => after === cursor.index);
+    if (cursor.index >= lastIndex || gap?.fromMs === atMs) return cursor.view();
+    throw this.#unknown(atMs);
+  }
+
+  async *#commits(
+    range: CommitRange & { readonly from: object },
+    signal: AbortSignal,
+  ): AsyncGenerator<PastCommit, void> {
+    const { clock, segments, store } = this.#options;
+    const { afterIndex, sinceMs } = { afterIndex: -1, sinceMs: -Infinity, ...range.from };
+    const untilMs = typeof range.until === "number" ? range.until : Infinity;
+    const endIndex = range.until === "now" ? store.version : Infinity;
+    const first = (): Segment | undefined =>
+      segments.before(sinceMs - 1) ??
+      segments.all.findLast(({ span }) => span.baseIndex <= afterIndex) ??
+      segments.all[0];
+    const isPast = afterIndex < store.version;
+    const cursor = new Cursor(this.#options, signal);
+    const reader = this.#admit({ isPast });
+    try {
+      if (!isPast || !(await this.#loading.run(() => cursor.toSegment(first), signal))) await cursor.toPresent();
+      for (let hasBegun = false; ;) {
+        const isLast = range.until === "now" || clock.now() >= untilMs;
+        const lastIndex = Math.min(endIndex, store.version);
+        for await (const entry of cursor.entries(lastIndex)) {
+          if (entry.atMs > untilMs) return;
+          const commit = await cursor.apply(entry);
+          hasBegun ||= entry.index > afterIndex && entry.atMs >= sinceMs;
+          if (hasBegun) yield { ...commit, view: cursor.view() };
+        }
+        if (cursor.index < lastIndex) await this.#crossGap(cursor, reader, signal);
+        else if (isLast) return;
+        else {
+          this.#inPast.delete(reader);
+          if (cursor.index >= store.version) await this.#wait(reader, untilMs - clock.now(), signal);
+        }
+      }
+    } finally {
+      this.#readers.delete(reader);
+      this.#inPast.delete(reader);
+    }
+  }
+
+  async #crossGap(cursor: Cursor, reader: Notice, signal: AbortSignal): Promise<void> {
+    const { clock, isFetching, segments } = this.#options;
+    const after = cursor.index;
+    const endMs = clock.monotonicMs() + GAP_WAIT_MS;
+    while (segments.within({ after, upTo: after + 1 }) === undefined) {
+      if (!isFetching() || clock.monotonicMs() >= endMs) {
+        if (!(await cursor.toSegment(() => segments.all.find(({ span }) => span.baseIndex > after))))
+          await cursor.toPresent();
+        return;
+      }
+      await this.#wait(reader, Math.ceil(endMs - clock.monotonicMs()), signal);
+    }
+  }
+
+  async #wait(reader: Notice, ms: number, signal: AbortSignal): Promise<void> {
+    if (this.#isClosed) throw new SwarmError("Unavailable", "the manager is stopping");
+    const cancel =
+      ms === Infinity ? undefined : this.#options.clock.after(Math.min(ms, LOOK_AGAIN_MS), () => reader.raise());
+    await reader.wait(signal).finally(cancel);
+  }
+
+  #admit({ isPast }: { readonly isPast: boolean }): Notice {
+    if (this.#readers.size >= READERS_MAX || (isPast && this.#inPast.size >= PAST_READERS_MAX))
+      throw new SwarmError(
+        "ResourceExhausted",
+        "too many clients read this manager's events and history at once; try again later, or ask another manager",
+      );
+    const reader = new Notice();
+    this.#readers.add(reader);
+    if (isPast) this.#inPast.add(reader);
+    return reader;
+  }
+
+  #unknown(atMs: UnixMs): SwarmError {
+    const { fromMs, gaps } = this.reach();
+    const gap = gaps.findLast((each) => each.fromMs <= atMs);
+    const stamp = (ms: UnixMs): string => new Date(ms).toISOString();
+    const but = gap === undefined ? "" : `, but has nothing between ${stamp(gap.fromMs)} and ${stamp(gap.toMs)}`;
+    return new SwarmError(
+      "FailedPrecondition",
+      `this manager's history reaches back to ${stamp(fromMs)}${but}; ask for a later time`,
+    );
+  }
+}

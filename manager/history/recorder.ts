@@ -1,0 +1,106 @@
+// Puts what the store commits into segments, and says where one ends and the next begins. It is called on the path of every commit,
+// and so only notes things in memory; writing them is writer.ts's.
+
+import { type IndexRange, SegmentSpan } from "../../proto/gen/history-segments.ts";
+import type { KindAndObject } from "../store/events.ts";
+import { KIND_NAMES } from "../store/kinds.ts";
+import type { EntryListener, LoggedEntry } from "../store/proposer.ts";
+import type { Store } from "../store/store.ts";
+import { keptEntry, keptState } from "./kept.ts";
+import { Segment, type SegmentOptions } from "./segment.ts";
+import type { Segments } from "./segments.ts";
+
+const SEGMENT_MS = 3_600_000;
+/** A segment also ends when its entries weigh more than this and than the state, which bounds both reading and rewriting. */
+const WEIGHT_MIN = 8_000;
+
+export interface RecorderOptions extends SegmentOptions {
+  readonly store: Store;
+  readonly segments: Segments;
+  /** The changes in a committed range of the log; undefined where it no longer has them all. */
+  readonly logged: (range: IndexRange) => readonly LoggedEntry[] | undefined;
+  /** So many bytes of entries more wait. */
+  readonly onRecord: (sizeBytes: number) => void;
+}
+
+export class Recorder implements EntryListener {
+  readonly #options: RecorderOptions;
+  /** Invariant: it reaches at least to the store's version; further while the log is replayed. */
+  #current: Segment | undefined;
+
+  constructor(options: RecorderOptions) {
+    this.#options = options;
+    this.#current = options.segments.all.toSorted((a, b) => a.span.lastIndex - b.span.lastIndex).at(-1);
+  }
+
+  get current(): Segment | undefined {
+    return this.#current;
+  }
+
+  committed(logged: LoggedEntry): void {
+    const { atMs } = logged.changes;
+    const current = this.#current ?? this.#begin([], { index: 0, atMs, isRestored: false });
+    if (logged.index <= current.span.lastIndex) {
+      this.#options.onRecord(0);
+      return;
+    }
+    this.#add(current, logged);
+    const { fromMs, weight } = current.span;
+    const view = this.#options.store.view();
+    const isFull = weight > WEIGHT_MIN && weight > KIND_NAMES.reduce((sum, kind) => sum + view[`${kind}s`].count(), 0);
+    if (isFull || Math.abs(atMs - fromMs) >= SEGMENT_MS)
+      this.#begin(keptState(view), { index: logged.index, atMs, isRestored: false });
+  }
+
+  restored(): void {
+    const { logged, onLoss, onRecord, store } = this.#options;
+    const current = this.#current;
+    const range = { after: current?.span.lastIndex ?? 0, upTo: store.version };
+    if (range.after >= range.upTo) return;
+    const missed = current === undefined ? undefined : logged(range);
+    if (current === undefined || missed === undefined) {
+      this.#beginAnew();
+      onLoss();
+      return;
+    }
+    for (const entry of missed) this.#add(current, entry);
+    current.extend(range.upTo);
+    onRecord(0);
+  }
+
+  /** After a loss: goes on in a new segment where the current one takes no more. */
+  recover(): void {
+    if (this.#current !== undefined && this.#current.condition !== "whole") this.#beginAnew();
+  }
+
+  #add(segment: Segment, logged: LoggedEntry): void {
+    const entry = keptEntry(logged);
+    segment.add(entry, logged.changes);
+    this.#options.onRecord(entry.changes.length);
+  }
+
+  #beginAnew(): void {
+    const { store } = this.#options;
+    this.#begin(keptState(store.view()), { index: store.version, atMs: store.changedAtMs, isRestored: true });
+  }
+
+  #begin(
+    state: readonly KindAndObject[],
+    at: { readonly index: number; readonly atMs: number; readonly isRestored: boolean },
+  ): Segment {
+    const { atMs, index, isRestored } = at;
+    const baseLeaderId = this.#options.segments.leaderAt(index);
+    const span = SegmentSpan.create({
+      baseIndex: index,
+      lastIndex: index,
+      fromMs: atMs,
+      toMs: atMs,
+      isRestored,
+      baseLeaderId,
+    });
+    this.#current = new Segment(this.#options, { state, span });
+    this.#options.segments.add(this.#current);
+    this.#options.onRecord(0);
+    return this.#current;
+  }
+}

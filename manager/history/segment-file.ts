@@ -1,0 +1,141 @@
+// The file of one segment: sealed blocks, each of which is bound to its place. Each has a key derived for it alone, so that a torn
+// one can be written over; the length stands at both ends, so that the last one is found without reading the others.
+//
+//   length of it all (u32, big-endian)   salt (16)   sealed SegmentBlock   the length again
+
+import type { Disk, DiskFile, OpenMode } from "../../proto/base/disk.ts";
+import type { Random } from "../../proto/base/random.ts";
+import { SegmentBlock, type SegmentSpan } from "../../proto/gen/history-segments.ts";
+import { SALT_BYTES, type SealKey, fileKey, seal, unseal } from "../replication/seal.ts";
+import { BLOCK_BYTES_MAX } from "./blocks.ts";
+
+const LENGTH_BYTES = 4;
+const HEAD_BYTES = LENGTH_BYTES + SALT_BYTES;
+
+export interface SegmentFileOptions {
+  readonly disk: Disk;
+  readonly random: Random;
+  readonly path: string;
+  readonly key: SealKey;
+  /** Of the log whose entries these are. The files of another log do not open: its indexes mean other entries. */
+  readonly raftId: number;
+}
+
+export class SegmentFile {
+  readonly #options: SegmentFileOptions;
+  readonly #header: Uint8Array;
+  /** Up to the end of the last durable block. */
+  #sizeBytes = 0;
+
+  constructor(options: SegmentFileOptions) {
+    this.#options = options;
+    this.#header = Buffer.from(`history of ${options.raftId}`);
+  }
+
+  get sizeBytes(): number {
+    return this.#sizeBytes;
+  }
+
+  get path(): string {
+    return this.#options.path;
+  }
+
+  /** What a file that is there holds, without a torn end. Undefined: not even a whole state. */
+  async load(): Promise<SegmentSpan | undefined> {
+    const file = await this.#options.disk.open(this.path, "read");
+    try {
+      const size = await file.size();
+      const last = await this.#read(file, size - (await lengthAt(file, size - LENGTH_BYTES)));
+      let span: SegmentSpan | undefined;
+      for (
+        let found = last ?? (await this.#read(file, 0));
+        found !== undefined;
+        found = await this.#read(file, found.end)
+      ) {
+        span = found.block.span;
+        this.#sizeBytes = found.end;
+      }
+      return span;
+    } finally {
+      await file.close();
+    }
+  }
+
+  /** The file is there with all of them, or not at all. */
+  async create(blocks: Iterable<SegmentBlock>): Promise<void> {
+    const { disk, path } = this.#options;
+    const draft = `${path}.tmp`;
+    try {
+      await this.#write({ path: draft, mode: "create" }, blocks);
+      await disk.rename({ from: draft, to: path });
+    } catch (error) {
+      await disk.remove(draft);
+      throw error;
+    }
+  }
+
+  /** Durable when it settles. After a failure the next one goes to the same place. */
+  append(block: SegmentBlock): Promise<void> {
+    return this.#write({ path: this.path, mode: "write" }, [block]);
+  }
+
+  /** Throws at a damaged block. */
+  async *blocks(): AsyncGenerator<SegmentBlock, void> {
+    const file = await this.#options.disk.open(this.path, "read");
+    try {
+      for (let offset = 0; offset < this.#sizeBytes;) {
+        const found = await this.#read(file, offset);
+        if (found === undefined) throw new Error(`the block at byte ${offset} is damaged`);
+        offset = found.end;
+        yield found.block;
+      }
+    } finally {
+      await file.close();
+    }
+  }
+
+  async #write(to: { readonly path: string; readonly mode: OpenMode }, blocks: Iterable<SegmentBlock>): Promise<void> {
+    const { disk, key, random } = this.#options;
+    const file = await disk.open(to.path, to.mode);
+    let offset = this.#sizeBytes;
+    try {
+      for (const block of blocks) {
+        const salt = random.bytes(SALT_BYTES);
+        const bytes = SegmentBlock.encode(block).finish();
+        const sealed = seal(fileKey(key, salt), { bytes, header: this.#header, sequence: offset });
+        const length = Buffer.alloc(LENGTH_BYTES);
+        length.writeUInt32BE(HEAD_BYTES + sealed.length + LENGTH_BYTES);
+        const framed = Buffer.concat([length, salt, sealed, length]);
+        await file.write(framed, offset);
+        offset += framed.length;
+      }
+      await file.sync();
+    } finally {
+      await file.close();
+    }
+    this.#sizeBytes = offset;
+  }
+
+  async #read(
+    file: DiskFile,
+    offset: number,
+  ): Promise<{ readonly block: SegmentBlock; readonly end: number } | undefined> {
+    const length = await lengthAt(file, offset);
+    if (length < HEAD_BYTES || length > BLOCK_BYTES_MAX) return undefined;
+    const framed = await file.read({ offset, length });
+    const key = fileKey(this.#options.key, framed.subarray(LENGTH_BYTES, HEAD_BYTES));
+    const plain = unseal(key, {
+      bytes: framed.subarray(HEAD_BYTES, -LENGTH_BYTES),
+      header: this.#header,
+      sequence: offset,
+    });
+    return plain === undefined ? undefined : { block: SegmentBlock.decode(plain), end: offset + length };
+  }
+}
+
+/** 0 outside the file. */
+async function lengthAt(file: DiskFile, offset: number): Promise<number> {
+  if (offset < 0) return 0;
+  const bytes = await file.read({ offset, length: LENGTH_BYTES });
+  return bytes.length < LENGTH_BYTES ? 0 : Buffer.from(bytes).readUInt32BE();
+}

@@ -1,0 +1,102 @@
+// The segments that a manager has: which of them answers for an index or a moment, what is missing between them, and which go.
+// They are ordered by the log's indexes, never by time, and may overlap, for each manager cuts its own.
+
+import type { UnixMs } from "../../proto/base/clock.ts";
+import type { IndexRange } from "../../proto/gen/history-segments.ts";
+import type { Segment } from "./segment.ts";
+import type { Gap } from "./types.ts";
+
+const KEEP_MS = 7 * 24 * 3_600_000;
+const KEEP_BYTES = 512 * 1_048_576;
+
+export class Segments {
+  readonly #keepBytes: number;
+  /** By their first index; lost ones until their files are removed. */
+  #list: readonly Segment[] = [];
+  #hasExpired = false;
+
+  constructor(keepBytes: number = KEEP_BYTES) {
+    this.#keepBytes = keepBytes;
+  }
+
+  get all(): readonly Segment[] {
+    return this.#list.filter(({ condition }) => condition !== "lost");
+  }
+
+  get diskBytes(): number {
+    return this.#list.reduce((sum, { diskBytes }) => sum + diskBytes, 0);
+  }
+
+  add(segment: Segment): void {
+    this.#list = [...this.#list, segment].sort((a, b) => a.span.baseIndex - b.span.baseIndex);
+  }
+
+  /** The newest with entries in the range. */
+  within({ after, upTo }: IndexRange): Segment | undefined {
+    return this.#list.findLast(
+      ({ condition, span }) => condition !== "lost" && Math.max(span.baseIndex, after) < Math.min(span.lastIndex, upTo),
+    );
+  }
+
+  /** The one that begins closest before the moment: a clock that was wrong for a while spoils no other time. */
+  before(atMs: UnixMs): Segment | undefined {
+    let best: Segment | undefined;
+    let reached = -1;
+    for (const segment of this.all) {
+      const { baseIndex, fromMs, isRestored, lastIndex } = segment.span;
+      const isKnownBetter = isRestored && baseIndex <= reached;
+      if (!isKnownBetter && fromMs <= atMs && fromMs >= (best?.span.fromMs ?? 0)) best = segment;
+      reached = Math.max(reached, lastIndex);
+    }
+    return best;
+  }
+
+  /** Who led at an index where a segment begins, as far as those before it tell. */
+  leaderAt(index: number): string {
+    const span = this.within({ after: index - 1, upTo: index })?.span;
+    if (span === undefined || span.electedIndex > index) return "";
+    return [span.electedId, span.baseLeaderId].find((id) => id !== "") ?? this.leaderAt(span.baseIndex);
+  }
+
+  gaps(): readonly (Gap & IndexRange)[] {
+    const gaps: (Gap & IndexRange)[] = [];
+    let reached: Segment["span"] | undefined;
+    for (const { span } of this.all) {
+      if (reached !== undefined && span.baseIndex > reached.lastIndex) {
+        const { lastIndex: after, toMs: fromMs } = reached;
+        gaps.push({ after, upTo: span.baseIndex, fromMs, toMs: Math.max(fromMs, span.fromMs) });
+      }
+      if (span.lastIndex > (reached?.lastIndex ?? -1)) reached = span;
+    }
+    return gaps;
+  }
+
+  /** What another manager may have and this one would keep, oldest first. */
+  wanted(): readonly IndexRange[] {
+    const upTo = this.#hasExpired ? 0 : (this.all[0]?.span.baseIndex ?? 0);
+    return upTo === 0 ? this.gaps() : [{ after: 0, upTo }, ...this.gaps()];
+  }
+
+  /** Removes the lost ones, then the oldest while they are too old or too many; never the one that is being recorded. */
+  async expire(nowMs: UnixMs, isCurrent: (segment: Segment) => boolean): Promise<void> {
+    for (const segment of this.#list) if (segment.condition === "lost") await this.remove(segment);
+    // Segments with a time that has not come are a wrong clock's: they go with the next one that is old.
+    let lastOld = -1;
+    for (const [position, { span }] of this.#list.entries()) {
+      const times = [span.fromMs, span.toMs].filter((ms) => ms <= nowMs);
+      if (times.some((ms) => ms >= nowMs - KEEP_MS)) break;
+      if (times.length === 2) lastOld = position;
+    }
+    for (const [position, segment] of this.#list.entries()) {
+      const isOld = position <= lastOld;
+      if (isCurrent(segment) || (!isOld && this.diskBytes <= this.#keepBytes)) return;
+      this.#hasExpired = true;
+      await this.remove(segment);
+    }
+  }
+
+  async remove(segment: Segment): Promise<void> {
+    await segment.remove();
+    this.#list = this.#list.filter((each) => each !== segment);
+  }
+}

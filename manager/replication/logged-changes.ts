@@ -1,0 +1,17 @@
+// The changes that a log still holds from before its newest snapshot, which no replay brings again.
+
+import type { IndexRange } from "../../proto/gen/history-segments.ts";
+import { decodeStored } from "../../proto/model/stored-changes.ts";
+import type { LoggedEntry } from "../store/proposer.ts";
+import type { LogStorage } from "./replicated-log-storage.ts";
+
+export type LoggedEntries = Pick<LogStorage, "meta" | "lastIndex" | "entries">;
+
+/** The range must be committed. Undefined: the log no longer has all of it. */
+export function loggedChanges(storage: LoggedEntries, { after, upTo }: IndexRange): readonly LoggedEntry[] | undefined {
+  const entries = storage.entries(after + 1, upTo + 1, Infinity);
+  if (typeof entries === "string") return undefined;
+  return entries
+    .filter(({ data, type }) => type === 0 && data.length > 0)
+    .map(({ data, index }) => ({ changes: decodeStored(data), index, bytes: data }));
+}
