@@ -6,6 +6,7 @@ import { EtcdGroup } from "./support/etcd.ts";
 import { median, ratioOf, rounded } from "./support/figures.ts";
 import { ManagerGroup } from "./support/manager-group.ts";
 import type { Bench, BenchRow } from "./main.ts";
+import { bench as historyCost } from "./managers-history.ts";
 
 const LOADS = [
   { atATime: 1, count: 400, swarm: 107.9 },
@@ -21,7 +22,8 @@ export const bench: Bench = async (signal) => {
     for (const { count, atATime } of LOADS) rates.push(await etcd.putsPerSecond({ count, atATime }));
     return rates;
   }, signal);
-  return BenchLab.with({ name: "mgr", managers: 3, workers: 0 }, (lab) => measure(lab, puts, signal), signal);
+  const rows = await BenchLab.with({ name: "mgr", managers: 3, workers: 0 }, (lab) => measure(lab, puts, signal), signal);
+return [...rows, ...(await historyCost(signal))];
 };
 
 async function measure(lab: BenchLab, puts: readonly number[], signal: AbortSignal): Promise<readonly BenchRow[]> {

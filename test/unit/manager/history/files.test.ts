@@ -1,0 +1,136 @@
+// The history's files under crashes, damage and full disks, and within their bounds.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { seededRandom } from "../../../../proto/base/random.ts";
+import { RecordedStore, indexesIn, segmentPaths } from "../../../support/recorded-store.ts";
+import { LOSSES } from "../../../support/sim-disk.ts";
+
+const never = new AbortController().signal;
+const KEYS = "/state/manager/history/v1/keys.json";
+
+test("after a crash at any call to the disk, the replay of the log makes the history whole", async () => {
+  const log = new RecordedStore();
+  await log.change(3, { minutes: 60 });
+  for (let call = 1, hasCrashed = true; hasCrashed; call++) {
+    const first = await log.open();
+    const { disk } = first;
+    log.replay(first);
+    disk.arm({ call, kind: "crash" });
+    await first.keeper.flush();
+    hasCrashed = disk.crashed;
+    disk.restart(LOSSES[call % LOSSES.length] ?? "torn", seededRandom(call));
+    const second = await log.open({ disk });
+    log.replay(second);
+    await second.keeper.close();
+    const third = await log.open({ disk });
+    log.snapshot(third);
+    await log.assertWhole(third);
+  }
+});
+
+const HARMS: Readonly<Record<string, (bytes: Buffer) => Buffer>> = {
+  "is empty": (bytes) => bytes.subarray(0, 0),
+  "is torn": (bytes) => bytes.subarray(0, -9),
+  "has a damaged state": (bytes) => bytes.fill(0, 30, 40),
+  "has damaged entries": (bytes) => bytes.fill(0, bytes.length >> 1, (bytes.length >> 1) + 10),
+};
+
+for (const [name, harm] of Object.entries(HARMS)) {
+  test(`a segment that ${name} is a gap until another manager's is fetched`, async () => {
+    const log = new RecordedStore();
+    const other = await log.open({ store: log.store, random: seededRandom(2) });
+    const before = await log.open();
+    for (let count = 0; count < 9; count++) {
+      await log.change(1);
+      log.replay(before);
+      await before.keeper.flush();
+    }
+    const { disk } = before;
+    const path = segmentPaths(disk)[1] ?? "";
+    disk.poke(path, harm(disk.peek(path)));
+    const own = await log.open({ disk });
+    log.snapshot(own);
+    await assert.rejects(own.history.stateAt(log.timeOf(7) - 1, never), /has nothing between/);
+    assert.deepEqual((await indexesIn(own.history)).filter((index) => index < 5 || index > 6), [1, 2, 3, 4, 8, 9]);
+    const stop = new AbortController();
+    const running = own.keeper.run(() => [(range) => other.keeper.serve(range)], stop.signal);
+    await log.clock.advance(1_000);
+    stop.abort();
+    await running;
+    await log.assertWhole(own);
+    assert.equal(segmentPaths(disk).length, 3);
+  });
+}
+
+test("files whose keys are damaged, or that are of another log, make way for a new beginning", async () => {
+  for (const raftId of [1, 2]) {
+    const log = new RecordedStore();
+    const { disk, keeper } = await log.open({ store: log.store });
+    await log.change(5);
+    await keeper.close();
+    if (raftId === 1) disk.poke(KEYS, Buffer.from("{"));
+    const meta = { raftId, nodeId: "", clusterId: "" };
+    const own = await log.open({ disk, store: log.store, storage: { meta, lastIndex: () => 5, entries: () => "compacted" } });
+    await log.change(1);
+    await own.keeper.flush();
+    assert.deepEqual(await indexesIn(own.history), [6]);
+    assert.equal(segmentPaths(disk).length, 1);
+  }
+});
+
+test("recording goes on when the files are deleted under it", async () => {
+  const log = new RecordedStore();
+  const { disk, history, keeper } = await log.open({ store: log.store });
+  await log.change(5);
+  await keeper.flush();
+  for (const path of disk.paths) await disk.remove(path);
+  await log.change(1);
+  await keeper.flush();
+  await log.change(1);
+  await keeper.flush();
+  assert.deepEqual(await indexesIn(history), [7]);
+  assert.deepEqual(await indexesIn((await log.open({ disk, store: log.store })).history), [7]);
+});
+
+test("on a full disk entries are answered from memory, and beyond its bound become a gap", async () => {
+  const log = new RecordedStore();
+  const own = await log.open({ store: log.store });
+  const full = { call: 1, kind: "ENOSPC", only: "write", forever: true } as const;
+  for (const fault of [undefined, full, undefined]) {
+    own.disk.arm(fault);
+    await log.change(4);
+    await own.keeper.flush();
+    await log.assertWhole(own);
+  }
+  own.disk.arm(full);
+  await log.change(70, { minutes: 0.1, text: "x".repeat(1_000_000) });
+  own.disk.arm(undefined);
+  await own.keeper.flush();
+  assert.deepEqual(own.history.reach().gaps.map(({ fromMs }) => fromMs), [log.timeOf(12)]);
+  assert.deepEqual(await indexesIn(own.history, { from: { afterIndex: 80 } }), [81, 82]);
+});
+
+test("a busy hour is cut into several segments", async () => {
+  const log = new RecordedStore();
+  const { disk, keeper } = await log.open({ store: log.store });
+  await log.change(12, { minutes: 0, text: "x".repeat(1_000_000) });
+  await keeper.flush();
+  assert.equal(segmentPaths(disk).length, 2);
+});
+
+test("the oldest segments and their keys go after seven days, or for room", async () => {
+  const log = new RecordedStore();
+  const own = await log.open({ store: log.store });
+  const small = await log.open({ keepBytes: 2_000 });
+  for (let day = 0; day < 20; day++) {
+    await log.change(1, { minutes: 1_441 });
+    log.replay(small);
+    await Promise.all([own.keeper.flush(), small.keeper.flush()]);
+  }
+  assert.equal(own.history.reach().fromMs, log.timeOf(13));
+  assert.equal(own.disk.peek(KEYS).toString().match(/"id"/g)?.length, 9);
+  const sizeBytes = Buffer.concat(segmentPaths(small.disk).map((path) => small.disk.peek(path))).length;
+  assert.ok(sizeBytes > 1_000 && sizeBytes <= 2_000);
+  assert.equal(small.history.reach().diskBytes, sizeBytes);
+});

@@ -1,0 +1,101 @@
+// What the history answers, from memory and from its files, and to readers that follow it.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { zstdDecompressSync } from "node:zlib";
+import { FileVersion } from "../../../../proto/gen/objects.ts";
+import { wholeFileVersion } from "../../../../proto/model/objects.ts";
+import { RecordedStore, indexesIn, segmentPaths } from "../../../support/recorded-store.ts";
+
+const never = new AbortController().signal;
+
+test("every commit and moment is answered before and after it is written, and idle days take no file", async () => {
+  const log = new RecordedStore();
+  const own = await log.open({ store: log.store });
+  await log.change(8);
+  await log.change(1, { minutes: 3 * 1_440 });
+  await log.assertWhole(own);
+  await own.keeper.flush();
+  await log.change(2);
+  await log.assertWhole(own);
+  assert.equal(segmentPaths(own.disk).length, 4);
+  assert.deepEqual(await indexesIn(own.history, { from: { sinceMs: log.timeOf(4) }, until: log.timeOf(7) }), [4, 5, 6, 7]);
+  assert.deepEqual(await indexesIn(own.history, { from: { afterIndex: 8 } }), [9, 10, 11]);
+  await assert.rejects(own.history.stateAt(log.timeOf(1) - 1, never), /reaches back to 2023-11-14T22:33:20/);
+});
+
+test("a reader that falls behind reads on from the files, and ends when its time has come", async () => {
+  const log = new RecordedStore();
+  const { history, keeper } = await log.open({ store: log.store });
+  await log.change(2);
+  const seen: number[] = [];
+  const goOn = Promise.withResolvers<undefined>();
+  const commits = history.commits({ from: "now", until: log.clock.now() + 150 * 60_000 }, never);
+  const reading = Array.fromAsync(commits, ({ version }) => {
+    seen.push(version);
+    return goOn.promise;
+  });
+  await log.change(6);
+  await keeper.flush();
+  assert.deepEqual(seen, [3]);
+  goOn.resolve(undefined);
+  await log.change(1);
+  await log.clock.advance(10 * 60_000);
+  await reading;
+  assert.deepEqual(seen, [3, 4, 5, 6, 7, 8, 9]);
+});
+
+test("a leader's clock that is a year wrong for a while loses no commit and spoils no other time", async () => {
+  for (const years of [1, -1]) {
+    const log = new RecordedStore();
+    const { history, keeper } = await log.open({ store: log.store });
+    for (const wrong of [0, years, 0]) {
+      log.wrongByMs = wrong * 365 * 86_400_000;
+      await log.change(5);
+    }
+    await keeper.flush();
+    assert.equal((await indexesIn(history)).length, 15);
+    for (const index of [1, 4, 11, 15]) assert.equal((await history.stateAt(log.timeOf(index), never)).version, index);
+    await log.change(9, { minutes: 1_440 });
+    await keeper.flush();
+    assert.ok(history.reach().fromMs >= log.timeOf(14));
+  }
+});
+
+test("who led is known in segments after that of the election", async () => {
+  const log = new RecordedStore();
+  const { history } = await log.open({ store: log.store });
+  for (const nodeId of ["a", "b"]) {
+    await log.store.update(() => undefined, { elected: { nodeId, term: 1 } });
+    await log.change(7);
+  }
+  assert.equal((await history.stateAt(log.timeOf(7), never)).leaderId, "a");
+  for (const index of [9, 16]) assert.equal((await history.stateAt(log.timeOf(index), never)).leaderId, "b");
+});
+
+test("a secret's content is in no entry, state or answer, and no block is on the disk unsealed", async () => {
+  const log = new RecordedStore();
+  const { disk, history, keeper } = await log.open({ store: log.store });
+  const version = wholeFileVersion(FileVersion.create({ id: "password.1", data: Buffer.from("hunter2") }));
+  await log.store.update((tx) => tx.fileVersions.create(version));
+  await log.change(4);
+  for (const upTo of [1, 5]) {
+    const blocks = await Array.fromAsync(keeper.serve({ after: 0, upTo }), ({ packed }) => Buffer.from(packed));
+    const plain = Buffer.concat(blocks.map((block) => zstdDecompressSync(block)));
+    assert.ok(plain.includes("password.1") && !plain.includes("hunter2"));
+    assert.ok(!disk.paths.some((path) => blocks.some((block) => disk.peek(path).includes(block))));
+    assert.equal((await history.stateAt(log.timeOf(upTo), never)).fileVersions.get("password.1")?.data.length, 0);
+  }
+});
+
+test("readers that stall in the past are bounded, and keep out nobody who follows the present", async () => {
+  const log = new RecordedStore();
+  const { history } = await log.open({ store: log.store });
+  await log.change(2);
+  const stalled = Array.from({ length: 16 }, () => history.commits({ from: { sinceMs: 0 }, until: "never" }, never)[Symbol.asyncIterator]());
+  for (const reader of stalled) await reader.next();
+  await assert.rejects(indexesIn(history), { code: "ResourceExhausted" });
+  assert.deepEqual(await indexesIn(history, { from: "now" }), []);
+  await stalled[0]?.return?.();
+  assert.deepEqual(await indexesIn(history), [1, 2]);
+});
