@@ -80,14 +80,11 @@ export class Reader implements History {
     range: CommitRange & { readonly from: object },
     signal: AbortSignal,
   ): AsyncGenerator<PastCommit, void> {
-    const { clock, segments, store } = this.#options;
+    const { clock, store } = this.#options;
     const { afterIndex, sinceMs } = { afterIndex: -1, sinceMs: -Infinity, ...range.from };
     const untilMs = typeof range.until === "number" ? range.until : Infinity;
     const endIndex = range.until === "now" ? store.version : Infinity;
-    const first = (): Segment | undefined =>
-      segments.before(sinceMs - 1) ??
-      segments.all.findLast(({ span }) => span.baseIndex <= afterIndex) ??
-      segments.all[0];
+    const first = (): Segment | undefined => this.#first({ afterIndex, sinceMs });
     const isPast = afterIndex < store.version;
     const cursor = new Cursor(this.#options, signal);
     const reader = this.#admit({ isPast });
@@ -113,6 +110,15 @@ export class Reader implements History {
       this.#readers.delete(reader);
       this.#inPast.delete(reader);
     }
+  }
+
+  #first({ afterIndex, sinceMs }: { readonly afterIndex: number; readonly sinceMs: UnixMs }): Segment | undefined {
+    const { clock, segments } = this.#options;
+    const { all } = segments;
+    if (afterIndex >= 0) return all.findLast(({ span }) => span.baseIndex <= afterIndex) ?? all[0];
+    // A later segment that claims a time before the first is a wrong clock's.
+    const { fromMs } = this.reach();
+    return sinceMs <= fromMs && fromMs <= clock.now() ? all[0] : (segments.before(sinceMs - 1) ?? all[0]);
   }
 
   async #crossGap(cursor: Cursor, reader: Notice, signal: AbortSignal): Promise<void> {

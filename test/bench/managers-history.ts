@@ -33,7 +33,8 @@ async function measure(lab: BenchLab, signal: AbortSignal): Promise<readonly Ben
       const secondsAWrite = { on: 0, off: 0 };
       for (let turn = 0; turn < turns; turn++) {
         for (const history of ["on", "off"] as const) {
-          secondsAWrite[history] += 1 / (await group.createsPerSecond(leader, { count: WRITES_A_TURN, atATime }, signal));
+          secondsAWrite[history] +=
+            1 / (await group.createsPerSecond(leader, { count: WRITES_A_TURN, atATime }, signal));
           for (const { name } of lab.lab.nodes) process.kill(lab.pidOf(name), "SIGUSR2");
         }
       }

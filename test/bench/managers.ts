@@ -22,8 +22,12 @@ export const bench: Bench = async (signal) => {
     for (const { count, atATime } of LOADS) rates.push(await etcd.putsPerSecond({ count, atATime }));
     return rates;
   }, signal);
-  const rows = await BenchLab.with({ name: "mgr", managers: 3, workers: 0 }, (lab) => measure(lab, puts, signal), signal);
-return [...rows, ...(await historyCost(signal))];
+  const rows = await BenchLab.with(
+    { name: "mgr", managers: 3, workers: 0 },
+    (lab) => measure(lab, puts, signal),
+    signal,
+  );
+  return [...rows, ...(await historyCost(signal))];
 };
 
 async function measure(lab: BenchLab, puts: readonly number[], signal: AbortSignal): Promise<readonly BenchRow[]> {

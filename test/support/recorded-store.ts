@@ -42,11 +42,16 @@ export class RecordedStore {
   }
 
   /** Creates, updates and removes services, one change every so many minutes. */
-  async change(count: number, { minutes = 20, text = "" }: { readonly minutes?: number; readonly text?: string } = {}): Promise<void> {
+  async change(
+    count: number,
+    { minutes = 20, text = "" }: { readonly minutes?: number; readonly text?: string } = {},
+  ): Promise<void> {
     for (let done = 0; done < count; done++) {
       if (minutes > 0) await this.clock.advance(minutes * 60_000);
       const number = this.store.version;
-      const service = wholeService(Service.create({ id: `s${number % 3}`, spec: { name: `name-${number}`, labels: { text } } }));
+      const service = wholeService(
+        Service.create({ id: `s${number % 3}`, spec: { name: `name-${number}`, labels: { text } } }),
+      );
       await this.store.update(
         ({ services }) => {
           if (services.get(service.id) === undefined) services.create(service);
@@ -87,7 +92,10 @@ export class RecordedStore {
 }
 
 export function indexesIn(history: History, range: Partial<CommitRange> = {}): Promise<number[]> {
-  return Array.fromAsync(history.commits({ from: { sinceMs: 0 }, until: "now", ...range }, never), ({ version }) => version);
+  return Array.fromAsync(
+    history.commits({ from: { sinceMs: 0 }, until: "now", ...range }, never),
+    ({ version }) => version,
+  );
 }
 
 /** Oldest first. */

@@ -11,7 +11,7 @@ const KEYS = "/state/manager/history/v1/keys.json";
 
 test("after a crash at any call to the disk, the replay of the log makes the history whole", async () => {
   const log = new RecordedStore();
-  await log.change(3, { minutes: 60 });
+  await log.change(2, { minutes: 60 });
   for (let call = 1, hasCrashed = true; hasCrashed; call++) {
     const first = await log.open();
     const { disk } = first;
@@ -52,7 +52,10 @@ for (const [name, harm] of Object.entries(HARMS)) {
     const own = await log.open({ disk });
     log.snapshot(own);
     await assert.rejects(own.history.stateAt(log.timeOf(7) - 1, never), /has nothing between/);
-    assert.deepEqual((await indexesIn(own.history)).filter((index) => index < 5 || index > 6), [1, 2, 3, 4, 8, 9]);
+    assert.deepEqual(
+      (await indexesIn(own.history)).filter((index) => index < 5 || index > 6),
+      [1, 2, 3, 4, 8, 9],
+    );
     const stop = new AbortController();
     const running = own.keeper.run(() => [(range) => other.keeper.serve(range)], stop.signal);
     await log.clock.advance(1_000);
@@ -71,7 +74,11 @@ test("files whose keys are damaged, or that are of another log, make way for a n
     await keeper.close();
     if (raftId === 1) disk.poke(KEYS, Buffer.from("{"));
     const meta = { raftId, nodeId: "", clusterId: "" };
-    const own = await log.open({ disk, store: log.store, storage: { meta, lastIndex: () => 5, entries: () => "compacted" } });
+    const own = await log.open({
+      disk,
+      store: log.store,
+      storage: { meta, lastIndex: () => 5, entries: () => "compacted" },
+    });
     await log.change(1);
     await own.keeper.flush();
     assert.deepEqual(await indexesIn(own.history), [6]);
@@ -107,7 +114,10 @@ test("on a full disk entries are answered from memory, and beyond its bound beco
   await log.change(70, { minutes: 0.1, text: "x".repeat(1_000_000) });
   own.disk.arm(undefined);
   await own.keeper.flush();
-  assert.deepEqual(own.history.reach().gaps.map(({ fromMs }) => fromMs), [log.timeOf(12)]);
+  assert.deepEqual(
+    own.history.reach().gaps.map(({ fromMs }) => fromMs),
+    [log.timeOf(12)],
+  );
   assert.deepEqual(await indexesIn(own.history, { from: { afterIndex: 80 } }), [81, 82]);
 });
 

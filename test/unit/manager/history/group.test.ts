@@ -34,7 +34,8 @@ test("a new manager fetches what came before it once another serves it, and keep
   const all = await indexesIn(history);
   for (const role of ["worker", "manager"] as const) {
     const stranger = group.asNode({ nodeId: "demoted", addr: "" }, role);
-    const fetch = async (): Promise<unknown> => await Array.fromAsync(group.handlers(first, HistorySegmentsService).fetch({ after: 0, upTo: 9 }, stranger));
+    const fetch = async (): Promise<unknown> =>
+      await Array.fromAsync(group.handlers(first, HistorySegmentsService).fetch({ after: 0, upTo: 9 }, stranger));
     await assert.rejects(fetch, { code: "PermissionDenied" });
   }
   await group.close();
@@ -47,7 +48,9 @@ test("entries that a crash kept from the files come from the log, also from befo
   const group = await ManagerGroup.of(1, { seed: 2 });
   const machine = group.machine("m1");
   await group.clock.advance(2_000);
-  const files = machine.disk.paths.filter((path) => path.includes("/history/")).map((path) => ({ path, bytes: machine.disk.peek(path) }));
+  const files = machine.disk.paths
+    .filter((path) => path.includes("/history/"))
+    .map((path) => ({ path, bytes: machine.disk.peek(path) }));
   for (const count of [70, 70, 70, 5]) await createServices(group, count);
   const all = await indexesIn(group.leader().history);
   group.kill(machine);

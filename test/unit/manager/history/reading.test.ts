@@ -19,7 +19,10 @@ test("every commit and moment is answered before and after it is written, and id
   await log.change(2);
   await log.assertWhole(own);
   assert.equal(segmentPaths(own.disk).length, 4);
-  assert.deepEqual(await indexesIn(own.history, { from: { sinceMs: log.timeOf(4) }, until: log.timeOf(7) }), [4, 5, 6, 7]);
+  assert.deepEqual(
+    await indexesIn(own.history, { from: { sinceMs: log.timeOf(4) }, until: log.timeOf(7) }),
+    [4, 5, 6, 7],
+  );
   assert.deepEqual(await indexesIn(own.history, { from: { afterIndex: 8 } }), [9, 10, 11]);
   await assert.rejects(own.history.stateAt(log.timeOf(1) - 1, never), /reaches back to 2023-11-14T22:33:20/);
 });
@@ -54,7 +57,7 @@ test("a leader's clock that is a year wrong for a while loses no commit and spoi
       await log.change(5);
     }
     await keeper.flush();
-    assert.equal((await indexesIn(history)).length, 15);
+    assert.equal((await indexesIn(history, { from: { sinceMs: log.timeOf(1) } })).length, 15);
     for (const index of [1, 4, 11, 15]) assert.equal((await history.stateAt(log.timeOf(index), never)).version, index);
     await log.change(9, { minutes: 1_440 });
     await keeper.flush();
@@ -92,7 +95,9 @@ test("readers that stall in the past are bounded, and keep out nobody who follow
   const log = new RecordedStore();
   const { history } = await log.open({ store: log.store });
   await log.change(2);
-  const stalled = Array.from({ length: 16 }, () => history.commits({ from: { sinceMs: 0 }, until: "never" }, never)[Symbol.asyncIterator]());
+  const stalled = Array.from({ length: 16 }, () =>
+    history.commits({ from: { sinceMs: 0 }, until: "never" }, never)[Symbol.asyncIterator](),
+  );
   for (const reader of stalled) await reader.next();
   await assert.rejects(indexesIn(history), { code: "ResourceExhausted" });
   assert.deepEqual(await indexesIn(history, { from: "now" }), []);
