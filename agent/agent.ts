@@ -14,6 +14,7 @@ import type { Random } from "../proto/base/random.ts";
 import type { ImageSourcesService } from "../proto/gen/blobs.ts";
 import type { DispatcherService, SessionMessage } from "../proto/gen/dispatcher.ts";
 import type { NetworksService } from "../proto/gen/networks.ts";
+import type { RedisSetting } from "../proto/gen/redis.ts";
 import type { StreamFrame, StreamOpen } from "../proto/gen/streams.ts";
 import { DEFAULTS } from "../proto/model/defaults.ts";
 import { type WholeNode, type WholeTask, wholeNode } from "../proto/model/objects.ts";
@@ -65,6 +66,8 @@ export interface AgentOptions {
   readonly images?: ImageFollower;
   /** Gets the cluster's logins to registries; absent: nobody does. */
   readonly logins?: Pick<ClusterLogins, "take">;
+  /** Gets the cluster's Redis, or that it has none. */
+  readonly onRedis?: ((setting: RedisSetting | undefined) => void) | undefined;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
@@ -261,6 +264,7 @@ export class Agent {
             networks,
             images,
             logins: this.#options.logins,
+            onRedis: this.#options.onRedis,
             clock,
             onPace: (periodMs) => {
               this.#paceMs = periodMs;

@@ -2,6 +2,7 @@
 
 export { Agent, type AgentOptions, type Connection, type ManagerLink } from "./agent.ts";
 export { describeNode, architecture } from "./describe.ts";
+export { RedisArchive } from "./archive/redis-archive.ts";
 export { ClusterLogins } from "./cluster-logins.ts";
 export type { WorkerCounts } from "./worker.ts";
 export type { Controller, Executor } from "./exec/executor.ts";

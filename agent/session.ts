@@ -17,6 +17,7 @@ import type { NetworkTableMessage, NetworksService } from "../proto/gen/networks
 import type { GuestLink } from "../proto/model/guest-link.ts";
 import type { ImageOpen, ProbeOpen, StreamFrame } from "../proto/gen/streams.ts";
 import { NodeDescription } from "../proto/gen/objects.ts";
+import type { RedisSetting } from "../proto/gen/redis.ts";
 import {
   type WholeRegistryCredential,
   type WholeTask,
@@ -50,6 +51,8 @@ export interface SessionOptions {
   readonly onPace: (periodMs: number) => void;
   /** Absent: this node takes no logins. */
   readonly logins?: Pick<ClusterLogins, "take"> | undefined;
+  /** Gets the cluster's Redis, or that it has none. */
+  readonly onRedis?: ((setting: RedisSetting | undefined) => void) | undefined;
   /** Absent: this node follows no networks. */
   readonly networks?: NetworkLink | undefined;
   /** Absent: this node and others give each other no images. */
@@ -177,8 +180,9 @@ async function takeAssignments(options: SessionOptions, sessionId: string, signa
   /** Of the state that the last message led to. */
   let sequence: string | undefined;
   for await (const message of options.client.assignments({ sessionId }, { signal })) {
-    const { logins, tasks } = readAssignments(message, sequence);
+    const { logins, redis, tasks } = readAssignments(message, sequence);
     options.logins?.take(logins);
+    if (redis !== "as it was") options.onRedis?.(redis);
     await options.worker.assign(tasks);
     sequence = message.resultsIn;
   }
@@ -226,6 +230,7 @@ interface Assignments {
   readonly tasks: Assignment;
   /** Some of them are for images of these tasks. */
   readonly logins: LoginChanges;
+  readonly redis: RedisSetting | undefined | "as it was";
 }
 
 /** Checks the message against the sequence and sorts its changes. Throws "OutOfSequence" when one was missed. */
@@ -239,13 +244,16 @@ export function readAssignments(message: AssignmentsMessage, sequence: string | 
   }
   const tasks = { complete, updated: [] as WholeTask[], removed: [] as string[] };
   const logins = { complete, updated: [] as WholeRegistryCredential[], removed: [] as string[] };
+  let redis: Assignments["redis"] = complete ? undefined : "as it was";
   for (const { action, item } of message.changes) {
     if (item === undefined) continue;
-    if (action === AssignmentChange_Action.REMOVE) (item.$case === "task" ? tasks : logins).removed.push(item.value.id);
+    const isRemoved = action === AssignmentChange_Action.REMOVE;
+    if (item.$case === "redisSetting") redis = isRemoved ? undefined : item.value;
+    else if (isRemoved) (item.$case === "task" ? tasks : logins).removed.push(item.value.id);
     else if (item.$case === "task") tasks.updated.push(wholeTask(item.value));
     else logins.updated.push(wholeRegistryCredential(item.value));
   }
-  return { tasks, logins };
+  return { tasks, logins, redis };
 }
 
 async function watchDescription(

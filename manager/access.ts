@@ -56,6 +56,7 @@ export const ACCESS: AccessTable = {
     getTask: OPERATORS,
     why: OPERATORS,
     capsules: OPERATORS,
+    setRedis: OPERATORS,
     setRegistryLogin: OPERATORS,
     listRegistryLogins: OPERATORS,
     removeRegistryLogin: OPERATORS,

@@ -133,6 +133,13 @@ const LAYERS: readonly Layer[] = [
     forbidden: [CLOCK, RANDOM],
   })),
   {
+    name: "agent/archive",
+    files: /^agent\/archive\//,
+    may: /^proto\//,
+    packages: /^(ioredis|node:)/,
+    forbidden: [CLOCK, RANDOM],
+  },
+  {
     name: "agent/network",
     files: /^agent\/network\//,
     may: /^(proto\/|native\/index\.ts$)/,

@@ -26,6 +26,7 @@ import {
   Overlay,
   NodeNetwork,
   NodeNetworks,
+  RedisArchive,
   RegistryClient,
   type Sampler,
   Transfers,
@@ -46,7 +47,6 @@ import type { Logger } from "../../proto/base/log.ts";
 import type { Random } from "../../proto/base/random.ts";
 import type { NodeDescription } from "../../proto/gen/objects.ts";
 import type { RegistryLogin } from "../../proto/gen/specs.ts";
-import { type Archive, NO_ARCHIVE } from "../../proto/model/archive.ts";
 import type { OwnPort } from "../../proto/model/own-ports.ts";
 import { VERSION } from "../version.ts";
 import { loginFor } from "../credentials/credentials.ts";
@@ -76,7 +76,7 @@ export interface Machine {
   /** To registries, as the cluster's managers give them. */
   readonly logins: ClusterLogins;
   /** The cluster's Redis. */
-  readonly archive: Archive;
+  readonly archive: RedisArchive;
   readonly volumes: LocalVolumes;
   /** Of tasks. */
   readonly network: NodeNetworks;
@@ -95,7 +95,12 @@ export interface Machine {
 export async function openMachine(surroundings: Surroundings, signal: AbortSignal): Promise<Machine> {
   const { options, clock, random, logger } = surroundings;
   const { stateDir, runDir, cgroupParent } = options;
-  const archive = NO_ARCHIVE;
+  const archive = RedisArchive.open({
+    path: join(stateDir, "agent", "redis.json"),
+    clock,
+    random,
+    logger: logger.child("redis"),
+  });
   const nodeHostname = hostname();
   const describe = async (): Promise<NodeDescription> =>
     describeNode({

@@ -86,6 +86,7 @@ async function serve(options: DaemonOptions): Promise<void> {
   await server.close(CLOSE_GRACE_MS);
   await node.close();
   await machine.network.save();
+  await machine.archive.close();
   await tending;
   await machine.images.close();
   await machine.engine.events.flush();

@@ -77,6 +77,7 @@ export class Membership {
         receive: (open, signal) => receiveImage({ store: machine.images, peers: machine.peers, clock }, open, signal),
       },
       logins: machine.logins,
+      onRedis: (setting) => machine.archive.use(setting),
       clock,
       random,
       logger: logger.child("agent"),

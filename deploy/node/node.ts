@@ -242,6 +242,7 @@ export class SwarmNode {
       await this.close();
       await machine.network.stop({ remove: true }, until);
       await machine.volumes.reconcile(new Set(), until);
+      machine.archive.use(undefined);
       await forgetCluster(options.stateDir);
       // Of a node that could not start there were no tasks to stop.
       await this.#endStrays(signal);
@@ -408,6 +409,7 @@ export class SwarmNode {
     await machine.network.stop({ remove: true }, AbortSignal.timeout(LEAVE_MS)).catch((error: unknown) => {
       logger.error("cannot take away the networks of a cluster that was not joined", { error: errorText(error) });
     });
+    machine.archive.use(undefined);
     await forgetCluster(this.#options.options.stateDir);
   }
 

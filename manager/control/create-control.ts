@@ -23,6 +23,7 @@ import {
 import { unhurried } from "../../proto/rpc/pages.ts";
 import { type PlanDeps, planService } from "./plan.ts";
 import { rebalance } from "./rebalance.ts";
+import { setRedis } from "./redis.ts";
 import { type SendImageDeps, sendImage } from "./send-image.ts";
 import { listRegistryLogins, removeRegistryLogin, setRegistryLogin } from "./registry-logins.ts";
 import { cancelDeployment, deployStack, removeStack } from "./stack/stacks.ts";
@@ -55,6 +56,7 @@ export function createControl(deps: ControlDeps): ClusterControl {
   const doctor = new NetworkDoctor(deps);
   return {
     getCluster: answering((_request, context) => getCluster(deps, context)),
+    setRedis: (request, { signal }) => setRedis(deps, request, signal),
     updateCluster: (request, context) => updateCluster(deps, request, context),
 
     listNodes: paged((request) => listNodes(deps, request, doctor.warnings())),

@@ -311,7 +311,7 @@ export class Dispatcher {
           this.#life.removed(id);
         } else this.#sessions.get(id)?.news.raise();
         if (managerStatus !== undefined) this.#findManagers();
-      } else if (kind === "registryCredential") {
+      } else if (kind === "registryCredential" || kind === "redisSetting") {
         for (const session of this.#sessions.values()) session.work.raise();
       }
     }

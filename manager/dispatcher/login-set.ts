@@ -1,9 +1,10 @@
-// What one agent holds of the cluster's logins to registries: those for images of tasks that are to run on its node. It says what must be
-// told to bring the agent up to date. Pure.
+// What one agent holds of the cluster's logins: to registries of images of tasks that are to run on its node, and to Redis. It says what
+// must be told to bring the agent up to date. Pure.
 
 import { AssignmentChange, AssignmentChange_Action } from "../../proto/gen/dispatcher.ts";
 import { RegistryCredential } from "../../proto/gen/objects.ts";
-import { REGISTRY_LOGINS } from "../../proto/model/features.ts";
+import { RedisSetting } from "../../proto/gen/redis.ts";
+import { REDIS, REGISTRY_LOGINS } from "../../proto/model/features.ts";
 import { registryOfImage } from "../../proto/model/image-reference.ts";
 import { levelOfVersion } from "../../proto/model/levels.ts";
 import type { WholeRegistryCredential, WholeTask } from "../../proto/model/objects.ts";
@@ -14,6 +15,7 @@ export class LoginSet {
   readonly #nodeId: string;
   /** What the agent has been told, by id. */
   readonly #sent = new Map<string, WholeRegistryCredential>();
+  #sentRedis: RedisSetting | undefined;
 
   constructor(nodeId: string) {
     this.#nodeId = nodeId;
@@ -34,20 +36,34 @@ export class LoginSet {
       this.#sent.set(id, value);
       changes.push({ action: AssignmentChange_Action.UPDATE, item: { $case: "registryCredential", value } });
     }
+    const redis = this.#wantedRedis(view);
+    if (redis !== this.#sentRedis) {
+      this.#sentRedis = redis;
+      const action = redis === undefined ? AssignmentChange_Action.REMOVE : AssignmentChange_Action.UPDATE;
+      changes.push({ action, item: { $case: "redisSetting", value: redis ?? RedisSetting.create() } });
+    }
     return changes;
   }
 
   isCurrent(view: ReadTx): boolean {
+    if (this.#wantedRedis(view) !== this.#sentRedis) return false;
     const wanted = this.#wanted(view);
     return wanted.size === this.#sent.size && [...wanted].every(([id, value]) => this.#sent.get(id) === value);
+  }
+
+  #level(view: ReadTx): number {
+    return levelOfVersion(view.nodes.get(this.#nodeId)?.description.engineVersion ?? "");
+  }
+
+  #wantedRedis(view: ReadTx): RedisSetting | undefined {
+    return view.redisSettings.count() > 0 && this.#level(view) >= REDIS.level ? view.redisSettings.all()[0] : undefined;
   }
 
   #wanted(view: ReadTx): ReadonlyMap<string, WholeRegistryCredential> {
     const wanted = new Map<string, WholeRegistryCredential>();
     // Most clusters keep none, and this is asked at each change of a task.
     if (view.registryCredentials.count() === 0) return wanted;
-    const version = view.nodes.get(this.#nodeId)?.description.engineVersion ?? "";
-    if (levelOfVersion(version) < REGISTRY_LOGINS.level) return wanted;
+    if (this.#level(view) < REGISTRY_LOGINS.level) return wanted;
     const images = new Set(view.tasks.byNode(this.#nodeId).filter(mayPull).map(imageOf));
     const registries = new Set([...images].map(registryOfImage));
     for (const credential of view.registryCredentials.all())

@@ -123,6 +123,7 @@ export const OUTLINES: { readonly [K in Kind]: (object: Objects[K], find: Find) 
     },
     facts: { state: wordOf(DeploymentStep_State, state) },
   }),
+  redisSetting: ({ address }) => ({ type: "redis", about: { name: address } }),
   registryCredential: ({ spec }) => ({ type: "login", about: { name: spec.registry } }),
 };
 

@@ -13,6 +13,7 @@ import {
   StoredFile,
   Task,
 } from "../../proto/gen/objects.ts";
+import { RedisSetting } from "../../proto/gen/redis.ts";
 import {
   type WholeAttachment,
   type WholeCluster,
@@ -20,6 +21,7 @@ import {
   type WholeFileVersion,
   type WholeNetwork,
   type WholeNode,
+  type WholeRedisSetting,
   type WholeRegistryCredential,
   type WholeRevision,
   type WholeService,
@@ -30,6 +32,7 @@ import {
   wholeFileVersion,
   wholeNetwork,
   wholeNode,
+  wholeRedisSetting,
   wholeRegistryCredential,
   wholeRevision,
   wholeService,
@@ -51,6 +54,7 @@ interface Types {
       readonly byName: string;
     };
   };
+  readonly redisSetting: { readonly object: WholeRedisSetting; readonly lookups: unknown };
   readonly secret: FileType;
   readonly config: FileType;
   readonly fileVersion: { readonly object: WholeFileVersion; readonly lookups: { readonly byFile: string } };
@@ -176,6 +180,7 @@ export const KINDS: { readonly [K in Kind]: KindDescriptor<K, Objects[K], Lookup
     lookups: { byDeployment: by(({ deploymentId }) => deploymentId), byObject: by(({ objectId }) => objectId) },
     secrets: {},
   },
+  redisSetting: { message: RedisSetting, whole: wholeRedisSetting, lookups: {}, secrets: { url: "shown to nobody" } },
   registryCredential: {
     message: RegistryCredential,
     whole: wholeRegistryCredential,

@@ -14,7 +14,7 @@ export type Saving = "whole" | "without secrets";
 
 /** Fixed at the call: the objects are frozen, so the lists of them are the state. */
 export function savedTables(tables: Tables, saving: Saving): Iterable<Uint8Array> {
-  const lists = KIND_NAMES.map((kind) => ({
+  const lists = KIND_NAMES.filter((kind) => kind !== "redisSetting" || saving === "whole").map((kind) => ({
     kind,
     objects: kind === "fileVersion" && saving !== "whole" ? withoutSecrets(tables) : tables.rows[kind].all(),
   }));

@@ -2,6 +2,9 @@
 // nothing is found.
 
 import type { UnixMs } from "../base/clock.ts";
+import type { RedisSetting } from "../gen/redis.ts";
+
+export const DAY_MS = 86_400_000;
 
 export type Topic = "events" | "figures" | "capsules" | "logs";
 
@@ -14,7 +17,7 @@ export interface Series {
 
 export interface ArchiveRecord {
   readonly atMs: UnixMs;
-  /** Text wherever it can be, so that other programs can read the streams. */
+  /** Text wherever it can be, so that other programs can read the streams. None is named "at". */
   readonly fields: Readonly<Record<string, string | Uint8Array>>;
 }
 
@@ -42,6 +45,8 @@ export interface Archive {
   readonly isSet: boolean;
   /** Calls when a Redis is set, changed or removed, until the answer is called. */
   onChange(listener: () => void): () => void;
+  /** Tries a Redis that is to be set. Throws FailedPrecondition. */
+  check(setting: RedisSetting, signal: AbortSignal): Promise<void>;
   /** Never waits and never throws. What does not fit the bounded queue is counted as lost. */
   offer(series: Series, record: ArchiveRecord): void;
   /**
@@ -60,6 +65,7 @@ export interface Archive {
 export const NO_ARCHIVE: Archive = {
   isSet: false,
   onChange: () => () => undefined,
+  check: () => Promise.resolve(),
   offer: () => undefined,
   write: () => Promise.resolve(),
   lost: () => undefined,

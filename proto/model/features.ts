@@ -43,6 +43,9 @@ export const REGISTRY_LOGINS: Feature = {
   otherwise: "refuse",
 };
 
+/** Nodes that do not know it are not told of it. */
+export const REDIS: Feature = { level: 2, what: "a Redis", fields: ["RedisSetting"], otherwise: "refuse" };
+
 const STACKS: Feature = {
   level: 2,
   what: "deploying or removing a stack",
@@ -95,6 +98,7 @@ const REDIS_LOGS: Feature = {
 export const FEATURES: readonly Feature[] = [
   IMAGE_DIGEST,
   REGISTRY_LOGINS,
+  REDIS,
   FILES,
   GATEWAY_HOSTS,
   REDIS_LOGS,

@@ -18,6 +18,7 @@ import {
   Task,
   TaskStatus,
 } from "../gen/objects.ts";
+import type { RedisSetting } from "../gen/redis.ts";
 import {
   ClusterSpec,
   ContainerSpec,
@@ -50,6 +51,7 @@ export type WholeTask = Omit<Whole<Task, "meta" | "status">, "spec"> & { readonl
 export type WholeRevision = Omit<Whole<Revision, "meta">, "spec"> & { readonly spec: WholeServiceSpec };
 export type WholeNode = Whole<Node, "meta" | "spec" | "description" | "status">;
 export type WholeNetwork = Whole<Network, "meta" | "spec">;
+export type WholeRedisSetting = Whole<RedisSetting, "meta">;
 export type WholeRegistryCredential = Whole<RegistryCredential, "meta" | "spec">;
 export type WholeFile = Whole<StoredFile, "meta" | "spec">;
 export type WholeFileVersion = Whole<FileVersion, "meta">;
@@ -117,6 +119,10 @@ export function wholeAttachment(attachment: Attachment): WholeAttachment {
 
 export function wholeNetwork(network: Network): WholeNetwork {
   return { ...network, meta: network.meta ?? Meta.create(), spec: network.spec ?? NetworkSpec.create() };
+}
+
+export function wholeRedisSetting(setting: RedisSetting): WholeRedisSetting {
+  return { ...setting, meta: setting.meta ?? Meta.create() };
 }
 
 export function wholeRegistryCredential(credential: RegistryCredential): WholeRegistryCredential {

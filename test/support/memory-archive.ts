@@ -24,6 +24,10 @@ export class MemoryArchive implements Archive {
     return () => this.#listeners.delete(listener);
   }
 
+  check(): Promise<void> {
+    return this.#reach();
+  }
+
   offer(series: Series, { atMs, fields }: ArchiveRecord): void {
     const bytes = Object.entries(fields).map(([name, value]) => [name, Buffer.from(value)] as const);
     if (this.isSet) this.records.push({ ...series, atMs, fields: Object.fromEntries(bytes) });

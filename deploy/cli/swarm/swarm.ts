@@ -10,6 +10,7 @@ import { readableBy } from "../options.ts";
 import { addAbsentVerbs } from "./absent.ts";
 import { joinTokenText, showJoinToken } from "./join-token.ts";
 import { type PoolOptions, addPoolFlags, poolsOf } from "./pools.ts";
+import { addRedisFlags } from "./redis.ts";
 import { type SwarmUpdateOptions, addSettings, changedCluster, updateSwarm } from "./update.ts";
 
 const AVAILABILITY: Readonly<Record<string, NodeSpec_Availability>> = {
@@ -125,7 +126,7 @@ export function addSwarm(command: Command, context: Context): void {
     );
 
   const update = addSettings(command.command("update").description("Update the swarm"));
-  update
+  addRedisFlags(update)
     .option(
       "--task-history-bytes <bytes>",
       "Ended tasks kept per service, in bytes (default 1MiB)",

@@ -7,6 +7,7 @@ import { ABSENT_SETTINGS } from "./absent.ts";
 import { type Context, print } from "../context.ts";
 import { onNewest } from "../on-newest.ts";
 import { addAbsentFlags, readableBy, wholeNumber } from "../options.ts";
+import { type RedisOptions, redisRequest } from "./redis.ts";
 
 /** The settings that `swarm init` and `swarm update` have in common. */
 export function addSettings(command: Command): Command {
@@ -24,7 +25,7 @@ export function addSettings(command: Command): Command {
     .option("--task-history-limit <int>", "Task history retention limit (default 5)", readableBy(historyLimit));
 }
 
-export interface SwarmUpdateOptions {
+export interface SwarmUpdateOptions extends RedisOptions {
   readonly certExpiry?: string;
   readonly dispatcherHeartbeat?: string;
   readonly taskHistoryLimit?: string;
@@ -51,15 +52,18 @@ export function changedCluster(spec: ClusterSpec, options: SwarmUpdateOptions): 
 export async function updateSwarm(context: Context, options: SwarmUpdateOptions): Promise<void> {
   const { signal } = context;
   const control = await context.control();
-  await onNewest(async () => {
-    const { meta, spec } = await control.getCluster({}, { signal });
-    const changed = changedCluster(spec ?? ClusterSpec.create(), options);
-    const version = meta?.version ?? 0;
-    await control.updateCluster(
-      { version, spec: changed, rotateWorkerToken: false, rotateManagerToken: false },
-      { signal },
-    );
-  });
+  const redis = await redisRequest(context, options);
+  if (redis !== undefined) await control.setRedis(redis, { signal });
+  if (Object.keys(options).some((flag) => !flag.startsWith("redis")))
+    await onNewest(async () => {
+      const { meta, spec } = await control.getCluster({}, { signal });
+      const changed = changedCluster(spec ?? ClusterSpec.create(), options);
+      const version = meta?.version ?? 0;
+      await control.updateCluster(
+        { version, spec: changed, rotateWorkerToken: false, rotateManagerToken: false },
+        { signal },
+      );
+    });
   print(context, "Swarm updated.");
 }
 

@@ -31,6 +31,11 @@ export async function* takeBackup(context: Context, passphrase: string): AsyncGe
       throw new SwarmError("FailedPrecondition", "this daemon cannot seal a backup: upgrade and restart it first");
     yield piece;
   }
+  if (passphrase === "" && (await (await context.local()).info({}, { signal: context.signal })).redis !== undefined)
+    warn(
+      context,
+      "WARNING: the swarm's Redis setting is NOT in this backup: only one with --passphrase-file holds it.",
+    );
   if (passphrase === "" && (await secretsOf(context)).length > 0)
     warn(
       context,

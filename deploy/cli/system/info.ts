@@ -7,6 +7,7 @@ import type { ClusterSpec } from "../../../proto/gen/specs.ts";
 import { type Context, print, warn } from "../context.ts";
 import { type Section, pretty } from "../format/pretty.ts";
 import { compileTemplate } from "../../../proto/base/template.ts";
+import { redisJson, redisSection } from "./redis.ts";
 import { clusterSettings, settingsJson, settingsSections } from "./settings.ts";
 
 const STATE: Readonly<Record<InfoResponse_LocalNodeState, string>> = {
@@ -60,6 +61,7 @@ function infoJson(info: InfoResponse, settings: ClusterSpec | undefined): Record
         Voter: !manager.learner,
         Version: manager.version,
       })),
+      ...(info.redis === undefined ? {} : { Redis: redisJson(info.redis) }),
       Cluster: { ID: info.clusterId, ...(settings === undefined ? {} : { Spec: settingsJson(settings) }) },
     },
   };
@@ -81,6 +83,7 @@ function sections(info: InfoResponse, settings: ClusterSpec | undefined): readon
               ["Managers", info.managerCount === 0 ? "" : String(info.managerCount)],
               ["Nodes", info.nodeCount === 0 ? "" : String(info.nodeCount)],
               ...(settings === undefined ? [] : settingsSections(settings)),
+              ["Redis", info.redis === undefined ? "" : redisSection(info.redis)],
               ["Node Address", info.advertiseAddr],
               ["Raft", raftSection(info)],
               ["Manager Addresses", info.managers],

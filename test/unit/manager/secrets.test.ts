@@ -78,6 +78,7 @@ const REQUESTS: { readonly [Call in keyof ClusterControl]: Parameters<ClusterCon
   getTask: { ref: "task" },
   sendImage: { digest: `sha256:${"0".repeat(64)}`, name: "web:1", nodeRefs: ["node"] },
   why: { ref: "task" },
+  setRedis: { url: "redis://:secret-redisSetting-url@redis.test", remove: false },
   setRegistryLogin: { login: RegistryLogin.create({ registry: "docker.io", username: "u", password: "p" }) },
   listRegistryLogins: { filters: [] },
   removeRegistryLogin: { ref: "docker.io" },

@@ -1,0 +1,94 @@
+// Adds records to the stream of their day. Redis numbers entries by arrival, which says little of their time; so an index beside the
+// stream lists its runs, entries in a row that belong to one minute: "MINUTE POSITION FIRST-ID LAST-ID BYTES".
+
+import type { ArchiveRecord } from "../../proto/model/archive.ts";
+import type { Connection } from "./connection.ts";
+import { MINUTE_MS, clusterKey, dayOf, expiryOf, minuteOf, streamKey } from "./keys.ts";
+
+export const RUN_BYTES = 262_144;
+/** What a record takes in memory besides its fields. */
+const RECORD_BYTES = 200;
+
+/** A full Redis refuses a script at its first write or not at all, so the three keys agree. */
+const APPEND = `
+local stream, index, writer = unpack(KEYS)
+local minute, expiry, number, bytes = ARGV[1], ARGV[2], tonumber(ARGV[3]), tonumber(ARGV[4])
+local stored = tonumber(redis.call('GET', writer) or 0)
+local position = string.format('%010d', redis.call('XLEN', stream))
+local top = redis.call('XREVRANGE', stream, '+', '-', 'COUNT', 1)[1]
+local run = redis.call('ZREVRANGEBYLEX', index, '(' .. minute .. '~', '[' .. minute, 'LIMIT', 0, 1)[1]
+local at, first, last = 5
+while at <= #ARGV do
+  local words = tonumber(ARGV[at])
+  if number >= stored then
+    last = redis.call('XADD', stream, '*', unpack(ARGV, at + 1, at + words))
+    first = first or last
+  end
+  at, number = at + words + 1, number + 1
+end
+if not first then return end
+redis.call('SET', writer, number, 'EX', 172800)
+if run and top then
+  local runPosition, runFirst, runLast, runBytes = string.match(run, ' (%S+) (%S+) (%S+) (%S+)')
+  if runLast == top[1] and runBytes + bytes <= ${RUN_BYTES} then
+    redis.call('ZREM', index, run)
+    position, first, bytes = runPosition, runFirst, runBytes + bytes
+  end
+end
+redis.call('ZADD', index, 0, table.concat({minute, position, first, last, bytes}, ' '))
+redis.call('PEXPIREAT', stream, expiry)
+redis.call('PEXPIREAT', index, expiry)`;
+
+export interface Writer {
+  readonly id: string;
+  /** How many it has stored before. */
+  readonly records: number;
+}
+
+export function bytesOf({ fields }: ArchiveRecord): number {
+  return Object.values(fields).reduce((sum, value) => sum + Buffer.byteLength(value), RECORD_BYTES);
+}
+
+/** Redis skips those that it has from this writer already. */
+export async function append(
+  connection: Connection,
+  what: { readonly name: string; readonly records: readonly ArchiveRecord[]; readonly writer: Writer },
+  signal: AbortSignal,
+): Promise<void> {
+  const { setting } = connection;
+  let number = what.writer.records;
+  for (const { atMs, bytes, records } of runsOf(what.records)) {
+    const stream = streamKey(setting, what.name, dayOf(atMs));
+    const keys = [stream, `${stream}:index`, clusterKey(setting, `writer:${what.writer.id}`)];
+    const words = [minuteOf(atMs), expiryOf(setting, dayOf(atMs)), number, bytes, ...records.flatMap(wordsOf)];
+    await connection.ask((client) => client.call("EVAL", [APPEND, keys.length, ...keys, ...words]), signal);
+    number += records.length;
+  }
+}
+
+interface Run {
+  readonly atMs: number;
+  readonly records: ArchiveRecord[];
+  bytes: number;
+}
+
+export function* runsOf(records: readonly ArchiveRecord[]): Generator<Run, void> {
+  let run: Run | undefined;
+  for (const record of records) {
+    const atMs = record.atMs - (record.atMs % MINUTE_MS);
+    const bytes = bytesOf(record);
+    if (run?.atMs !== atMs || run.bytes + bytes > RUN_BYTES) {
+      if (run !== undefined) yield run;
+      run = { atMs, records: [], bytes: 0 };
+    }
+    run.records.push(record);
+    run.bytes += bytes;
+  }
+  if (run !== undefined) yield run;
+}
+
+/** Their number, then names and values. */
+export function wordsOf({ atMs, fields }: ArchiveRecord): readonly (string | Buffer)[] {
+  const words = Object.entries({ at: String(atMs), ...fields }).flat();
+  return [String(words.length), ...words.map((word) => (typeof word === "string" ? word : Buffer.from(word)))];
+}

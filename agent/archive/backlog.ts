@@ -1,0 +1,56 @@
+// The records that wait for Redis. Each topic has room of its own, and series take turns. When a topic is full the newest are refused:
+// the beginning of trouble tells more than its middle.
+
+import type { ArchiveRecord, Series, Topic } from "../../proto/model/archive.ts";
+import { bytesOf, runsOf } from "./append.ts";
+import { seriesName } from "./keys.ts";
+
+const TOPIC_BYTES_MAX = 4 * 1_048_576;
+
+export interface Batch {
+  readonly series: Series;
+  readonly records: ArchiveRecord[];
+}
+
+export class Backlog {
+  /** By name, in the order of their turns. Invariant: none is empty. */
+  readonly #series = new Map<string, Batch>();
+  readonly #sizes = new Map<Topic, { readonly waiting: number; readonly waitingBytes: number }>();
+
+  get all(): readonly Batch[] {
+    return [...this.#series.values()];
+  }
+
+  sizeOf(topic: Topic): { readonly waiting: number; readonly waitingBytes: number } {
+    return this.#sizes.get(topic) ?? { waiting: 0, waitingBytes: 0 };
+  }
+
+  /** False: there is no room. */
+  add(series: Series, record: ArchiveRecord): boolean {
+    const { waiting, waitingBytes } = this.sizeOf(series.topic);
+    const size = { waiting: waiting + 1, waitingBytes: waitingBytes + bytesOf(record) };
+    if (size.waitingBytes > TOPIC_BYTES_MAX) return false;
+    this.#sizes.set(series.topic, size);
+    const batch = this.#series.get(seriesName(series)) ?? { series, records: [] };
+    batch.records.push(record);
+    this.#series.set(seriesName(series), batch);
+    return true;
+  }
+
+  /** Gives the next series its turn; what `write` fails on stays. False: nothing waited. One call at a time. */
+  async turn(write: (batch: Batch) => Promise<void>): Promise<boolean> {
+    const [batch] = this.#series.values();
+    const [run] = runsOf(batch?.records ?? []);
+    if (batch === undefined || run === undefined) return false;
+    const { series } = batch;
+    const name = seriesName(series);
+    this.#series.delete(name);
+    this.#series.set(name, batch);
+    await write({ series, records: run.records });
+    batch.records.splice(0, run.records.length);
+    if (batch.records.length === 0) this.#series.delete(name);
+    const { waiting, waitingBytes } = this.sizeOf(series.topic);
+    this.#sizes.set(series.topic, { waiting: waiting - run.records.length, waitingBytes: waitingBytes - run.bytes });
+    return true;
+  }
+}

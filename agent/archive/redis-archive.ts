@@ -1,0 +1,179 @@
+// The daemon's one Archive. It follows the cluster's setting, which it holds in memory alone, and counts what was written and lost. Records
+// that wait when the setting changes go to the new Redis.
+
+import { isDeepStrictEqual } from "node:util";
+import type { Clock } from "../../proto/base/clock.ts";
+import { SwarmError, isSwarmError } from "../../proto/base/errors.ts";
+import type { Random } from "../../proto/base/random.ts";
+import type { RedisSetting, RedisStatus } from "../../proto/gen/redis.ts";
+import type { Archive, ArchiveRange, ArchiveRecord, FoundRecord, Loss, Series } from "../../proto/model/archive.ts";
+import type { MetricFamily } from "../../proto/model/metrics.ts";
+import { Backlog } from "./backlog.ts";
+import { MINUTE_MS, seriesName } from "./keys.ts";
+import { Losses, type Spell } from "./losses.ts";
+import { redisMetrics } from "./metrics.ts";
+import { readRecords } from "./read.ts";
+import { Sender, type SenderOptions } from "./sender.ts";
+import { type StateFile, loadState, saveState } from "./state-file.ts";
+import { Writers } from "./writers.ts";
+
+/** A daemon that stops gives a Redis that works so long to take what waits. */
+const CLOSE_MS = 500;
+const POLL_MS = 10;
+const TOPICS = ["events", "figures", "capsules", "logs"] as const;
+const NOT_TOLD = "no manager has told this node where Redis is since its daemon started";
+
+export interface RedisArchiveOptions extends StateFile {
+  readonly clock: Clock;
+  readonly random: Random;
+}
+
+export class RedisArchive implements Archive {
+  readonly #options: RedisArchiveOptions;
+  readonly #listeners = new Set<() => void>();
+  readonly #written = { events: 0, figures: 0, capsules: 0, logs: 0 };
+  readonly #lost = { ...this.#written };
+  /** When each topic last lost a record. */
+  readonly #lostMs = new Map<string, number>();
+  /** While the cluster has a Redis. */
+  #parts: SenderOptions | undefined;
+  /** While this node also knows where. */
+  #sender: Sender | undefined;
+
+  private constructor(options: RedisArchiveOptions) {
+    this.#options = options;
+  }
+
+  static open(options: RedisArchiveOptions): RedisArchive {
+    const archive = new RedisArchive(options);
+    const spells = loadState(options);
+    if (spells !== undefined) archive.#parts = archive.#newParts(spells);
+    return archive;
+  }
+
+  get isSet(): boolean {
+    return this.#parts !== undefined;
+  }
+
+  /** What the managers say; undefined: the cluster has none. */
+  use(setting: RedisSetting | undefined): void {
+    if (setting === undefined ? !this.isSet : isDeepStrictEqual(setting, this.#sender?.connection.setting)) return;
+    this.#sender?.stop();
+    if (setting === undefined) {
+      this.#loseBacklog();
+      this.#parts = undefined;
+      this.#sender = undefined;
+    } else {
+      this.#parts ??= this.#newParts();
+      this.#sender = new Sender(setting, this.#parts);
+      void this.#sender.run();
+    }
+    saveState(this.#options, this.#parts?.losses.unsent);
+    for (const listener of this.#listeners) listener();
+  }
+
+  /** What still waits is lost; the next daemon tells the readers. */
+  async close(): Promise<void> {
+    const { clock } = this.#options;
+    const parts = this.#parts;
+    if (parts === undefined) return;
+    const endMs = clock.monotonicMs() + CLOSE_MS;
+    while (this.#sender?.state === "ready" && parts.backlog.all.length > 0 && clock.monotonicMs() < endMs)
+      await clock.sleep(POLL_MS, new AbortController().signal);
+    this.#sender?.stop();
+    this.#loseBacklog();
+    saveState(this.#options, parts.losses.unsent);
+  }
+
+  status(): RedisStatus | undefined {
+    if (this.#parts === undefined) return undefined;
+    const { backlog } = this.#parts;
+    const topics = TOPICS.map((topic) => ({
+      topic,
+      ...backlog.sizeOf(topic),
+      written: this.#written[topic],
+      lost: this.#lost[topic],
+    }));
+    if (this.#sender === undefined)
+      return { address: "", retentionMs: 0, state: "connecting", error: NOT_TOLD, topics };
+    const { connection, state } = this.#sender;
+    const { address, retentionMs } = connection.setting;
+    const how = isSwarmError(state) ? { state: "failing", error: state.message } : { state, error: "" };
+    return { address, retentionMs, ...how, topics };
+  }
+
+  metrics(): readonly MetricFamily[] {
+    return redisMetrics(this.status());
+  }
+
+  onChange(listener: () => void): () => void {
+    this.#listeners.add(listener);
+    return () => this.#listeners.delete(listener);
+  }
+
+  async check(setting: RedisSetting, signal: AbortSignal): Promise<void> {
+    const sender = new Sender(setting, this.#newParts());
+    try {
+      await sender.probe(signal);
+    } catch (error) {
+      signal.throwIfAborted();
+      throw isSwarmError(error) ? new SwarmError("FailedPrecondition", `cannot use ${error.message}`) : error;
+    } finally {
+      sender.stop();
+    }
+  }
+
+  offer(series: Series, record: ArchiveRecord): void {
+    if (this.#parts?.backlog.add(series, record) === true) this.#sender?.work.raise();
+    else this.lost(series, lossOf(record));
+  }
+
+  async write(series: Series, records: readonly ArchiveRecord[], signal: AbortSignal): Promise<void> {
+    if (this.isSet) await this.#told().write(series, records, signal);
+  }
+
+  lost(series: Series, loss: Loss): void {
+    if (this.#parts === undefined || loss.records === 0) return;
+    this.#lost[series.topic] += loss.records;
+    this.#parts.losses.add(seriesName(series), loss);
+    const { clock, logger } = this.#options;
+    if (clock.monotonicMs() > (this.#lostMs.get(series.topic) ?? -Infinity) + 5 * MINUTE_MS)
+      logger.warn("records for Redis are being lost; `tsswarm info` counts them", { topic: series.topic });
+    this.#lostMs.set(series.topic, clock.monotonicMs());
+    this.#sender?.work.raise();
+  }
+
+  async lostIn(series: Series, range: ArchiveRange, signal: AbortSignal): Promise<number> {
+    const wanted = { ...range, name: seriesName(series) };
+    return (await this.#parts?.losses.count(this.#told().connection, wanted, signal)) ?? 0;
+  }
+
+  async *read(series: Series, range: ArchiveRange, signal: AbortSignal): AsyncGenerator<readonly FoundRecord[]> {
+    const wanted = { ...range, name: seriesName(series), nowMs: this.#options.clock.now() };
+    if (this.isSet) yield* readRecords(this.#told().connection, wanted, signal);
+  }
+
+  #told(): Sender {
+    if (this.#sender === undefined) throw new SwarmError("Unavailable", NOT_TOLD);
+    return this.#sender;
+  }
+
+  #loseBacklog(): void {
+    for (const { records, series } of this.#parts?.backlog.all ?? [])
+      for (const record of records) this.lost(series, lossOf(record));
+  }
+
+  #newParts(spells?: readonly Spell[]): SenderOptions {
+    return {
+      ...this.#options,
+      backlog: new Backlog(),
+      losses: new Losses(this.#options, spells),
+      writers: new Writers(this.#options.random),
+      onWritten: ({ topic }, records) => (this.#written[topic] += records),
+    };
+  }
+}
+
+function lossOf({ atMs }: ArchiveRecord): Loss {
+  return { records: 1, sinceMs: atMs, untilMs: atMs };
+}

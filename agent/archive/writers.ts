@@ -1,0 +1,50 @@
+// What keeps a new try from storing records twice. Redis counts the records of each writer, and a writer does one write at a time. When
+// that fails, nobody knows how far it came: the writer is kept for a write that begins with the same records.
+
+import { createHash } from "node:crypto";
+import type { Random } from "../../proto/base/random.ts";
+import type { ArchiveRecord } from "../../proto/model/archive.ts";
+import { newId } from "../../proto/model/ids.ts";
+import { type Writer, wordsOf } from "./append.ts";
+
+/** Beyond that the oldest is forgotten, and its records may be stored twice. */
+const FAILED_MAX = 1_000;
+
+interface Failed {
+  readonly writer: Writer;
+  readonly records: number;
+  readonly digest: string;
+}
+
+export class Writers {
+  readonly #random: Random;
+  readonly #free: Writer[] = [];
+  /** By the digest of the first record. */
+  readonly #failed = new Map<string, Failed>();
+
+  constructor(random: Random) {
+    this.#random = random;
+  }
+
+  async with(name: string, records: readonly ArchiveRecord[], write: (writer: Writer) => Promise<void>): Promise<void> {
+    const key = digestOf(name, records.slice(0, 1));
+    const failed = this.#failed.get(key);
+    this.#failed.delete(key);
+    const isAgain = failed !== undefined && failed.digest === digestOf(name, records.slice(0, failed.records));
+    const writer = isAgain ? failed.writer : (this.#free.pop() ?? { id: newId(this.#random), records: 0 });
+    try {
+      await write(writer);
+      this.#free.push({ id: writer.id, records: writer.records + records.length });
+    } catch (error) {
+      if (this.#failed.size >= FAILED_MAX) this.#failed.delete(this.#failed.keys().next().value ?? "");
+      this.#failed.set(key, { writer, records: records.length, digest: digestOf(name, records) });
+      throw error;
+    }
+  }
+}
+
+function digestOf(name: string, records: readonly ArchiveRecord[]): string {
+  const hash = createHash("sha256").update(name);
+  for (const word of records.flatMap(wordsOf)) hash.update(`:${word.length}:`).update(word);
+  return hash.digest("base64");
+}

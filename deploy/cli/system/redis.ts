@@ -1,0 +1,32 @@
+// The cluster's Redis as `tsswarm info` shows it: how it goes on this node.
+
+import { printDuration } from "../../../proto/base/units.ts";
+import type { RedisStatus } from "../../../proto/gen/redis.ts";
+import type { Section } from "../format/pretty.ts";
+
+export function redisSection({ address, error, retentionMs, state, topics }: RedisStatus): readonly Section[] {
+  const count = (what: "written" | "waiting" | "lost"): string =>
+    topics.flatMap((each) => (each[what] === 0 ? [] : [`${each.topic} ${each[what]}`])).join(", ") || "0";
+  return [
+    ["Address", address],
+    ["Retention", retentionMs === 0 ? "" : printDuration(retentionMs)],
+    ["State", state],
+    ["Error", error],
+    ["Records Written", count("written")],
+    ["Records Waiting", count("waiting")],
+    ["Records Lost", count("lost")],
+  ];
+}
+
+export function redisJson({ address, error, retentionMs, state, topics }: RedisStatus): Record<string, unknown> {
+  const count = (what: "written" | "waiting" | "lost"): number => topics.reduce((sum, each) => sum + each[what], 0);
+  return {
+    Address: address,
+    Retention: retentionMs * 1_000_000,
+    State: state,
+    Error: error,
+    Written: count("written"),
+    Waiting: count("waiting"),
+    Lost: count("lost"),
+  };
+}

@@ -1,0 +1,54 @@
+// Setting, changing and removing the cluster's Redis. The leader tries a new one before it is stored.
+
+import { assert } from "../../proto/base/assert.ts";
+import { SwarmError } from "../../proto/base/errors.ts";
+import { RedisSetting, type SetRedisRequest, type SetRedisResponse } from "../../proto/gen/redis.ts";
+import { type Archive, DAY_MS } from "../../proto/model/archive.ts";
+import { wholeRedisSetting } from "../../proto/model/objects.ts";
+import { parseRedisUrl, redisAddress } from "../../proto/model/redis-url.ts";
+import type { Store } from "../store/store.ts";
+import { refused } from "./validate.ts";
+
+const RETENTION_DAYS = 30;
+const RETENTION_DAYS_MAX = 730;
+const CA_BYTES_MAX = 65_536;
+
+export async function setRedis(
+  { archive, store }: { readonly store: Store; readonly archive?: Archive | undefined },
+  request: SetRedisRequest,
+  signal: AbortSignal,
+): Promise<SetRedisResponse> {
+  if (request.remove) {
+    await store.update((tx) => {
+      for (const { id } of tx.redisSettings.all()) tx.redisSettings.remove(id);
+    });
+    return {};
+  }
+  const [cluster] = store.view().clusters.all();
+  assert(cluster !== undefined, "a leader has its cluster");
+  const { id } = cluster;
+  const before = store.view().redisSettings.get(id);
+  const first = RedisSetting.create({ id, retentionMs: RETENTION_DAYS * DAY_MS });
+  const setting = wholeRedisSetting(changed(before ?? first, request));
+  if (request.url !== undefined || request.caPem !== undefined) await archive?.check(setting, signal);
+  await store.update((tx) => {
+    if (tx.redisSettings.get(id)?.meta.version !== before?.meta.version)
+      throw new SwarmError("OutOfSequence", "the Redis setting was changed meanwhile; try again");
+    if (before === undefined) tx.redisSettings.create(setting);
+    else tx.redisSettings.update(setting);
+  });
+  return {};
+}
+
+function changed(before: RedisSetting, request: SetRedisRequest): RedisSetting {
+  const { url = before.url, retentionMs = before.retentionMs } = request;
+  if (url === "") throw new SwarmError("FailedPrecondition", "this swarm has no Redis: set one with --redis-url-stdin");
+  const parsed = parseRedisUrl(url);
+  const { caPem = parsed.isTls ? before.caPem : "" } = request;
+  if (caPem !== "" && !parsed.isTls) throw refused("caPem", "--redis-ca is for TLS: use a URL that begins with rediss");
+  if (caPem.length > CA_BYTES_MAX)
+    throw refused("caPem", "--redis-ca is larger than 64KiB: give only the authority that signed the certificate");
+  if (retentionMs < DAY_MS || retentionMs > RETENTION_DAYS_MAX * DAY_MS)
+    throw refused("retentionMs", `--redis-retention must be from 1d to ${RETENTION_DAYS_MAX}d`);
+  return { ...before, url, address: redisAddress(parsed), caPem, retentionMs };
+}
