@@ -14,6 +14,7 @@ export interface TestRedis {
   readonly url: string;
   /** What redis-cli prints. */
   cli(...words: readonly string[]): Promise<string>;
+  signal(name: "STOP" | "CONT"): Promise<void>;
   kill(): Promise<void>;
   /** With all that it had acknowledged. */
   start(): Promise<void>;
@@ -48,6 +49,9 @@ export async function startRedis({ api, lab }: LoneMachine, options: TestRedisOp
   const addr = `${lab.address("m1")}:${port}`;
   return {
     ...{ port, addr, cli, url: `redis://:${REDIS_PASSWORD}@${addr}` },
+    signal: async (name) => {
+      await api.ok(`POST /containers/${container.getId()}/kill?signal=${name}`);
+    },
     kill: async () => {
       await api.ok(`POST /containers/${container.getId()}/kill`);
       await api.ok(`POST /containers/${container.getId()}/wait`);

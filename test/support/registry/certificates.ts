@@ -3,6 +3,7 @@
 import "reflect-metadata";
 import { webcrypto } from "node:crypto";
 import * as x509 from "@peculiar/x509";
+import { isIP } from "node:net";
 
 const CURVE = { name: "ECDSA", namedCurve: "P-256" } as const;
 const SIGNATURE = { name: "ECDSA", hash: "SHA-256" } as const;
@@ -56,7 +57,9 @@ export async function makeCertificates(
     const key = await webcrypto.subtle.exportKey("pkcs8", keys.privateKey);
     return { certPem: certificate.toString("pem"), keyPem: x509.PemConverter.encode(key, "PRIVATE KEY") };
   };
-  const names = (options.names ?? ["localhost"]).map((value) => ({ type: "dns" as const, value }));
+  const names = (options.names ?? ["localhost"]).map(
+    (value) => ({ type: isIP(value) === 0 ? "dns" : "ip", value }) as const,
+  );
   return {
     caPem: ca.toString("pem"),
     server: await issue("02", [
