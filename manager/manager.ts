@@ -284,7 +284,7 @@ export class Manager implements GroupManager {
   }
 
   async run(signal: AbortSignal): Promise<void> {
-    const { advertiseAddr, clock, logger, random, strict = false } = this.#options;
+    const { advertiseAddr, archive, clock, logger, random, strict = false } = this.#options;
     const parts = {
       store: this.#store,
       log: this.#log,
@@ -296,7 +296,7 @@ export class Manager implements GroupManager {
     const group = new Group(signal);
     group.spawn((stop) => this.#log.run(stop));
     group.spawn((stop) => this.#keeper.run(() => segmentSources(this.#log, this.#peers), stop));
-    group.spawn((stop) => lead({ ...parts, advertiseAddr, clock, logger, random, strict }, stop));
+    group.spawn((stop) => lead({ ...parts, advertiseAddr, archive, clock, logger, random, strict }, stop));
     group.spawn((stop) => announce(this.#options, self, stop));
     await group.join();
   }
