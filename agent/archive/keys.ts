@@ -10,8 +10,8 @@ export function seriesName({ part, topic }: Series): string {
   return part === "" ? topic : `${topic}:${part}`;
 }
 
-export function clusterKey({ id }: RedisSetting, name: string): string {
-  return `tsswarm:v1:${id}:${name}`;
+export function clusterKey({ clusterId }: RedisSetting, name: string): string {
+  return `tsswarm:v1:${clusterId}:${name}`;
 }
 
 export function streamKey(setting: RedisSetting, name: string, day: number): string {

@@ -82,6 +82,7 @@ export class RedisArchive implements Archive {
       await clock.sleep(POLL_MS, new AbortController().signal);
     this.#sender?.stop();
     this.#loseBacklog();
+    this.#parts = { ...parts, backlog: new Backlog() };
     saveState(this.#options, parts.losses.unsent);
   }
 

@@ -242,6 +242,7 @@ export class SwarmNode {
       await this.close();
       await machine.network.stop({ remove: true }, until);
       await machine.volumes.reconcile(new Set(), until);
+      await machine.archive.close();
       machine.archive.use(undefined);
       await forgetCluster(options.stateDir);
       // Of a node that could not start there were no tasks to stop.

@@ -2,8 +2,10 @@
 
 import { assert } from "../../proto/base/assert.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
+import type { Random } from "../../proto/base/random.ts";
 import { RedisSetting, type SetRedisRequest, type SetRedisResponse } from "../../proto/gen/redis.ts";
 import { type Archive, DAY_MS } from "../../proto/model/archive.ts";
+import { newId } from "../../proto/model/ids.ts";
 import { wholeRedisSetting } from "../../proto/model/objects.ts";
 import { parseRedisUrl, redisAddress } from "../../proto/model/redis-url.ts";
 import type { Store } from "../store/store.ts";
@@ -13,8 +15,14 @@ const RETENTION_DAYS = 30;
 const RETENTION_DAYS_MAX = 730;
 const CA_BYTES_MAX = 65_536;
 
+interface RedisDeps {
+  readonly store: Store;
+  readonly random: Random;
+  readonly archive?: Archive | undefined;
+}
+
 export async function setRedis(
-  { archive, store }: { readonly store: Store; readonly archive?: Archive | undefined },
+  { archive, random, store }: RedisDeps,
   request: SetRedisRequest,
   signal: AbortSignal,
 ): Promise<SetRedisResponse> {
@@ -26,13 +34,12 @@ export async function setRedis(
   }
   const [cluster] = store.view().clusters.all();
   assert(cluster !== undefined, "a leader has its cluster");
-  const { id } = cluster;
-  const before = store.view().redisSettings.get(id);
-  const first = RedisSetting.create({ id, retentionMs: RETENTION_DAYS * DAY_MS });
+  const [before] = store.view().redisSettings.all();
+  const first = RedisSetting.create({ id: newId(random), clusterId: cluster.id, retentionMs: RETENTION_DAYS * DAY_MS });
   const setting = wholeRedisSetting(changed(before ?? first, request));
   if (request.url !== undefined || request.caPem !== undefined) await archive?.check(setting, signal);
   await store.update((tx) => {
-    if (tx.redisSettings.get(id)?.meta.version !== before?.meta.version)
+    if (tx.redisSettings.all()[0]?.meta.version !== before?.meta.version)
       throw new SwarmError("OutOfSequence", "the Redis setting was changed meanwhile; try again");
     if (before === undefined) tx.redisSettings.create(setting);
     else tx.redisSettings.update(setting);

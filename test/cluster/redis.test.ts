@@ -29,7 +29,8 @@ const LOGS: Series = { topic: "logs", part: "web" };
 const EVENTS: Series = { topic: "events", part: "" };
 
 const record = (text: string, atMs = NOW_MS): ArchiveRecord => ({ atMs, fields: { text } });
-const settingOf = (url: string): RedisSetting => RedisSetting.create({ id: "c1", url, caPem, retentionMs: 3 * DAY_MS });
+const settingOf = (url: string): RedisSetting =>
+  RedisSetting.create({ clusterId: "c1", url, caPem, retentionMs: 3 * DAY_MS });
 
 function open(t: TestContext, url: string, path = `${folderOf(t)}/redis.json`): RedisArchive & { warnings: string[] } {
   const warnings: string[] = [];
