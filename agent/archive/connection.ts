@@ -23,6 +23,8 @@ const MEANINGS: readonly (readonly [RegExp, string])[] = [
   [/NOPERM|can't (run|access)/, "its ACL allows the user too little"],
   [/READONLY/, "it is a replica, name the master or its Sentinels"],
   [/MOVED|CROSSSLOT|CLUSTERDOWN/, "Redis Cluster is not supported"],
+  [/connecting took|wrong version number/, "check the host, the port and whether it expects TLS"],
+  [/Connection is closed|ECONNRESET/, "it hung up; if it expects TLS, use rediss://"],
   [/self.signed|unable to (verify|get)/, "give the authority of its certificate with --redis-ca"],
 ];
 
@@ -76,7 +78,12 @@ export class Connection {
     this.#client = client;
     // Only the event has the cause, and only it tells of a database that could not be selected.
     const connected = new Promise((resolve, reject) => {
-      client.on("error", reject).connect().then(resolve, reject);
+      // To a long command without a password Redis answers with a protocol error; to a short one, with the reason.
+      client
+        .on("error", reject)
+        .connect()
+        .then(() => client.ping())
+        .then(resolve, reject);
     });
     const bound = { clock: this.#clock, ms: ANSWER_MS, what: "connecting", parent };
     await withDeadline(bound, (signal) => abortable(connected, signal));

@@ -80,6 +80,7 @@ describe("with a real Redis", { concurrency: true }, () => {
 
     const wrong = await set(`redis://:hush-hush@${plain.addr}`);
     assert.match(wrong.stderr, /cannot use Redis at redis:\/\/[\d.:]+ check the user and password/);
+    assert.match((await set(`redis://${plain.addr}`)).stderr, /check the user and password/);
     assert.match((await set(`${plain.url}/99`)).stderr, /DB index is out of range/);
     assert.equal((await set(`\uFEFF${plain.url}\r\n`, "--redis-retention", "2d")).stderr, "");
     await onWorker(`redis://${plain.addr}`, "ready");

@@ -40,6 +40,7 @@ export async function redisRequest(context: Context, options: RedisOptions): Pro
 }
 
 function retention(text: string): number {
+  if (/^\d+$/.test(text)) throw new SwarmError("InvalidArgument", `write it with a unit, such as ${text}d`);
   return /^\d{1,6}d$/.test(text) ? Number(text.slice(0, -1)) * DAY_MS : parseDuration(text);
 }
 
