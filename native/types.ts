@@ -1,7 +1,7 @@
 // What the native room offers, as types. The agent codes against these; the files beside this one make them true.
 // A container here is a process in namespaces under a shim of its own; it knows nothing of services, tasks or images.
 
-import type { CgroupUsage } from "./cgroup/cgroup-usage.ts";
+import type { CgroupUsage, ControlReader } from "./cgroup/cgroup-usage.ts";
 import type { RuntimeSpec, SpecResources } from "./container/runtime-spec.ts";
 
 /** Everything needed to make one container. */
@@ -64,7 +64,7 @@ export interface Container {
   resize(size: { readonly columns: number; readonly rows: number }): void;
   /** Sets the limits that `resources` names and leaves the others. */
   update(resources: SpecResources): void;
-  usage(): CgroupUsage;
+  usage(read?: ControlReader): CgroupUsage;
   /** Ids of all its processes, in the agent's pid namespace. */
   processes(): readonly number[];
   /** Kills what is left by its cgroup, ends the shim, removes cgroup and socket. The folder is the caller's. Idempotent. */

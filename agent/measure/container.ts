@@ -1,23 +1,25 @@
 // What one container uses, from its control group (v1 or v2) and its network namespace.
 
+import type { Container, ControlReader } from "../../native/index.ts";
 import { isSwarmError } from "../../proto/base/errors.ts";
 import { PERIOD_US, specResources } from "../container/spec-limits.ts";
-import type { ContainerView, EngineContainer } from "../engine/types.ts";
+import type { ContainerView } from "../engine/types.ts";
 import { interfacesOf } from "../engine/usage/stats.ts";
 import type { DetailedSample, TaskIdentity } from "./types.ts";
 
-/** Undefined for one that does not run, or has just ended. */
-export function sampleContainer(container: EngineContainer): DetailedSample | undefined {
-  const running = container.running();
-  if (running === undefined) return undefined;
-  const view = container.view();
+/** Undefined for a step of a build, and for one that has just ended. */
+export function sampleContainer(
+  running: Container,
+  view: ContainerView,
+  read: ControlReader,
+): DetailedSample | undefined {
   if (view.owner === "build") return undefined;
+  const { period = PERIOD_US, quota } = specResources(view.config).cpu ?? {};
   try {
-    const usage = running.usage();
+    const usage = running.usage(read);
     // Processes are counted last: with some left, all before was read of a group that was there.
     if (usage.pids.current === 0) return undefined;
-    const { details, limitBytes, usedBytes } = usage.memory;
-    const { period = PERIOD_US, quota } = specResources(view.config).cpu ?? {};
+    const { details, usedBytes } = usage.memory;
     // Traffic counts for the owner of a namespace alone.
     const interfaces = /^(host$|container:)/.test(view.config.networkMode) ? [] : interfacesOf(running.pid);
     return {
@@ -27,7 +29,7 @@ export function sampleContainer(container: EngineContainer): DetailedSample | un
       task: taskOf(view),
       cpuUs: Math.round(usage.cpu.totalNs / 1000),
       workingSetBytes: Math.max(0, usedBytes - (details["total_inactive_file"] ?? details["inactive_file"] ?? 0)),
-      memoryLimitBytes: limitBytes,
+      memoryLimitBytes: view.config.limits.memoryBytes,
       readBytes: usage.disks.reduce((sum, disk) => sum + disk.readBytes, 0),
       writtenBytes: usage.disks.reduce((sum, disk) => sum + disk.writtenBytes, 0),
       processes: usage.pids.current,

@@ -39,6 +39,7 @@ export interface ContainerSample {
 export interface DetailedSample extends ContainerSample {
   readonly view: ContainerView;
   readonly cpuLimit: { readonly quotaUs: number; readonly periodUs: number } | undefined;
+  /** Without what `readBriefly` leaves out. */
   readonly usage: CgroupUsage;
   readonly interfaces: StatsSample["interfaces"];
 }

@@ -18,7 +18,7 @@ export function errnoOf(error: unknown): string | undefined {
 /** Content without the closing line break; undefined when there is no such file or the controller is off. */
 export function readControl(dir: string, file: string): string | undefined {
   try {
-    return readFileSync(join(dir, file), "utf8").trimEnd();
+    return readFileSync(`${dir}/${file}`, "utf8").trimEnd();
   } catch (error) {
     const code = errnoOf(error);
     if (code === "ENOENT" || code === "ENODEV" || code === "EOPNOTSUPP") return undefined;

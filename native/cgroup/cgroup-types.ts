@@ -1,7 +1,7 @@
 // The shape of a container's control group, the same for cgroup v1, v2 and machines that mount both (hybrid).
 
 import type { SpecDeviceRule, SpecResources } from "../container/runtime-spec.ts";
-import type { CgroupUsage } from "./cgroup-usage.ts";
+import type { CgroupUsage, ControlReader } from "./cgroup-usage.ts";
 
 export type CgroupVersion = "v1" | "v2" | "hybrid";
 
@@ -41,7 +41,7 @@ export interface Cgroup {
   freeze(signal: AbortSignal): Promise<void>;
   thaw(): void;
   isFrozen(): boolean;
-  usage(): CgroupUsage;
+  usage(read?: ControlReader): CgroupUsage;
   /** Sends SIGKILL to every process in it and below, frozen ones included. Does not wait for their end. */
   kill(): void;
   /** Removes it and what is below. Waits, within a bound, for dying processes; kills none. Already gone is fine. */

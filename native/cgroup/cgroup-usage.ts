@@ -1,6 +1,6 @@
 // What a control group has used, from the files of v1 or v2. What a machine does not count is 0 or empty.
 
-import { processesIn, readControl, readNumber } from "./cgroup-files.ts";
+import { processesIn, readControl } from "./cgroup-files.ts";
 
 export interface CgroupUsage {
   readonly cpu: {
@@ -38,16 +38,18 @@ export interface BlockUsage {
   readonly writes: number;
 }
 
+export type ControlReader = typeof readControl;
+
 /** v1 writes "no limit" as the largest multiple of a page; nothing real is near it. */
 const UNLIMITED_FROM = 2 ** 60;
 /** USER_HZ is 100 on every architecture of ours. */
 const TICK_NS = 10_000_000;
 
 /** `dirs`: the group's folder by controller. */
-export function usageV1(dirs: ReadonlyMap<string, string>): CgroupUsage {
+export function usageV1(dirs: ReadonlyMap<string, string>, read: ControlReader = readControl): CgroupUsage {
   const text = (file: string): string => {
     const dir = dirs.get(file.slice(0, file.indexOf(".")));
-    return dir === undefined ? "" : (readControl(dir, file) ?? "");
+    return dir === undefined ? "" : (read(dir, file) ?? "");
   };
   const ticks = keyed(text("cpuacct.stat"));
   const throttling = keyed(text("cpu.stat"));
@@ -79,12 +81,12 @@ export function usageV1(dirs: ReadonlyMap<string, string>): CgroupUsage {
       reads: calls[`${disk} Read`] ?? 0,
       writes: calls[`${disk} Write`] ?? 0,
     })),
-    pids: pidsOf(dirs.get("pids") ?? [...dirs.values()][0]),
+    pids: pidsOf(dirs.get("pids") ?? [...dirs.values()][0], read),
   };
 }
 
-export function usageV2(dir: string): CgroupUsage {
-  const text = (file: string): string => readControl(dir, file) ?? "";
+export function usageV2(dir: string, read: ControlReader = readControl): CgroupUsage {
+  const text = (file: string): string => read(dir, file) ?? "";
   const cpu = keyed(text("cpu.stat"));
   const ns = (key: string): number => (cpu[`${key}_usec`] ?? 0) * 1000;
   return {
@@ -98,14 +100,14 @@ export function usageV2(dir: string): CgroupUsage {
       throttledNs: ns("throttled"),
     },
     memory: {
-      usedBytes: readNumber(dir, "memory.current"),
-      peakBytes: readNumber(dir, "memory.peak"),
-      limitBytes: readNumber(dir, "memory.max"),
+      usedBytes: Number(text("memory.current")),
+      peakBytes: Number(text("memory.peak")),
+      limitBytes: Number(text("memory.max")) || 0,
       failures: keyed(text("memory.events"))["max"] ?? 0,
       details: keyed(text("memory.stat")),
     },
     disks: (text("io.stat").match(/\d+:\d+ rbytes=.*/g) ?? []).map(diskV2),
-    pids: pidsOf(dir),
+    pids: pidsOf(dir, read),
   };
 }
 
@@ -121,13 +123,18 @@ function deviceOf(text: string): Pick<BlockUsage, "major" | "minor"> {
   return { major, minor };
 }
 
-function pidsOf(dir: string | undefined): CgroupUsage["pids"] {
+function pidsOf(dir: string | undefined, read: ControlReader): CgroupUsage["pids"] {
   if (dir === undefined) return { current: 0, limit: 0 };
-  const current = Number(readControl(dir, "pids.current") ?? processesIn(dir).length);
-  return { current, limit: readNumber(dir, "pids.max") };
+  const current = Number(read(dir, "pids.current") ?? processesIn(dir).length);
+  return { current, limit: Number(read(dir, "pids.max")) || 0 };
 }
 
 /** Lines that end in a number, by what stands before it. */
 function keyed(text: string): Record<string, number> {
-  return Object.fromEntries([...text.matchAll(/^(.+) (\d+)$/gm)].map(([, key = "", value]) => [key, Number(value)]));
+  const values: Record<string, number> = {};
+  for (const line of text.split("\n")) {
+    const at = line.lastIndexOf(" ");
+    if (at > 0) values[line.slice(0, at)] = Number(line.slice(at + 1));
+  }
+  return values;
 }

@@ -17,7 +17,7 @@ import {
 } from "./cgroup-files.ts";
 import { killListed, refuseOwn, waitFrozen } from "./cgroup-kill.ts";
 import type { Cgroup, CgroupDriver, CgroupLayout, OomSource } from "./cgroup-types.ts";
-import { type CgroupUsage, usageV1 } from "./cgroup-usage.ts";
+import { type CgroupUsage, type ControlReader, usageV1 } from "./cgroup-usage.ts";
 import { applyV1, checkV1 } from "./cgroup-v1-limits.ts";
 import type { SpecResources } from "../container/runtime-spec.ts";
 
@@ -136,8 +136,8 @@ class V1Cgroup implements Cgroup {
     return dir !== undefined && readControl(dir, "freezer.self_freezing") === "1";
   }
 
-  usage(): CgroupUsage {
-    return usageV1(this.#dirs);
+  usage(read?: ControlReader): CgroupUsage {
+    return usageV1(this.#dirs, read);
   }
 
   kill(): void {

@@ -18,7 +18,7 @@ import {
 } from "./cgroup-files.ts";
 import { killListed, refuseOwn, waitFrozen } from "./cgroup-kill.ts";
 import type { Cgroup, CgroupDriver, CgroupLayout, DeviceFilter, OomSource } from "./cgroup-types.ts";
-import { type CgroupUsage, usageV2 } from "./cgroup-usage.ts";
+import { type CgroupUsage, type ControlReader, usageV2 } from "./cgroup-usage.ts";
 import { missingController } from "./cgroup-v1-limits.ts";
 import { neededV2, valuesV2 } from "./cgroup-v2-limits.ts";
 import type { SpecResources } from "../container/runtime-spec.ts";
@@ -142,8 +142,8 @@ class V2Cgroup implements Cgroup {
     return readNumber(this.v2Dir, "cgroup.freeze") === 1;
   }
 
-  usage(): CgroupUsage {
-    return usageV2(this.v2Dir);
+  usage(read?: ControlReader): CgroupUsage {
+    return usageV2(this.v2Dir, read);
   }
 
   kill(): void {

@@ -7,7 +7,7 @@ import type { Clock } from "../../proto/base/clock.ts";
 import { SwarmError, isSwarmError } from "../../proto/base/errors.ts";
 import { execGroup } from "../cgroup/cgroup-exec.ts";
 import type { Cgroup } from "../cgroup/cgroup-types.ts";
-import type { CgroupUsage } from "../cgroup/cgroup-usage.ts";
+import type { CgroupUsage, ControlReader } from "../cgroup/cgroup-usage.ts";
 import { readExitFile } from "./exit-file.ts";
 import { FRAME } from "./frames.ts";
 import { compileExecPlan } from "./plan.ts";
@@ -115,8 +115,8 @@ export class ShimContainer implements Container {
     this.#cgroup().update(resources);
   }
 
-  usage(): CgroupUsage {
-    return this.#cgroup().usage();
+  usage(read?: ControlReader): CgroupUsage {
+    return this.#cgroup().usage(read);
   }
 
   processes(): readonly number[] {

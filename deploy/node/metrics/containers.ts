@@ -20,8 +20,6 @@ const OF_CONTAINER: readonly Row<DetailedSample>[] = [
   ["spec_memory_limit_bytes", "Memory limit; 0 for none.", (each) => each.memoryLimitBytes],
   ["fs_reads_bytes_total", "Bytes read from disks.", (each) => each.readBytes],
   ["fs_writes_bytes_total", "Bytes written to disks.", (each) => each.writtenBytes],
-  ["fs_reads_total", "Reads from disks.", ({ usage }) => usage.disks.reduce((sum, { reads }) => sum + reads, 0)],
-  ["fs_writes_total", "Writes to disks.", ({ usage }) => usage.disks.reduce((sum, { writes }) => sum + writes, 0)],
   ["threads", "Threads of all its processes.", (each) => each.processes],
 ];
 
