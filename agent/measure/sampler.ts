@@ -17,7 +17,7 @@ export interface SamplerOptions {
   readonly stateDir: string;
   readonly ports: (signal: AbortSignal) => Promise<readonly PortSample[]>;
   /** Makes frequent looks cheaper. Those of a container that ended are closed at the next look. */
-  readonly keepsFilesOpen: boolean;
+  readonly keepsFilesOpen?: boolean;
   readonly clock: Clock;
 }
 
@@ -38,7 +38,7 @@ export function createSampler(options: SamplerOptions): Sampler<DetailedSample> 
 }
 
 async function sampleContainers(
-  { clock, engine, keepsFilesOpen }: SamplerOptions,
+  { clock, engine, keepsFilesOpen = false }: SamplerOptions,
   meters: Map<Container, CgroupMeter>,
   signal: AbortSignal,
 ): Promise<DetailedSample[]> {

@@ -1,6 +1,7 @@
 // Metrics as a part of the daemon: which parts are asked at a scrape. Loaded only with --metrics-addr. It listens before the machine is
 // opened, so that a port in use is told before anything has begun; requests wait until the daemon is ready.
 
+import type { GroupManager } from "../../../manager/index.ts";
 import { type MetricFamily, gauge } from "../../../proto/model/metrics.ts";
 import { joinHostPort } from "../addresses.ts";
 import type { Machine, Surroundings } from "../machine.ts";
@@ -52,6 +53,16 @@ async function memberFamilies({ agent, identity, manager }: Membership, signal: 
     gauge("tsswarm_node_info", "This node's place in its cluster.", [{ labels, value: 1 }]),
     gauge("tsswarm_node_connected", "1 with a session at a manager.", Number(agent.connection.kind === "connected")),
     gauge("tsswarm_node_certificate_expiry_time_seconds", "When its certificate expires.", expiresAtMs / 1000),
-    ...((await manager?.metrics(signal)) ?? []),
+    ...(manager === undefined ? [] : await managerFamilies(manager, signal)),
+  ];
+}
+
+async function managerFamilies(manager: GroupManager, signal: AbortSignal): Promise<MetricFamily[]> {
+  const { diskBytes, fromMs, gaps } = manager.history.reach();
+  return [
+    ...(await manager.metrics(signal)),
+    gauge("tsswarm_history_size_bytes", "Disk space of this manager's history.", diskBytes),
+    gauge("tsswarm_history_start_time_seconds", "The earliest moment of its history.", fromMs / 1000),
+    gauge("tsswarm_history_gaps", "Stretches of time that its history lacks.", gaps.length),
   ];
 }
