@@ -239,7 +239,13 @@ export async function openMachine(surroundings: Surroundings, signal: AbortSigna
   return {
     ...builds,
     hasBuildCache: () => records.all().length > 0,
-    sampler: createSampler({ engine, stateDir, ports: () => Promise.resolve([]), clock }),
+    sampler: createSampler({
+      keepsFilesOpen: options.metricsAddr !== undefined,
+      engine,
+      stateDir,
+      ports: () => Promise.resolve([]),
+      clock,
+    }),
     files,
     images,
     logins,

@@ -36,6 +36,7 @@ export async function openMetrics(
       ...portFamilies(sample.ports),
       ...(await imageFamilies(machine.images)),
       ...(await processFamilies()),
+      ...machine.archive.metrics(),
       ...containerFamilies(labels.of(sample.containers), sample.atMs),
     ];
   };
