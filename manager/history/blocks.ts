@@ -12,21 +12,25 @@ import {
 import { type KindAndObject, messageOf, wholeObject } from "../store/events.ts";
 
 /** Before compression; a block ends with the object or entry that takes it beyond this. */
-export const BLOCK_BYTES = 131_072;
+export const BLOCK_BYTES = 393_216;
+/** Less, for its objects are decoded all at once. */
+const STATE_BLOCK_BYTES = 131_072;
 /** Well above a block that ends with the largest transaction. */
 export const BLOCK_BYTES_MAX = 4_194_304;
 
 /** The beginning of a segment. The empty block of entries at its end shows that the state is whole. */
 export function* stateBlocks(state: readonly KindAndObject[], span: SegmentSpan): Generator<SegmentBlock, void> {
   const empty = StoreChanges.create();
+  // One writer for all: growing a new one costs as much as the encoding.
+  const writer = StoreChanges.encode(empty);
   let pieces: Uint8Array[] = [];
   let sizeBytes = 0;
   for (const [position, { kind, object }] of state.entries()) {
     const changes = [{ action: StoreChange_Action.CREATE, object: messageOf(kind, object) }];
-    const piece = StoreChanges.encode({ ...empty, changes }).finish();
+    const piece = StoreChanges.encode({ ...empty, changes }, writer).finish();
     pieces.push(piece);
     sizeBytes += piece.length;
-    if (sizeBytes < BLOCK_BYTES && position < state.length - 1) continue;
+    if (sizeBytes < STATE_BLOCK_BYTES && position < state.length - 1) continue;
     yield { span: undefined, packed: pack(Buffer.concat(pieces)) };
     pieces = [];
     sizeBytes = 0;

@@ -12,7 +12,7 @@ import type { Segments } from "./segments.ts";
 
 const SEGMENT_MS = 3_600_000;
 /** A segment also ends when its entries weigh more than this and than the state, which bounds both reading and rewriting. */
-const WEIGHT_MIN = 8_000;
+const WEIGHT_MIN = 16_000;
 
 export interface RecorderOptions extends SegmentOptions {
   readonly store: Store;

@@ -1,17 +1,21 @@
-// What history costs writers: the same three daemons create services with recording on and off in turns. Times are added up, so
+// What history costs writers: the same three daemons update services with recording on and off in turns. Times are added up, so
 // that the turns count in which a segment begins.
 
+import { systemClock } from "../../proto/base/clock.ts";
 import type { Bench, BenchRow } from "./main.ts";
 import { BenchLab } from "./support/bench-lab.ts";
 import { ratioOf, rounded } from "./support/figures.ts";
 import { ManagerGroup } from "./support/manager-group.ts";
 
-const WRITES_A_TURN = 200;
+/** No divisor of the entries between the log's snapshots, which would all fall to one side. */
+const WRITES_A_TURN = 232;
 const LOADS = [
-  { atATime: 1, turns: 30 },
-  { atATime: 8, turns: 80 },
+  { atATime: 1, turns: 24 },
+  { atATime: 8, turns: 60 },
 ];
-const WARM_UP = 4_000;
+/** The state that each segment begins with. */
+const SERVICES = 2_000;
+const WARM_UP = 2_000;
 
 export const bench: Bench = async (signal) => {
   const before = process.env["NODE_OPTIONS"] ?? "";
@@ -27,23 +31,36 @@ async function measure(lab: BenchLab, signal: AbortSignal): Promise<readonly Ben
   const group = new ManagerGroup(lab);
   try {
     const { leader } = await group.settled(signal);
-    await group.createsPerSecond(leader, { count: WARM_UP, atATime: 8 }, signal);
+    await group.createsPerSecond(leader, { count: SERVICES, atATime: 8 }, signal);
     const rows: BenchRow[] = [];
     for (const { atATime, turns } of LOADS) {
-      const secondsAWrite = { on: 0, off: 0 };
+      const updaters = await Promise.all(Array.from({ length: atATime }, () => group.updater(leader, signal)));
+      await timeWrites(updaters, WARM_UP);
+      const tookMs = { on: 0, off: 0 };
       for (let turn = 0; turn < turns; turn++) {
         for (const history of ["on", "off"] as const) {
-          secondsAWrite[history] +=
-            1 / (await group.createsPerSecond(leader, { count: WRITES_A_TURN, atATime }, signal));
+          tookMs[history] += await timeWrites(updaters, WRITES_A_TURN);
           for (const { name } of lab.lab.nodes) process.kill(lab.pidOf(name), "SIGUSR2");
         }
       }
-      const rates = { ours: rounded(turns / secondsAWrite.on), peer: rounded(turns / secondsAWrite.off) };
-      const what = `service create with history, ${atATime} at a time`;
+      const rate = (ms: number): number => rounded((turns * WRITES_A_TURN * 1_000) / ms);
+      const rates = { ours: rate(tookMs.on), peer: rate(tookMs.off) };
+      const what = `service update with history, ${atATime} at a time`;
       rows.push({ what, unit: "/s", ...rates, peer_name: "without history", ratio: ratioOf(rates), runs: turns });
     }
     return rows;
   } finally {
     group.close();
   }
+}
+
+async function timeWrites(updaters: readonly (() => Promise<void>)[], count: number): Promise<number> {
+  let left = count;
+  const startedMs = systemClock.monotonicMs();
+  await Promise.all(
+    updaters.map(async (update) => {
+      while (left-- > 0) await update();
+    }),
+  );
+  return systemClock.monotonicMs() - startedMs;
 }

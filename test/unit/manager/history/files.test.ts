@@ -124,7 +124,7 @@ test("on a full disk entries are answered from memory, and beyond its bound beco
 test("a busy hour is cut into several segments", async () => {
   const log = new RecordedStore();
   const { disk, keeper } = await log.open({ store: log.store });
-  await log.change(12, { minutes: 0, text: "x".repeat(1_000_000) });
+  await log.change(24, { minutes: 0, text: "x".repeat(1_000_000) });
   await keeper.flush();
   assert.equal(segmentPaths(disk).length, 2);
 });
