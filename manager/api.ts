@@ -8,6 +8,7 @@ import type { Random } from "../proto/base/random.ts";
 import type { NodeSpec_Availability } from "../proto/gen/specs.ts";
 import type { Archive } from "../proto/model/archive.ts";
 import type { MetricFamily } from "../proto/model/metrics.ts";
+import type { EventSource } from "../proto/model/events.ts";
 import type { RpcChannel } from "../proto/rpc/channel.ts";
 import type { RpcServer } from "../proto/rpc/serve.ts";
 import type { Bootstrap, Bootstrapped } from "./bootstrap.ts";
@@ -78,7 +79,7 @@ export interface ManagerState {
   readonly members: readonly ManagerMember[];
 }
 
-export interface GroupManager {
+export interface GroupManager extends EventSource {
   readonly nodeId: string;
   readonly clusterId: string;
   /** The cluster's API for the local socket: answered here by the leader, and by the leader through this one otherwise. */

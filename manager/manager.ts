@@ -25,6 +25,7 @@ import { certifySelf } from "./ca/certify-self.ts";
 import { rootCertificate } from "./ca/serve.ts";
 import type { ClusterControl } from "./control/cluster-control.ts";
 import { dispatcherDoor, imageSourcesDoor, networksDoor } from "./dispatcher-door.ts";
+import { EventReader } from "./events/reader.ts";
 import { draftStore } from "./found.ts";
 import { grpcNetwork } from "./grpc-network.ts";
 import { segmentHandlers, segmentSources } from "./history/exchange.ts";
@@ -266,6 +267,11 @@ export class Manager implements GroupManager {
   metrics(signal: AbortSignal): Promise<readonly MetricFamily[]> {
     const { leading } = this.#leadership;
     return managerMetrics({ log: this.#log, view: this.#store.view(), leading, clock: this.#options.clock }, signal);
+  }
+
+  events(): EventReader {
+    const { changedAtMs, version: index } = this.#store;
+    return new EventReader({ history: this.history, index, changedAtMs });
   }
 
   subscribe(listener: () => void): () => void {

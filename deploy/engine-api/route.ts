@@ -4,6 +4,7 @@ import type { Clock } from "../../proto/base/clock.ts";
 import type { Logger } from "../../proto/base/log.ts";
 import type { ControlService } from "../../proto/gen/control.ts";
 import type { LocalService } from "../../proto/gen/local.ts";
+import type { EventSource } from "../../proto/model/events.ts";
 import type { Handlers } from "../../proto/rpc/methods.ts";
 import type { Machine } from "../node/machine.ts";
 import type { DaemonOptions } from "../node/options.ts";
@@ -18,6 +19,8 @@ export interface Backend {
   readonly machine: Machine;
   /** From memory. */
   readonly role: () => "none" | "worker" | "manager";
+  /** Undefined on a node that is none. */
+  readonly manager: () => EventSource | undefined;
   readonly options: DaemonOptions;
   readonly clock: Clock;
   readonly logger: Logger;

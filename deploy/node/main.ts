@@ -2,6 +2,7 @@
 
 import { chmod } from "node:fs/promises";
 import { CommanderError } from "commander";
+import type { GroupManager } from "../../manager/index.ts";
 import { forbidCoreFiles, sendNotice } from "../../native/index.ts";
 import { aborted } from "../../proto/base/abort.ts";
 import { systemClock } from "../../proto/base/clock.ts";
@@ -66,7 +67,8 @@ async function serve(options: DaemonOptions): Promise<void> {
   metrics?.ready({ machine, node });
   const local = localDoor(node);
   const control = controlDoor(node);
-  const serving = api.run({ local, control, machine, role: () => node.role() }, stopping.signal);
+  const manager = (): GroupManager | undefined => (node.role() === "manager" ? node.manager() : undefined);
+  const serving = api.run({ local, control, machine, manager, role: () => node.role() }, stopping.signal);
   const server = new RpcServer({ logger: logger.child("rpc"), callerOf: localCaller });
   server.add(LocalService, local, localAccess(LocalService));
   server.add(ControlService, control, localAccess(ControlService));

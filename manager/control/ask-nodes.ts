@@ -3,10 +3,10 @@
 import { withDeadline } from "../../proto/base/abort.ts";
 import type { Clock } from "../../proto/base/clock.ts";
 import { SwarmError, errorText } from "../../proto/base/errors.ts";
+import { Merge } from "../../proto/base/merge.ts";
 import type { StreamFrame, StreamOpen } from "../../proto/gen/streams.ts";
 import type { WholeNode } from "../../proto/model/objects.ts";
 import type { TaskStreams } from "./exec.ts";
-import { Merge } from "./merge.ts";
 import { nodeName } from "./node-name.ts";
 
 export interface AskDeps {

@@ -5,6 +5,7 @@
 import { abortable, childOf, withDeadline } from "../../proto/base/abort.ts";
 import type { Clock } from "../../proto/base/clock.ts";
 import { SwarmError, errorText, isSwarmError } from "../../proto/base/errors.ts";
+import { Merge } from "../../proto/base/merge.ts";
 import type { LogsMessage, LogsRequest, TaskLogLine } from "../../proto/gen/control.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import type { StreamFrame, StreamOpen } from "../../proto/gen/streams.ts";
@@ -20,7 +21,6 @@ import { silence } from "./ask-nodes.ts";
 import { committedChanges } from "./changes.ts";
 import type { TaskStreams } from "./exec.ts";
 import { type Wanted, hasLogs, isArchived, wantedTasks } from "./logs-wanted.ts";
-import { Merge } from "./merge.ts";
 import { type Later, mergeByTime } from "./merge-by-time.ts";
 import { nodeName } from "./node-name.ts";
 

@@ -1,6 +1,7 @@
 // `image push --to-nodes`: has nodes get an image from those that have it, before a task there needs it. The bytes go from node to node.
 
 import { SwarmError, errorText } from "../../proto/base/errors.ts";
+import { Merge } from "../../proto/base/merge.ts";
 import { SendImageMessage, type SendImageRequest } from "../../proto/gen/control.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import { familiarReference, parseImageReference } from "../../proto/model/image-reference.ts";
@@ -9,7 +10,6 @@ import type { CallContext } from "../../proto/rpc/caller.ts";
 import type { Store } from "../store/store.ts";
 import { silence } from "./ask-nodes.ts";
 import type { TaskStreams } from "./exec.ts";
-import { Merge } from "./merge.ts";
 import { nodeName } from "./node-name.ts";
 import { findNode } from "./nodes.ts";
 import { refused } from "./validate.ts";

@@ -234,4 +234,26 @@ const STORE: readonly Mutant[] = [
   },
 ];
 
-export const DRIVER_MUTANTS: readonly Mutant[] = [...WRITING, ...APPLYING, ...READING, ...STORE];
+const EVENTS: readonly Mutant[] = [
+  {
+    it: "has no events for what is removed",
+    edits: [
+      edit("events/events-of.ts", {
+        find: "drafts.push(draftOf(change, find));",
+        replace: 'if (change.action !== "remove") drafts.push(draftOf(change, find));',
+      }),
+    ],
+  },
+  { it: "has no events for leaders", edits: [edit("events/election.ts", { find: "{ elected });", replace: "{});" })] },
+  {
+    it: "loses the events of an entry now and then",
+    edits: [
+      edit("history/recorder.ts", {
+        find: "this.#add(current, logged);",
+        replace: "if (logged.index % 50 !== 0) this.#add(current, logged);",
+      }),
+    ],
+  },
+];
+
+export const DRIVER_MUTANTS: readonly Mutant[] = [...WRITING, ...APPLYING, ...READING, ...STORE, ...EVENTS];

@@ -14,6 +14,7 @@ import {
 import { Store } from "../../manager/store/store.ts";
 import { StoreChanges } from "../../proto/gen/control.ts";
 import { canonicalState } from "./canonical-state.ts";
+import { EventRecord } from "./event-record.ts";
 
 /** What the checks see of one running manager. */
 export interface Watched {
@@ -48,6 +49,7 @@ export class Checks {
   violation: string | undefined;
   readonly #nowMs: () => number;
   readonly #leaders = new Map<Term, RaftId>();
+  readonly #leaderNames = new Map<Term, string>();
   readonly #votes = new Map<string, RaftId>();
   readonly #promised = new Map<RaftId, Promised>();
   /** By "index.term": the entry and the term before it. */
@@ -66,6 +68,7 @@ export class Checks {
   readonly #storages = new Map<RaftId, LogReader>();
   #membershipAtMs = -Infinity;
   readonly #crcs = new WeakMap<Uint8Array, number>();
+  readonly events: EventRecord = new EventRecord();
   appliedCount = 0;
   elections = 0;
 
@@ -155,6 +158,7 @@ export class Checks {
     if (this.violation !== undefined) return;
     this.#writes.set(index, crc);
     this.#lastWrite = index;
+    this.events.add(changes, index, (term) => this.#leaderNames.get(term) ?? "nobody");
     this.#oracle.apply(StoreChanges.decode(StoreChanges.encode(changes).finish()), index);
   }
 
@@ -254,6 +258,7 @@ export class Checks {
     if (known === raftId) return;
     this.check(known === undefined, () => `${name} leads in term ${term}, which has another leader (${known ?? 0})`);
     this.#leaders.set(term, raftId);
+    this.#leaderNames.set(term, name);
     this.elections += 1;
     this.#votesFor({ name, raftId }, { term, to: raftId });
     // Leader completeness: what is committed is in the log of whoever leads after it.

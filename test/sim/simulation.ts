@@ -15,6 +15,7 @@ import { Admin, createMachines } from "./admin.ts";
 import { SimAgent } from "./agent.ts";
 import { canonicalState } from "./canonical-state.ts";
 import { Checks } from "./checks.ts";
+import { CLIENT_PATIENCE_MS, startClient } from "./client.ts";
 import { Machine, type Running } from "./machine.ts";
 import { CALM, Nemesis } from "./nemesis.ts";
 import { People } from "./people.ts";
@@ -39,7 +40,6 @@ const UPDATES_MS = 240_000;
 const AWAY_MAX_MS = 25_000;
 /** Nothing changes for so long: at rest. More than any delay of the passes, and than the progress deadlines of updates. */
 const QUIET_MS = 15_000;
-const CLIENT_PATIENCE_MS = 12_000;
 
 export interface Outcome {
   /** Undefined: everything held. */
@@ -144,7 +144,16 @@ class Simulation {
     const releases = this.#releases;
     const clients = releases === undefined ? this.#random.int(1, 7) : 0;
     const pauseMs = 20 + this.#random.float() ** 2 * 300;
-    for (let client = 0; client < clients; client += 1) this.#client(pauseMs);
+    const world = {
+      scheduler: this.#scheduler,
+      machines: this.#machines,
+      admin: this.#admin,
+      registers: this.#registers,
+      checks: this.#checks,
+      pauseMs,
+      isWorking: () => this.#isWorking,
+    };
+    for (let client = 0; client < clients; client += 1) startClient(world, this.#fork());
     this.#startAgents();
     this.#act();
     const nemesis = new Nemesis({
@@ -292,6 +301,7 @@ class Simulation {
       });
       barrier.catch((error: unknown) => checks.fail(`${name} does not answer a read at the end: ${errorText(error)}`));
       checks.check(await this.#until(10_000, () => isRead), () => `${name} does not answer a read at the end`);
+      await this.#judgeEvents(running);
     }
     for (const { name, running } of this.#machines) {
       if (running === undefined || !this.#admin.isRemoved(running.raftId)) continue;
@@ -313,6 +323,20 @@ class Simulation {
       const problem = view === undefined ? undefined : restProblem(view, service);
       checks.check(problem === undefined, () => problem ?? "");
     }
+  }
+
+  async #judgeEvents(running: Running): Promise<void> {
+    const checks = this.#checks;
+    const { name, process } = running;
+    let isJudged = false;
+    void process
+      .ask(() => checks.events.problem(running))
+      .then((problem) => {
+        if (problem !== undefined) checks.fail(`${name} tells ${problem}`);
+        isJudged = true;
+      });
+    const isTold = (): boolean => isJudged && (running.leads ?? 0) <= checks.events.term;
+    checks.check(await this.#until(REST_MS, isTold), () => `${name} does not tell its events, or not that it leads`);
   }
 
   #makeMachines(): void {
@@ -366,51 +390,6 @@ class Simulation {
       dropped === undefined,
       () => `the swap to ${dropped ?? 0} took place, and its client was told that it did not`,
     );
-  }
-
-  /** One client: call after call, each at some manager, mostly the one that leads. */
-  #client(pauseMs: number): void {
-    const random = this.#fork();
-    const next = (): void => {
-      this.#scheduler.after(random.float() * pauseMs, () => {
-        if (!this.#isWorking) return;
-        const running = this.#pick(random);
-        if (running === undefined) {
-          next();
-          return;
-        }
-        const abort = new AbortController();
-        let isOver = false;
-        const over = (): void => {
-          if (isOver) return;
-          isOver = true;
-          cancel();
-          next();
-        };
-        const cancel = this.#scheduler.after(CLIENT_PATIENCE_MS, () => {
-          abort.abort(new SwarmError("Cancelled", "the client waits no longer"));
-          over();
-        });
-        const readBarrier = async (signal: AbortSignal): Promise<void> => {
-          const wasRemoved = this.#admin.isRemoved(running.raftId);
-          await running.log.readBarrier(signal);
-          this.#checks.check(
-            !wasRemoved,
-            () => `${running.name} answers a read as ${running.raftId}, which was removed`,
-          );
-        };
-        const manager = { store: running.store, readBarrier };
-        void running.process.ask(() => this.#registers.call(manager, abort.signal)).then(over);
-      });
-    };
-    next();
-  }
-
-  #pick(random: Random): Running | undefined {
-    const up = this.#machines.flatMap(({ running }) => (running === undefined ? [] : [running]));
-    const leaders = up.filter((running) => running.leads !== undefined);
-    const from = leaders.length > 0 && random.float() < 0.7 ? leaders : up;
-    return from[random.int(0, from.length)];
   }
 
   #startAgents(): void {

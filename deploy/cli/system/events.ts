@@ -1,9 +1,11 @@
 // `tsswarm events`: what happens, a line each, as the daemon tells it.
 
 import type { Command } from "commander";
+import { SwarmError } from "../../../proto/base/errors.ts";
+import { MOMENT_EXAMPLES, printMoment } from "../../../proto/base/moment.ts";
 import { plainLine } from "../../../proto/base/plain-text.ts";
 import { compileTemplate } from "../../../proto/base/template.ts";
-import { type Context, writeAll } from "../context.ts";
+import { type Context, warn, writeAll } from "../context.ts";
 import { type Period, filtersQuery, periodQuery } from "../engine/query.ts";
 import { labelTexts } from "../format/labels.ts";
 import { collectFilter } from "../options.ts";
@@ -21,19 +23,28 @@ const GO_NAMES = { ID: "id", Status: "status", From: "from", Scope: "scope", Tim
 export function addEvents(command: Command, context: Context): void {
   command
     .description("Show what happens, and what has happened")
-    .option("-f, --filter <filter>", "Filter output based on conditions provided", collectFilter)
+    .option(
+      "-f, --filter <filter>",
+      "Filter by service, task, node, stack, container, type, event, by ...",
+      collectFilter,
+    )
     .option("--format <string>", "Format output: 'json', or a Go template")
-    .option("--since <string>", "Begin at a time (2026-01-02T13:23:37Z) or so long ago (42m)")
-    .option("--until <string>", "End at a time or so long ago")
+    .option("--since <string>", `Begin at a time (${MOMENT_EXAMPLES})`)
+    .option("--until <string>", "End at a time; with 'now', show the past alone")
     .action(async (flags: Period & { filter?: readonly string[]; format?: string }) => {
       const show = formOf(flags.format);
-      const query = { ...periodQuery(flags, context.now()), filters: filtersQuery(flags.filter) };
+      const query = { ...periodQuery(flags, context.now()), filters: filtersQuery(flags.filter), extended: true };
       const decoder = new TextDecoder();
       let begun = "";
       for await (const piece of await (await context.engine()).stream("GET /events", { query })) {
         const lines = (begun + decoder.decode(piece, { stream: true })).split("\n");
         begun = lines.pop() ?? "";
-        for (const line of lines) await writeAll(context.stdout, `${show(JSON.parse(line) as Event)}\n`);
+        for (const line of lines) {
+          const told = JSON.parse(line) as Event | { readonly Warning: string } | { readonly Error: string };
+          if ("Error" in told) throw new SwarmError("Unavailable", told.Error, { details: { from: "daemon" } });
+          if ("Warning" in told) warn(context, `WARNING: ${plainLine(told.Warning)}`);
+          else await writeAll(context.stdout, `${show(told)}\n`);
+        }
       }
     });
 }
@@ -49,7 +60,9 @@ function formOf(format: string | undefined): (event: Event) => string {
 }
 
 function lineOf({ Action, Actor, Type, timeNano }: Event): string {
-  const time = new Date(Math.round(timeNano / 1_000_000)).toISOString().replace("Z", "000000Z");
+  const atUs = Math.round(timeNano / 1_000);
+  const fraction = `.${String(atUs % 1_000_000).padStart(6, "0")}000`;
+  const time = printMoment(Math.floor(atUs / 1_000_000) * 1_000).replace(/(?<=T\d\d:\d\d:\d\d)/, fraction);
   const attributes = labelTexts(Actor.Attributes ?? {}).toSorted();
   return plainLine(
     `${time} ${Type} ${Action} ${Actor.ID}${attributes.length > 0 ? ` (${attributes.join(", ")})` : ""}`,

@@ -3,7 +3,7 @@
 import type { Routes } from "../route.ts";
 import { ABSENT_ROUTES } from "./absent.ts";
 import { diskUsage } from "./disk-usage.ts";
-import { events } from "./events.ts";
+import { events } from "../events/route.ts";
 import { info } from "./info.ts";
 import { PING_ROUTES } from "./ping.ts";
 import { version } from "./version.ts";

@@ -1,18 +1,18 @@
 // Docker's Engine API as a part of the daemon. It listens before the machine is opened, because tasks that start then may
 // bind its socket; requests wait until the daemon is ready.
 
+import { aborted } from "../../../proto/base/abort.ts";
 import { linkSockets } from "../../../proto/base/socket-links.ts";
 import { ApiServer } from "../../engine-api/http/server.ts";
 import type { Backend } from "../../engine-api/route.ts";
 import { ROUTES } from "../../engine-api/routes.ts";
-import { SwarmEvents } from "../../engine-api/system/swarm-events.ts";
 import type { Surroundings } from "../machine.ts";
 import { takeHanded } from "./handed.ts";
 import { ApiListeners } from "./listeners.ts";
 
 export interface EngineApi {
   /** Answers until the signal aborts. */
-  run(parts: Pick<Backend, "control" | "local" | "machine" | "role">, signal: AbortSignal): Promise<void>;
+  run(parts: Pick<Backend, "control" | "local" | "machine" | "manager" | "role">, signal: AbortSignal): Promise<void>;
 }
 
 export async function openEngineApi({ options, clock, logger: parent }: Surroundings): Promise<EngineApi> {
@@ -31,7 +31,7 @@ export async function openEngineApi({ options, clock, logger: parent }: Surround
     async run(parts, signal) {
       const backend = { ...parts, options, clock, logger };
       ready.resolve(backend);
-      await new SwarmEvents(backend).run(signal);
+      await aborted(signal);
       listeners.close();
     },
   };

@@ -1,18 +1,21 @@
 // Where Docker's API listens, and who gets in.
 
 import assert from "node:assert/strict";
-import { mkdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { execFile } from "node:child_process";
+import { chmodSync, mkdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { type Socket, connect } from "node:net";
 import { join } from "node:path";
 import { test } from "node:test";
 import { type ConnectionOptions, connect as connectTls } from "node:tls";
+import { promisify } from "node:util";
 import { json } from "../../../deploy/engine-api/http/answer.ts";
+import type { Routes } from "../../../deploy/engine-api/route.ts";
 import { parseDaemonOptions } from "../../../deploy/node/options.ts";
 import { makeClusterCa } from "../../support/cluster-ca.ts";
 import { RawConnection } from "../../support/raw-connection.ts";
 import { folderOf, served } from "./served.ts";
 
-const ROUTES = { "GET /hello": () => json("hello") };
+const ROUTES: Routes = { "GET /hello": ({ caller }) => json(["hello", caller]) };
 /** An address on loopback that no other process of the tests has. */
 const AT = { host: `127.${64 + (process.pid >> 16)}.${(process.pid >> 8) & 255}.${process.pid & 255}`, port: 23_760 };
 const HOST = ["-H", `tcp://${AT.host}:${AT.port}`];
@@ -52,9 +55,21 @@ test("the socket is root's or a group's, and takes the place of nothing that mat
   await assert.rejects(served(t, ROUTES, ["-H", "fd://"]), /needs a socket from systemd/);
 });
 
+test("a client of the socket is known by its user", { skip: process.getuid?.() !== 0 && "needs root" }, async (t) => {
+  const dir = folderOf(t);
+  const path = join(dir, "api.sock");
+  chmodSync(dir, 0o755);
+  await served(t, ROUTES, ["--docker-socket", path, "--docker-group", "4242"]);
+  const askAs = async (uid: number) =>
+    (await promisify(execFile)("curl", ["-s", "--unix-socket", path, "http://localhost/hello"], { uid, gid: 4242 }))
+      .stdout;
+  assert.match(await askAs(65_534), /"user":"nobody"/);
+  assert.match(await askAs(54_321), /"user":"uid 54321"/);
+});
+
 test("a plain port answers programs, and no web page", async (t) => {
   await served(t, ROUTES, HOST);
-  assert.match(await answerOn(connect(AT)), /"hello"/);
+  assert.match(await answerOn(connect(AT)), /"hello".*"somebody at 127\./);
   assert.match(await answerOn(connect(AT), "Origin: null\r\n"), / 403 /);
   await assert.rejects(served(t, ROUTES, HOST), /address already in use/);
 });
@@ -77,5 +92,5 @@ test("with --tlsverify only clients of the CA get an answer", async (t) => {
   assert.equal(await answerTo({}), "");
   assert.equal(await answerTo({ cert: stranger.certPem, key: stranger.keyPem }), "");
   assert.doesNotMatch(await answerOn(connect(AT)), /HTTP/);
-  assert.match(await answerTo({ cert: client.certPem, key: client.keyPem }), /"hello"/);
+  assert.match(await answerTo({ cert: client.certPem, key: client.keyPem }), /"hello".*"\w+ \(certificate\)"/);
 });

@@ -1,0 +1,67 @@
+// The filters of events: Docker's, and those for what only tsswarm tells.
+
+import type { EngineEvent } from "../../../agent/index.ts";
+import { type FilterTable, type FilterTest, hasLabel } from "../../../proto/model/filters.ts";
+import { STACK_LABEL } from "../../../proto/model/stack.ts";
+
+/** Fewer letters would be taken for the beginning of an id where a name is meant. */
+const ID_LENGTH_MIN = 6;
+
+/** As Docker's: by the beginning of its id or name. */
+function byObject(kind: string): FilterTest<EngineEvent> {
+  return (value) => (event) =>
+    event.type === kind && [event.id, event.attributes["name"] ?? ""].some((text) => text.startsWith(value));
+}
+
+/** With what belongs to it: tasks by their attributes, containers by their labels. */
+function withParts(kind: string): FilterTest<EngineEvent> {
+  const label = `com.docker.swarm.${kind}`;
+  return (value) => {
+    const isItself = byObject(kind)(value);
+    return (event) => {
+      const { attributes, scope } = event;
+      const [name, id] = scope === "swarm" ? [kind, `${kind}.id`] : [`${label}.name`, `${label}.id`];
+      return isItself(event) || attributes[name] === value || beginsId(attributes[id], value);
+    };
+  };
+}
+
+function beginsId(id: string | undefined, value: string): boolean {
+  return value.length >= ID_LENGTH_MIN && id?.startsWith(value) === true;
+}
+
+export const EVENT_FILTERS: FilterTable<EngineEvent> = {
+  by: (value) => (event) => `${event.attributes["by"] ?? ""} `.startsWith(`${value} `),
+  config: withParts("config"),
+  container: byObject("container"),
+  daemon: byObject("daemon"),
+  event:
+    (value) =>
+    ({ action }) =>
+      action === value || action.startsWith(`${value}:`),
+  image:
+    (value) =>
+    ({ type, id, attributes }) =>
+      (type === "image" ? [id, attributes["name"]] : [attributes["image"]]).some(
+        (name = "") => name === value || name.startsWith(`${value}:`) || name.startsWith(`${value}@`),
+      ),
+  label: (value) => (event) => hasLabel(event.attributes, value),
+  network: withParts("network"),
+  node: withParts("node"),
+  plugin: byObject("plugin"),
+  scope: (value) => (event) => (event.scope ?? "local") === value,
+  secret: withParts("secret"),
+  service: withParts("service"),
+  stack:
+    (value) =>
+    ({ type, attributes }) =>
+      (attributes[STACK_LABEL] ?? attributes[type === "stack" ? "name" : "stack"]) === value,
+  task:
+    (value) =>
+    ({ type, id, attributes }) => {
+      const name = type === "task" ? `${attributes["name"] ?? ""}.${id}` : attributes["com.docker.swarm.task.name"];
+      return name !== undefined && (`${name}.`.startsWith(`${value}.`) || beginsId(name.split(".").at(-1), value));
+    },
+  type: (value) => (event) => event.type === value,
+  volume: byObject("volume"),
+};

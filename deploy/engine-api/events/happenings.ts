@@ -1,0 +1,118 @@
+// One stream of the machine's events and, while it is a manager, the cluster's: the past in order of time, then each as it comes.
+
+import type { EngineEvent, EventBus } from "../../../agent/index.ts";
+import { childOf } from "../../../proto/base/abort.ts";
+import type { Clock } from "../../../proto/base/clock.ts";
+import { isSwarmError } from "../../../proto/base/errors.ts";
+import { Merge } from "../../../proto/base/merge.ts";
+import { printMoment } from "../../../proto/base/moment.ts";
+import type { ClusterEvent } from "../../../proto/gen/events.ts";
+import type { ClusterEvents, EventPeriod, EventSource, EventWarning } from "../../../proto/model/events.ts";
+
+/** What a timer can hold. */
+const TIMER_MS_MAX = 2 ** 31 - 1;
+/** How soon a listener notices that the node has become a manager. */
+const ROLE_MS = 500;
+
+type Happening = EngineEvent | EventWarning;
+
+export interface Sources {
+  readonly bus: EventBus;
+  readonly manager: () => EventSource | undefined;
+  readonly clock: Clock;
+}
+
+/** May hold more than the period. */
+export async function* happenings(
+  sources: Sources,
+  asked: EventPeriod & { readonly withPast: boolean },
+  signal: AbortSignal,
+): AsyncGenerator<Happening> {
+  const { bus, clock } = sources;
+  const { sinceMs, untilMs, withPast } = asked;
+  const [reading, until] = [childOf(signal), childOf(signal)];
+  const leftMs = untilMs - clock.now();
+  const cancel = leftMs > TIMER_MS_MAX ? undefined : clock.after(leftMs, () => until.abort());
+  try {
+    // In one turn, so that nothing is missed between past and future, and nothing comes twice.
+    const [own, later, manager] = [bus.past(), bus.follow(until.signal), sources.manager()];
+    const cluster = manager?.events();
+    const oldestMs = (own[0]?.atUs ?? 0) / 1_000;
+    if (bus.hasForgotten && sinceMs > 0 && sinceMs < oldestMs)
+      yield { warning: `the events of this node's containers reach back to ${printMoment(oldestMs)}` };
+    if (withPast) yield* byTime(own, cluster?.past(asked, signal) ?? []);
+    if (leftMs <= 0) return;
+    const merge = new Merge<Happening>();
+    merge.add(untilAborted(later, until.signal));
+    merge.add(ofManagers(sources, { manager, cluster, untilMs }, reading.signal));
+    merge.seal();
+    yield* merge;
+  } finally {
+    cancel?.();
+    for (const child of [reading, until]) {
+      child.abort();
+      child.release();
+    }
+  }
+}
+
+/** The cluster's may hold the machine's own once more, from the archive. */
+async function* byTime(
+  own: readonly EngineEvent[],
+  cluster: ReturnType<ClusterEvents["past"]> | readonly never[],
+): AsyncGenerator<Happening> {
+  const ids = new Map(own.map(({ atUs, id }) => [atUs, id]));
+  let next = 0;
+  for await (const told of cluster) {
+    if ("atUs" in told) {
+      for (let event = own[next]; event !== undefined && event.atUs < told.atUs; event = own[++next]) yield event;
+      if (told.index === 0 && ids.get(told.atUs) === told.id) continue;
+    }
+    yield scoped(told);
+  }
+  yield* own.slice(next);
+}
+
+/** Of the manager that the node is now, and of each that it becomes. */
+async function* ofManagers(
+  sources: Sources,
+  first: {
+    readonly manager: EventSource | undefined;
+    readonly cluster: ClusterEvents | undefined;
+    readonly untilMs: number;
+  },
+  signal: AbortSignal,
+): AsyncGenerator<Happening> {
+  const { clock } = sources;
+  const { untilMs } = first;
+  let { cluster, manager } = first;
+  for (;;) {
+    try {
+      for await (const told of cluster?.later(untilMs, signal) ?? []) yield scoped(told);
+    } catch (error) {
+      if (!isSwarmError(error, "Unavailable")) throw error;
+      await clock.sleep(ROLE_MS, signal);
+      if (sources.manager() === manager) throw error;
+      yield { warning: "this node's manager has stopped, and with it the events of the cluster" };
+    }
+    const sinceMs = clock.now();
+    if (sinceMs >= untilMs) return;
+    await clock.sleep(Math.min(ROLE_MS, untilMs - sinceMs), signal);
+    cluster = sources.manager() === manager ? undefined : sources.manager()?.events();
+    manager = sources.manager();
+    for await (const told of cluster?.past({ sinceMs, untilMs }, signal) ?? [])
+      if ("atUs" in told && told.index > 0) yield scoped(told);
+  }
+}
+
+function scoped(told: ClusterEvent | EventWarning): Happening {
+  return "warning" in told || told.type === "container" ? told : { ...told, scope: "swarm" };
+}
+
+async function* untilAborted<T>(stream: AsyncIterable<T>, signal: AbortSignal): AsyncGenerator<T> {
+  try {
+    yield* stream;
+  } catch (error) {
+    if (error !== signal.reason) throw error;
+  }
+}

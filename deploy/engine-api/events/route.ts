@@ -1,0 +1,76 @@
+// GET /events: what is remembered from `since` on, then what happens, up to `until`. With `extended`, which Docker's clients do not
+// send, also warnings, the error that ends it, and actions that Docker does not have for services.
+
+import type { EngineEvent } from "../../../agent/index.ts";
+import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
+import type { Filter } from "../../../proto/gen/control.ts";
+import { compileFilters } from "../../../proto/model/filters.ts";
+import { JSON_TYPE, stream } from "../http/answer.ts";
+import type { Route } from "../route.ts";
+import { EVENT_FILTERS } from "./filters.ts";
+import { happenings } from "./happenings.ts";
+
+export const events: Route = ({ query, signal }, { clock, machine, manager }) => {
+  const sinceMs = query.timeMs("since");
+  const untilMs = query.string("until") === "" ? Infinity : query.timeMs("until");
+  if (sinceMs > untilMs)
+    throw new SwarmError(
+      "InvalidArgument",
+      `\`since\` time (${query.string("since")}) cannot be after \`until\` time (${query.string("until")})`,
+    );
+  const isExtended = query.boolean("extended");
+  // Docker passes over keys that it does not know here, and tools send such.
+  const holds = compileFilters(
+    query.filters().filter(({ key }) => isExtended || Object.hasOwn(EVENT_FILTERS, key)),
+    EVENT_FILTERS,
+  );
+  const withPast = query.string("since") + query.string("until") !== "";
+  const isInPeriod = ({ atUs }: EngineEvent): boolean =>
+    atUs >= Math.round(sinceMs * 1_000) && atUs <= Math.round(untilMs * 1_000);
+  async function* lines(): AsyncGenerator<string> {
+    const sources = {
+      bus: machine.engine.events,
+      clock,
+      manager: isExtended || !query.filters().some(isLocal) ? manager : () => undefined,
+    };
+    for await (const told of happenings(sources, { sinceMs, untilMs, withPast }, signal)) {
+      if ("warning" in told) {
+        if (isExtended) yield `${JSON.stringify({ Warning: told.warning })}\n`;
+      } else if (isInPeriod(told) && holds(told) && (isExtended || !isAfterRemoval(told))) yield eventLine(told);
+    }
+  }
+  return stream(isExtended ? withError(lines()) : lines(), JSON_TYPE);
+};
+
+/** Most tools ask for no more, and then cost the manager nothing. */
+function isLocal({ key, values }: Filter): boolean {
+  if (key !== "type" && key !== "scope") return false;
+  return values.length > 0 && values.every((value) => ["container", "image", "volume", "local"].includes(value));
+}
+
+async function* withError(lines: AsyncIterable<string>): AsyncGenerator<string> {
+  try {
+    yield* lines;
+  } catch (error) {
+    if (!isSwarmError(error)) throw error;
+    yield `${JSON.stringify({ Error: error.message })}\n`;
+  }
+}
+
+/** A tool that has heard "remove" may take anything later for the service's return. */
+function isAfterRemoval({ type, action }: EngineEvent): boolean {
+  return type === "service" && (action === "removing" || action === "destroy");
+}
+
+function eventLine({ type, action, id, attributes, scope = "local", atUs }: EngineEvent): string {
+  const text = JSON.stringify({
+    ...(type === "container" || type === "image" ? { status: action, id, from: attributes["image"] } : {}),
+    Type: type,
+    Action: action,
+    Actor: { ID: id, Attributes: attributes },
+    scope,
+    time: Math.floor(atUs / 1_000_000),
+  });
+  // Nanoseconds have more digits than a number holds.
+  return `${text.slice(0, -1)},"timeNano":${atUs}000}\n`;
+}

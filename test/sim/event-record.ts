@@ -1,0 +1,94 @@
+// An event for every change and no change without one: the simulator's own list of what was committed, made from the entries without the
+// code of events or history, and held against what each manager tells at the end.
+
+import { EventReader } from "../../manager/events/reader.ts";
+import type { History } from "../../manager/history/types.ts";
+import type { Store } from "../../manager/store/store.ts";
+import { StoreChange_Action, type StoreChanges } from "../../proto/gen/control.ts";
+import type { ClusterEvent } from "../../proto/gen/events.ts";
+import { taskStateName } from "../../proto/model/task-state.ts";
+
+/** Of the actions that are no update. */
+const VERBS: Readonly<Record<string, number>> = {
+  create: StoreChange_Action.CREATE,
+  "stack started": StoreChange_Action.CREATE,
+  remove: StoreChange_Action.REMOVE,
+  prune: StoreChange_Action.REMOVE,
+  destroy: StoreChange_Action.REMOVE,
+  "service remove": StoreChange_Action.UPDATE,
+};
+
+export class EventRecord {
+  /** By index. */
+  readonly #entries = new Map<
+    number,
+    { readonly atMs: number; readonly author: string | undefined; readonly lines: string }
+  >();
+  readonly #taskStates = new Map<string, string>();
+  /** By index: the whole events, of the manager that told them first. */
+  readonly #told = new Map<number, string>();
+  /** Of the last leader that has said so. */
+  term = 0;
+
+  /** Each entry once, in order. `leaderOf` a term: as the simulator saw it. */
+  add({ atMs, author, changes, elected }: StoreChanges, index: number, leaderOf: (term: number) => string): void {
+    const lines = changes.map(({ action, object }) => {
+      const id = object?.value.id ?? "";
+      if (object?.$case !== "task" || object.value.status === undefined) return `${action} ${id}`;
+      const [old, state] = [this.#taskStates.get(id), taskStateName(object.value.status.state)];
+      this.#taskStates.set(id, state);
+      return old === undefined || old === state ? `${action} ${id}` : `${id} from ${old} to ${state}`;
+    });
+    if (elected !== undefined && elected.term > this.term) {
+      this.term = elected.term;
+      lines.push(`${leaderOf(elected.term)} leads in ${elected.term}`);
+    }
+    this.#entries.set(index, { atMs, author, lines: lines.join("; ") });
+  }
+
+  /** Undefined: it tells all, but for what it says that it lacks. */
+  async problem({ history, store }: { readonly history: History; readonly store: Store }): Promise<string | undefined> {
+    const { changedAtMs, version } = store;
+    const { fromMs } = history.reach();
+    const reader = new EventReader({ history, index: version, changedAtMs });
+    const all = await Array.fromAsync(reader.past({ sinceMs: 0, untilMs: Infinity }, new AbortController().signal));
+    const events = all.filter((told) => "index" in told);
+    const stray = events.find(({ index }, at) => !this.#entries.has(index) || index < (events[at - 1]?.index ?? 0));
+    if (stray !== undefined) return `an event without a change, or out of order: ${JSON.stringify(stray)}`;
+    const byIndex = Map.groupBy(events, ({ index }) => index);
+    let gapsLeft = all.length - events.length;
+    let isInGap: boolean | undefined;
+    for (const [index, { atMs, author, lines }] of this.#entries) {
+      if (index > version) break;
+      const told = byIndex.get(index);
+      isInGap ??= atMs <= fromMs;
+      if (told === undefined && !isInGap && gapsLeft-- === 0)
+        return `no event, and no gap, for entry ${index}: ${lines}`;
+      isInGap = told === undefined;
+      if (told === undefined) continue;
+      const toldLines = told
+        .filter(({ type }) => type !== "update")
+        .map(lineOf)
+        .join("; ");
+      if (toldLines !== lines) return `"${toldLines}" for entry ${index}, which is "${lines}"`;
+      if (
+        told.some(
+          ({ atUs, attributes }) =>
+            Math.abs(atUs / 1_000 - atMs) >= 1 || (author !== undefined && attributes["by"] !== author),
+        )
+      )
+        return `another time or author than entry ${index} has`;
+      const whole = JSON.stringify(told);
+      if ((this.#told.get(index) ?? whole) !== whole) return `other events than another manager: ${whole}`;
+      this.#told.set(index, whole);
+    }
+    return undefined;
+  }
+}
+
+function lineOf({ action, attributes, id, type }: ClusterEvent): string {
+  if (type === "leader") return `${id} leads in ${attributes["term"] ?? ""}`;
+  const old = attributes["state.old"];
+  if (type === "task" && old !== undefined) return `${id} from ${old} to ${action}`;
+  return `${VERBS[`${type} ${action}`] ?? VERBS[action] ?? StoreChange_Action.UPDATE} ${id}`;
+}
