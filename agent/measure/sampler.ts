@@ -3,7 +3,7 @@
 
 import { CgroupMeter, type Container, readBriefly } from "../../native/index.ts";
 import type { Clock } from "../../proto/base/clock.ts";
-import type { Engine } from "../engine/types.ts";
+import type { ContainerView, Engine, EngineContainer } from "../engine/types.ts";
 import { sampleContainer } from "./container.ts";
 import { sampleMachine } from "./machine.ts";
 import type { DetailedSample, PortSample, Sampler } from "./types.ts";
@@ -11,6 +11,8 @@ import type { DetailedSample, PortSample, Sampler } from "./types.ts";
 const CONTAINERS_A_TURN = 20;
 /** Of further containers the files are opened each time. */
 const METERS_MAX = 400;
+/** A view is costly, and what samples take from a task's does not change while it runs. */
+const TASK_VIEWS = new WeakMap<Container, ContainerView>();
 
 export interface SamplerOptions {
   readonly engine: Pick<Engine, "list">;
@@ -54,10 +56,16 @@ async function sampleContainers(
     const running = container.running();
     if (running === undefined) continue;
     if (keepsFilesOpen && meters.size < METERS_MAX && !meters.has(running)) meters.set(running, new CgroupMeter());
-    const sample = sampleContainer(running, container.view(), meters.get(running)?.read ?? readBriefly);
+    const sample = sampleContainer(running, viewOf(container, running), meters.get(running)?.read ?? readBriefly);
     if (sample === undefined) continue;
     samples.push(sample);
     if (samples.length % CONTAINERS_A_TURN === 0) await clock.sleep(0, signal);
   }
   return samples;
+}
+
+function viewOf(container: EngineContainer, running: Container): ContainerView {
+  const view = TASK_VIEWS.get(running) ?? container.view();
+  if (view.owner === "task") TASK_VIEWS.set(running, view);
+  return view;
 }
