@@ -8,6 +8,7 @@ export type { WorkerCounts } from "./worker.ts";
 export type { Controller, Executor } from "./exec/executor.ts";
 export { ContainerExecutor, type ContainerExecutorOptions } from "./task/executor.ts";
 export { CapsuleFolder } from "./task/capsules.ts";
+export { offerEvent } from "./engine/offer-events.ts";
 export { LogShipper } from "./task/shipping/shipper.ts";
 export { MASKED_PATHS, READ_ONLY_PATHS } from "./container/spec.ts";
 export { folderBytes } from "./volume/size.ts";

@@ -21,6 +21,7 @@ import { ImageSources } from "./dispatcher/image-sources.ts";
 import { StreamBroker } from "./dispatcher/stream-broker.ts";
 import { signingStore, withAuthors } from "./events/authors.ts";
 import { recordElection } from "./events/election.ts";
+import { shipEvents } from "./events/ship.ts";
 import type { GroupLog } from "./group-log.ts";
 import type { History } from "./history/types.ts";
 import { Leader } from "./leader.ts";
@@ -124,6 +125,9 @@ export class Leading {
     group.spawn((stop) => this.#leader.run(stop));
     group.spawn((stop) => this.dispatcher.run(stop));
     group.spawn((stop) => roles.run(stop));
+    const { archive, history } = this.#options;
+    if (archive !== undefined)
+      group.spawn((stop) => shipEvents({ archive, history, store, clock, random, logger }, stop));
     try {
       await group.join();
     } finally {

@@ -271,7 +271,8 @@ export class Manager implements GroupManager {
 
   events(): EventReader {
     const { changedAtMs, version: index } = this.#store;
-    return new EventReader({ history: this.history, index, changedAtMs });
+    const { archive, clock } = this.#options;
+    return new EventReader({ history: this.history, index, changedAtMs, archive, nowMs: clock.now() });
   }
 
   subscribe(listener: () => void): () => void {

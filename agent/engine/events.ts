@@ -44,6 +44,7 @@ export class EventBus {
   #lastUs = 0;
   #files: EventFiles | undefined;
   #hasForgotten = false;
+  #copy: ((event: EngineEvent) => void) | undefined;
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -57,6 +58,11 @@ export class EventBus {
     bus.#files = files;
     bus.#hasForgotten = !isAll;
     return bus;
+  }
+
+  /** For one who never waits, and so cannot be overtaken. */
+  copyTo(copy: (event: EngineEvent) => void): void {
+    this.#copy = copy;
   }
 
   async flush(): Promise<void> {
@@ -78,6 +84,7 @@ export class EventBus {
     const whole = { ...event, attributes: { ...event.attributes, ...asked }, atUs: this.#lastUs };
     this.#ring[this.#count++ % EVENTS_KEPT] = whole;
     this.#files?.add(whole);
+    this.#copy?.(whole);
     for (const listener of this.#listeners) listener.raise();
   }
 

@@ -36,6 +36,7 @@ import {
   createSampler,
   describeNode,
   machineServers,
+  offerEvent,
   openBuilder,
   registryOrigin,
 } from "../../agent/index.ts";
@@ -179,6 +180,7 @@ export async function openMachine(surroundings: Surroundings, signal: AbortSigna
   };
   const transfers = new Transfers({ images, registries, clock });
   const events = await EventBus.open(clock, new EventFiles({ dir: join(stateDir, "events"), logger }));
+  events.copyTo((event) => offerEvent(archive, event, nodeHostname));
   const volumes = new LocalVolumes({
     dir: join(stateDir, "volumes"),
     clock,

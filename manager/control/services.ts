@@ -16,6 +16,7 @@ import {
 } from "../../proto/gen/control.ts";
 import { Revision, Service } from "../../proto/gen/objects.ts";
 import { newId } from "../../proto/model/ids.ts";
+import { REDIS_DRIVER } from "../../proto/model/log-driver.ts";
 import { type WholeService, type WholeServiceSpec, wholeService, wholeServiceSpec } from "../../proto/model/objects.ts";
 import { isIngressPort } from "../../proto/model/port.ts";
 import { SERVICE_MODES, modeOf, replicasOf } from "../../proto/model/service-mode.ts";
@@ -114,7 +115,12 @@ export function checkedSpec(request: CreateServiceRequest | UpdateServiceRequest
 
 /** What is allowed and may surprise. */
 export function warningsOf(view: ReadTx, spec: WholeServiceSpec): string[] {
-  return [...hostPortWarnings(spec), ...networkWarnings(view, spec)];
+  return [...hostPortWarnings(spec), ...networkWarnings(view, spec), ...logWarnings(view, spec)];
+}
+
+function logWarnings(view: ReadTx, spec: WholeServiceSpec): string[] {
+  if (spec.task.container.logDriver !== REDIS_DRIVER || view.redisSettings.all().length > 0) return [];
+  return ["the cluster has no Redis: logs stay on the nodes until 'tsswarm swarm update --redis-url-stdin' sets one"];
 }
 
 function hostPortWarnings(spec: WholeServiceSpec): string[] {

@@ -3,8 +3,10 @@
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { printMoment } from "../../proto/base/moment.ts";
 import type { ClusterEvent } from "../../proto/gen/events.ts";
+import { type Archive, NO_ARCHIVE } from "../../proto/model/archive.ts";
 import type { ClusterEvents, EventPeriod, EventWarning } from "../../proto/model/events.ts";
 import type { Gap, History } from "../history/types.ts";
+import { ArchivedEvents } from "./archived.ts";
 import { eventsOf } from "./events-of.ts";
 
 export interface EventReaderOptions {
@@ -12,6 +14,9 @@ export interface EventReaderOptions {
   /** Of the last entry that is committed now. */
   readonly index: number;
   readonly changedAtMs: UnixMs;
+  /** Is read up to `nowMs`. */
+  readonly archive?: Archive | undefined;
+  readonly nowMs?: UnixMs;
 }
 
 export class EventReader implements ClusterEvents {
@@ -21,16 +26,17 @@ export class EventReader implements ClusterEvents {
     this.#options = options;
   }
 
-  async *past({ sinceMs, untilMs }: EventPeriod, signal: AbortSignal): AsyncGenerator<ClusterEvent | EventWarning> {
-    const { history, index } = this.#options;
+  async *past(period: EventPeriod, signal: AbortSignal): AsyncGenerator<ClusterEvent | EventWarning> {
+    const { archive = NO_ARCHIVE, history, nowMs = Infinity } = this.#options;
+    const { sinceMs, untilMs } = period;
+    const archived = new ArchivedEvents(archive, { sinceMs, untilMs: Math.min(untilMs, nowMs) }, signal);
     const { fromMs, gaps } = history.reach();
-    if (sinceMs > 0 && sinceMs < fromMs)
-      yield { warning: `the cluster's history reaches back to ${printMoment(fromMs)}` };
-    yield* gaps.filter((gap) => gap.toMs >= sinceMs && gap.fromMs <= untilMs).map(gapWarning);
-    for await (const commit of history.commits({ from: { sinceMs }, until: "now" }, signal)) {
-      if (commit.version > index || commit.atMs > untilMs) return;
-      yield* eventsOf(commit);
-    }
+    const before = { fromMs: 0, toMs: fromMs };
+    const firstMs = sinceMs > 0 && sinceMs < fromMs ? ((await archived.firstIn(before)) ?? fromMs) : 0;
+    if (sinceMs < firstMs) yield { warning: `the cluster's history reaches back to ${printMoment(firstMs)}` };
+    for (const gap of gaps.filter((each) => each.toMs >= sinceMs && each.fromMs <= untilMs))
+      if ((await archived.firstIn(gap)) === undefined) yield gapWarning(gap);
+    yield* archived.withContainers(archived.filled(this.#recorded(period, signal), [before, ...gaps]));
   }
 
   async *later(untilMs: UnixMs, signal: AbortSignal): AsyncGenerator<ClusterEvent | EventWarning> {
@@ -41,6 +47,14 @@ export class EventReader implements ClusterEvents {
       const gaps = commit.version === last.version + 1 ? [] : history.reach().gaps;
       for (const gap of gaps) if (gap.toMs > last.atMs && gap.fromMs <= commit.atMs) yield gapWarning(gap);
       last = commit;
+      yield* eventsOf(commit);
+    }
+  }
+
+  async *#recorded({ sinceMs, untilMs }: EventPeriod, signal: AbortSignal): AsyncGenerator<ClusterEvent> {
+    const { history, index } = this.#options;
+    for await (const commit of history.commits({ from: { sinceMs }, until: "now" }, signal)) {
+      if (commit.version > index || commit.atMs > untilMs) return;
       yield* eventsOf(commit);
     }
   }

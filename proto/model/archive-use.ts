@@ -55,7 +55,7 @@ export async function untilArchived<T>(
   }
 }
 
-export async function untilSet(archive: Archive, signal: AbortSignal): Promise<void> {
+async function untilSet(archive: Archive, signal: AbortSignal): Promise<void> {
   const changed = new Notice();
   const stop = archive.onChange(() => changed.raise());
   try {

@@ -50,7 +50,7 @@ export class LogShipper {
     for (const name of existsSync(spoolDir) ? await readdir(spoolDir) : []) {
       const dir = join(spoolDir, name);
       const cursor = await readCursor(dir);
-      if (cursor === undefined) await rm(dir, { recursive: true, force: true });
+      if (cursor === undefined || !archive.isSet) await rm(dir, { recursive: true, force: true });
       else await this.#spool(dir, this.#start(dir, cursor));
     }
   }
@@ -77,8 +77,7 @@ export class LogShipper {
     this.#followed.delete(dir);
     const cursor = running?.shipment.cursor ?? (await readCursor(dir));
     try {
-      // A daemon that has just started does not know yet of the Redis that it sent to.
-      if (cursor?.isDone === false && (archive.isSet || cursor.line > 0) && !this.#spooled.has(place)) {
+      if (cursor?.isDone === false && archive.isSet && !this.#spooled.has(place)) {
         await mkdir(place, { recursive: true, mode: 0o700 });
         for (const name of await logFiles(dir)) await link(join(dir, name), join(place, name));
         running ??= this.#start(place, cursor);

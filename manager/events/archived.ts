@@ -1,0 +1,100 @@
+// What the Archive adds to the events of a manager's history: the cluster's from before its reach and in its gaps, and those of all
+// nodes' containers. A Redis that does not answer costs one warning.
+
+import type { UnixMs } from "../../proto/base/clock.ts";
+import { isSwarmError } from "../../proto/base/errors.ts";
+import type { ClusterEvent } from "../../proto/gen/events.ts";
+import type { Archive, Series } from "../../proto/model/archive.ts";
+import { CLUSTER_EVENTS, CONTAINER_EVENTS, archivedEvent, comesAfter } from "../../proto/model/archived-events.ts";
+import type { EventPeriod, EventWarning } from "../../proto/model/events.ts";
+import type { Gap } from "../history/types.ts";
+
+const MINUTE_US = 60_000_000;
+/** Of one minute, put in order together. */
+const SORTED_MAX = 20_000;
+
+export class ArchivedEvents {
+  readonly #archive: Archive;
+  readonly #period: EventPeriod;
+  readonly #signal: AbortSignal;
+  readonly #warnings: EventWarning[] = [];
+  #isAway = false;
+
+  constructor(archive: Archive, period: EventPeriod, signal: AbortSignal) {
+    this.#archive = archive;
+    this.#period = period;
+    this.#signal = signal;
+  }
+
+  /** Time of the cluster's first event between the two moments, whatever the period. */
+  async firstIn({ fromMs, toMs }: Gap): Promise<UnixMs | undefined> {
+    for await (const { atUs } of this.#read(CLUSTER_EVENTS, { sinceMs: fromMs + 1, untilMs: toMs - 1 }))
+      return atUs / 1_000;
+    return undefined;
+  }
+
+  /** Each once, though both have those at the ends of a gap. */
+  async *filled(recorded: AsyncIterable<ClusterEvent>, gaps: readonly Gap[]): AsyncGenerator<ClusterEvent> {
+    let last: ClusterEvent | undefined;
+    for await (const event of this.#withGaps(recorded, gaps)) if (comesAfter(event, last)) yield (last = event);
+  }
+
+  /** In the order of time. */
+  async *withContainers(cluster: AsyncIterable<ClusterEvent>): AsyncGenerator<ClusterEvent | EventWarning> {
+    const containers = this.#containers();
+    let next = await containers.next();
+    for await (const event of cluster) {
+      for (; next.done !== true && next.value.atUs < event.atUs; next = await containers.next()) yield next.value;
+      yield event;
+    }
+    for (; next.done !== true; next = await containers.next()) yield next.value;
+    yield* this.#warnings;
+  }
+
+  async *#withGaps(recorded: AsyncIterable<ClusterEvent>, gaps: readonly Gap[]): AsyncGenerator<ClusterEvent> {
+    const { sinceMs, untilMs } = this.#period;
+    const within = ({ fromMs, toMs }: Gap): AsyncIterable<ClusterEvent> =>
+      this.#read(CLUSTER_EVENTS, { sinceMs: Math.max(sinceMs, fromMs), untilMs: Math.min(untilMs, toMs) });
+    let next = 0;
+    for await (const event of recorded) {
+      for (let gap = gaps[next]; gap !== undefined && gap.toMs * 1_000 <= event.atUs; gap = gaps[++next])
+        yield* within(gap);
+      yield event;
+    }
+    for (const gap of gaps.slice(next)) yield* within(gap);
+  }
+
+  async *#containers(): AsyncGenerator<ClusterEvent, void> {
+    const held: ClusterEvent[] = [];
+    const sorted = (): ClusterEvent[] => held.splice(0).sort((a, b) => a.atUs - b.atUs);
+    for await (const event of this.#read(CONTAINER_EVENTS, this.#period)) {
+      const isNextMinute = Math.floor(event.atUs / MINUTE_US) > Math.floor((held[0]?.atUs ?? 0) / MINUTE_US);
+      if (isNextMinute || held.length >= SORTED_MAX) yield* sorted();
+      held.push(event);
+    }
+    yield* sorted();
+    try {
+      const lost = this.#isAway ? 0 : await this.#archive.lostIn(CONTAINER_EVENTS, this.#period, this.#signal);
+      if (lost > 0) this.#warnings.push({ warning: `${lost} events of containers never reached Redis` });
+    } catch (error) {
+      this.#failed(error);
+    }
+  }
+
+  async *#read(series: Series, range: EventPeriod): AsyncGenerator<ClusterEvent> {
+    if (this.#isAway || range.sinceMs > range.untilMs) return;
+    try {
+      for await (const page of this.#archive.read(series, range, this.#signal)) yield* page.map(archivedEvent);
+    } catch (error) {
+      this.#failed(error);
+    }
+  }
+
+  #failed(error: unknown): void {
+    this.#signal.throwIfAborted();
+    if (!isSwarmError(error)) throw error;
+    if (!this.#isAway)
+      this.#warnings.push({ warning: `only the events that this node has are shown: ${error.message}` });
+    this.#isAway = true;
+  }
+}
