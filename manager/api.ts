@@ -14,6 +14,7 @@ import type { RpcServer } from "../proto/rpc/serve.ts";
 import type { Bootstrap, Bootstrapped } from "./bootstrap.ts";
 import type { History } from "./history/types.ts";
 import type { ManagerNetwork } from "./network.ts";
+import type { Past } from "./past/past.ts";
 import type { ClusterControl } from "./control/cluster-control.ts";
 
 export interface GroupManagerOptions {
@@ -86,6 +87,7 @@ export interface GroupManager extends EventSource {
   readonly control: ClusterControl;
   /** What this manager remembers; needs no leader. */
   readonly history: History;
+  readonly past: Past;
   /** Aborts when the group has removed this member (a demotion, or its place was given to another): close the manager. */
   readonly removed: AbortSignal;
   status(): ManagerState;

@@ -41,6 +41,7 @@ import { forcedStorage, foundedStorage, joinedStorage, storageOptions, usedStora
 import { managerMetrics } from "./metrics/metrics.ts";
 import type { ManagerNetwork, RaftTransport } from "./network.ts";
 import { checkKnown } from "./older-leader.ts";
+import { type Past, createPast } from "./past/past.ts";
 import { Peers } from "./peers.ts";
 import type { Member } from "./replication/membership.ts";
 import type { RaftStorage } from "./replication/raft-storage.ts";
@@ -65,6 +66,7 @@ export class Manager implements GroupManager {
   readonly clusterId: string;
   readonly control: ClusterControl;
   readonly history: History;
+  readonly past: Past;
   readonly #options: GroupManagerOptions;
   readonly #network: ManagerNetwork;
   readonly #store: Store;
@@ -91,6 +93,7 @@ export class Manager implements GroupManager {
     this.#raft = parts.raft;
     this.nodeId = log.self.nodeId;
     this.clusterId = parts.clusterId;
+    this.past = createPast({ nodeId: this.nodeId, history: this.history, log, clock: options.clock });
     const peers = new Peers((addr) => network.connect(addr));
     const leadership = new Leadership({ log, store, clock: options.clock });
     this.#peers = peers;

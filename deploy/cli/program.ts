@@ -4,6 +4,7 @@
 import { Command } from "commander";
 import { VERSION } from "../version.ts";
 import type { Context } from "./context.ts";
+import { withAt } from "./past/at.ts";
 import { SHORT_FORMS } from "./short-forms.ts";
 
 /** Adds a noun's verbs to its command. */
@@ -30,31 +31,31 @@ export const NOUNS: readonly Noun[] = [
     name: "node",
     group: MANAGEMENT,
     description: "Manage the cluster's nodes",
-    load: async () => (await import("./node/node.ts")).addNode,
+    load: async () => withAt((await import("./node/node.ts")).addNode, ["inspect", "ls", "ps"]),
   },
   {
     name: "service",
     group: MANAGEMENT,
     description: "Manage services",
-    load: async () => (await import("./service/service.ts")).addService,
+    load: async () => withAt((await import("./service/service.ts")).addService, ["inspect", "ls", "ps"]),
   },
   {
     name: "secret",
     group: MANAGEMENT,
     description: "Manage secrets",
-    load: async () => (await import("./files/files.ts")).fileVerbs("secret"),
+    load: async () => withAt((await import("./files/files.ts")).fileVerbs("secret"), ["ls"]),
   },
   {
     name: "config",
     group: MANAGEMENT,
     description: "Manage configs",
-    load: async () => (await import("./files/files.ts")).fileVerbs("config"),
+    load: async () => withAt((await import("./files/files.ts")).fileVerbs("config"), ["ls"]),
   },
   {
     name: "stack",
     group: MANAGEMENT,
     description: "Manage applications that are deployed from Compose files",
-    load: async () => (await import("./stack/stack.ts")).addStack,
+    load: async () => withAt((await import("./stack/stack.ts")).addStack, ["ls", "ps", "services"]),
   },
   {
     name: "capsule",
@@ -66,7 +67,7 @@ export const NOUNS: readonly Noun[] = [
     name: "network",
     group: MANAGEMENT,
     description: "Manage networks",
-    load: async () => (await import("./network/network.ts")).addNetwork,
+    load: async () => withAt((await import("./network/network.ts")).addNetwork, ["ls"]),
   },
   {
     name: "volume",
@@ -116,7 +117,7 @@ export const NOUNS: readonly Noun[] = [
   {
     name: "why",
     description: "Say why a task or a service does not run, or where it does",
-    load: async () => (await import("./why.ts")).addWhy,
+    load: async () => withAt((await import("./why.ts")).addWhy),
   },
   {
     name: "info",

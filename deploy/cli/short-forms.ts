@@ -9,7 +9,13 @@ export interface ShortForm extends Noun {
 }
 
 export const SHORT_FORMS: readonly ShortForm[] = [
-  ...CONTAINER_VERBS,
+  ...CONTAINER_VERBS.filter(({ name }) => name !== "diff"),
+  {
+    name: "diff",
+    is: ["container diff"],
+    description: "Show what changed in the cluster, or the files that a container changed",
+    load: async () => (await import("./past/diff.ts")).addDiff,
+  },
   {
     name: "build",
     is: ["image build", "builder build"],

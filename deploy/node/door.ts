@@ -44,6 +44,9 @@ export function localDoor(node: SwarmNode): Handlers<typeof LocalService> {
       await node.leave({ force }, signal);
       return {};
     },
+    openPast: (request, context) => node.manager().past.openPast(request, context),
+    readPast: (request, context) => node.manager().past.readPast(request, context),
+    diffPast: (request, context) => node.manager().past.diffPast(request, context),
     async *backup({ passphrase }, { signal }) {
       for await (const chunk of node.manager().backup(signal, passphrase)) yield { chunk };
     },

@@ -70,6 +70,7 @@ export async function nodeInfo(node: {
     managerCount: members.filter((member) => !member.isLearner).length,
     nodeCount: typeof count === "string" ? 0 : count,
     managerList,
+    history: manager?.history.reach(),
     redis: machine.archive.status(),
     error: [...new Set(errors)].filter((text) => text !== "").join("; "),
   };

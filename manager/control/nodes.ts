@@ -36,9 +36,11 @@ export interface NodeDeps {
   readonly imageGates?: ImageGates;
 }
 
+type ReadDeps = Omit<NodeDeps, "store"> & { readonly store: Pick<Store, "needsLevel" | "view"> };
+
 /** `warnings` come with the first page. */
 export function* listNodes(
-  { imageGates, members, programPorts: told, store }: NodeDeps,
+  { imageGates, members, programPorts: told, store }: ReadDeps,
   { filters }: ListRequest,
   warnings: readonly string[],
 ): Generator<ListNodesResponse> {
@@ -56,7 +58,7 @@ export function* listNodes(
   }
 }
 
-export function getNode({ store, members }: NodeDeps, ref: string): Node {
+export function getNode({ store, members }: ReadDeps, ref: string): Node {
   return withManagerStatus(findNode(store.view(), ref), members());
 }
 

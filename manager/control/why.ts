@@ -25,13 +25,18 @@ export interface WhyDeps {
   readonly clock: Clock;
 }
 
+interface ReadDeps {
+  readonly store: Pick<Store, "view">;
+  readonly clock: Pick<Clock, "now" | "sleep">;
+}
+
 const TASKS_MAX = 100;
 const HISTORY_MAX = 5;
 /** Nodes in one answer, whatever the number of its tasks. */
 const VERDICTS_MAX = 1_000;
 
 /** Throws NotFound for what is neither a service nor a task. */
-export async function why(deps: WhyDeps, { ref }: RefRequest, { signal }: CallContext): Promise<WhyResponse> {
+export async function why(deps: ReadDeps, { ref }: RefRequest, { signal }: CallContext): Promise<WhyResponse> {
   const { store, clock } = deps;
   const found = find(store.view(), ref);
   const book = LoadBook.unread(store.view());

@@ -59,6 +59,12 @@ export function specDifferences(before: ServiceSpec | undefined, after: ServiceS
   return compare({ before: plain(before, nameOf), after: plain(after, nameOf) }, place);
 }
 
+/** The same for the fields of any other object. */
+export function fieldDifferences(before: object | undefined, after: object): readonly string[] {
+  const pair = before === undefined ? { before: {}, after: said({ ...after }) } : { before, after };
+  return compare(pair, { path: "", key: "" });
+}
+
 /** The spec with its mode as a word beside the fields of that mode, and its image as one text; the image's platforms go with it. */
 function plain(spec: ServiceSpec, nameOf: typeof imageText): Readonly<Record<string, unknown>> {
   const whole = wholeServiceSpec(spec);

@@ -23,6 +23,7 @@ const SHORT_ID = 12;
 export async function listNetworks(
   context: Context,
   options: {
+    readonly at?: string;
     readonly filter?: readonly string[];
     readonly format?: string;
     readonly quiet?: boolean;
@@ -31,7 +32,7 @@ export async function listNetworks(
 ): Promise<void> {
   const { filter } = options;
   const networks = await ((await isOnManager(context))
-    ? ofManager(context, filter)
+    ? ofManager(context, options)
     : listed(await context.engine(), filter));
   const rows = networks
     .toSorted((a, b) => Number(a.Name > b.Name) - Number(a.Name < b.Name))
@@ -39,11 +40,14 @@ export async function listNetworks(
   context.stdout.write(formatList({ rows, columns: COLUMNS, id: "ID" }, options));
 }
 
-/** The cluster's, and those that people made on this machine. */
-async function ofManager(context: Context, filter: readonly string[] | undefined): Promise<readonly ListedNetwork[]> {
+/** The cluster's, and those that people made on this machine, of which there is no history. */
+async function ofManager(
+  context: Context,
+  { at, filter }: Parameters<typeof listNetworks>[1],
+): Promise<readonly ListedNetwork[]> {
   const control = await context.control();
   const { networks } = await gather(control.listNetworks({ filters: filtersOf(filter) }, { signal: context.signal }));
-  const known = await listed(await engineIfAny(context), filter);
+  const known = at === undefined ? await listed(await engineIfAny(context), filter) : [];
   const own = known.filter(({ Name, Scope }) => Scope === "local" && !PREDEFINED_NETWORKS.includes(Name));
   return [...networks.map((network) => networkFactsJson(wholeNetwork(network))), ...own];
 }

@@ -8,6 +8,7 @@ import { type Context, print, warn } from "../context.ts";
 import { type Section, pretty } from "../format/pretty.ts";
 import { compileTemplate } from "../../../proto/base/template.ts";
 import { redisJson, redisSection } from "./redis.ts";
+import { reachJson, reachSection } from "../past/reach.ts";
 import { clusterSettings, settingsJson, settingsSections } from "./settings.ts";
 
 const STATE: Readonly<Record<InfoResponse_LocalNodeState, string>> = {
@@ -62,6 +63,7 @@ function infoJson(info: InfoResponse, settings: ClusterSpec | undefined): Record
         Version: manager.version,
       })),
       ...(info.redis === undefined ? {} : { Redis: redisJson(info.redis) }),
+      ...(info.history && { History: reachJson(info.history) }),
       Cluster: { ID: info.clusterId, ...(settings === undefined ? {} : { Spec: settingsJson(settings) }) },
     },
   };
@@ -86,6 +88,7 @@ function sections(info: InfoResponse, settings: ClusterSpec | undefined): readon
               ["Redis", info.redis === undefined ? "" : redisSection(info.redis)],
               ["Node Address", info.advertiseAddr],
               ["Raft", raftSection(info)],
+              ["History", info.history === undefined ? "" : reachSection(info.history)],
               ["Manager Addresses", info.managers],
             ],
           ],

@@ -1,0 +1,48 @@
+// One object of `tsswarm diff --since`, for people and for scripts.
+
+import { printMoment } from "../../../proto/base/moment.ts";
+import { plainLine } from "../../../proto/base/plain-text.ts";
+import type { ObjectDiff, ObjectEdit, TaskTurnover } from "../../../proto/gen/past.ts";
+
+export function diffText({ change, earlierEdits, edits, fields, name, tasks, type }: ObjectDiff): string {
+  const details = [
+    ...fields,
+    ...(earlierEdits === 0 ? [] : [`(${earlierEdits} earlier: see "tsswarm events")`]),
+    ...edits.map(editText),
+    ...(tasks === undefined ? [] : [tasksText(tasks)]),
+  ];
+  return [`${type} ${name}: ${change}`, ...details].map(plainLine).join("\n  ");
+}
+
+function editText({ action, atMs, by, paths }: ObjectEdit): string {
+  return `${printMoment(atMs)} ${action}d${by === "" ? "" : ` by ${by}`}${paths.length === 0 ? "" : `: ${paths.join(", ")}`}`;
+}
+
+function tasksText({ created, failed, runningAfter, runningBefore }: TaskTurnover): string {
+  const before = runningBefore === runningAfter ? "" : `${runningBefore} -> `;
+  return `tasks: ${before}${runningAfter} running, ${created} created, ${failed} failed`;
+}
+
+export function diffJson(object: ObjectDiff): Record<string, unknown> {
+  const { tasks } = object;
+  return {
+    Type: object.type,
+    ID: object.id,
+    Name: object.name,
+    Change: object.change,
+    Fields: object.fields,
+    Edits: object.edits.map(({ action, atMs, by, paths }) => ({
+      Time: new Date(atMs).toISOString(),
+      Action: action,
+      By: by,
+      Paths: paths,
+    })),
+    EarlierEdits: object.earlierEdits,
+    Tasks: tasks && {
+      RunningBefore: tasks.runningBefore,
+      RunningAfter: tasks.runningAfter,
+      Created: tasks.created,
+      Failed: tasks.failed,
+    },
+  };
+}

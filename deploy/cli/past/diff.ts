@@ -1,0 +1,62 @@
+// `tsswarm diff`: with --since what has changed in the cluster; with a container, as Docker's, which of its files have.
+
+import type { Command } from "commander";
+import { SwarmError } from "../../../proto/base/errors.ts";
+import { MOMENT_EXAMPLES, printMoment } from "../../../proto/base/moment.ts";
+import { compileTemplate } from "../../../proto/base/template.ts";
+import type { ObjectDiff } from "../../../proto/gen/past.ts";
+import { showChangedFiles } from "../container/diff.ts";
+import { type Context, warn, writeAll } from "../context.ts";
+import type { Period } from "../engine/query.ts";
+import { UsageError } from "../usage.ts";
+import { diffJson, diffText } from "./diff-view.ts";
+import { gapText } from "./reach.ts";
+import { pastMoment, tellSource } from "./source.ts";
+
+interface Flags extends Period {
+  readonly format?: string;
+}
+
+export function addDiff(command: Command, context: Context): void {
+  command
+    .argument("[container]")
+    .option("--format <string>", "Format the cluster's changes using a Go template, or 'json'")
+    .option("--since <string>", `Show what changed in the cluster since a time (${MOMENT_EXAMPLES})`)
+    .option("--until <string>", "Compare with this time instead of the present")
+    .action((ref: string | undefined, flags: Flags) => {
+      if (ref !== undefined && Object.keys(flags).length === 0) return showChangedFiles(context, ref);
+      if (ref === undefined && flags.since !== undefined) return showChanges(context, flags.since, flags);
+      throw new UsageError(command, "tsswarm: 'tsswarm diff' requires either --since, or a container and no flags", 1);
+    });
+}
+
+async function showChanges(context: Context, since: string, { format, until }: Flags): Promise<void> {
+  const nowMs = context.now();
+  const sinceMs = pastMoment(since, { name: "since", nowMs });
+  const untilMs = until === undefined ? undefined : pastMoment(until, { name: "until", nowMs });
+  const endMs = untilMs ?? nowMs;
+  if (endMs < sinceMs)
+    throw new SwarmError(
+      "InvalidArgument",
+      `--until (${printMoment(endMs)}) is before --since (${printMoment(sinceMs)})`,
+    );
+  const show = formatOf(format);
+  const local = await context.local();
+  for await (const { objects, source } of local.diffPast({ sinceMs, untilMs }, { signal: context.signal })) {
+    if (source !== undefined) {
+      const { fromMs = 0, gaps = [] } = source.reach ?? {};
+      const period = `from ${printMoment(Math.max(sinceMs, fromMs))} to ${printMoment(endMs)}`;
+      tellSource(context, source, `${objects.length === 0 ? "No changes" : "Changes"} ${period}`);
+      if (sinceMs < fromMs) warn(context, `WARNING: history does not reach back to ${printMoment(sinceMs)}`);
+      for (const gap of gaps.filter((each) => each.toMs > sinceMs && each.fromMs < endMs))
+        warn(context, `WARNING: history has a gap from ${gapText(gap)}: who did what in that time is missing`);
+    }
+    await writeAll(context.stdout, objects.map((object) => `${show(object)}\n`).join(""));
+  }
+}
+
+function formatOf(format: string | undefined): (object: ObjectDiff) => string {
+  if (format === undefined || format === "table") return diffText;
+  const render = format === "json" ? JSON.stringify : compileTemplate(format);
+  return (object) => render(diffJson(object));
+}

@@ -1,0 +1,29 @@
+// How far a manager's history reaches, in words and for `info`.
+
+import { printMoment } from "../../../proto/base/moment.ts";
+import { printBytes } from "../../../proto/base/units.ts";
+import type { HistoryGap, HistoryReach } from "../../../proto/gen/past.ts";
+import { isoTime } from "../../docker/spec.ts";
+import type { Section } from "../format/pretty.ts";
+
+/** Rounded up, so that it can be given to --at. */
+export function reachText(fromMs: number): string {
+  return printMoment(Math.ceil(fromMs / 1000) * 1000);
+}
+
+export function gapText({ fromMs, toMs }: HistoryGap): string {
+  return `${printMoment(fromMs)} to ${reachText(toMs)}`;
+}
+
+export function reachSection({ diskBytes, fromMs, gaps }: HistoryReach): readonly Section[] {
+  return [
+    ["Since", reachText(fromMs)],
+    ["Gaps", gaps.map(gapText)],
+    ["Size", printBytes(diskBytes)],
+  ];
+}
+
+export function reachJson({ diskBytes, fromMs, gaps }: HistoryReach): object {
+  const Gaps = gaps.map((gap) => ({ Since: isoTime(gap.fromMs), Until: isoTime(gap.toMs) }));
+  return { Since: isoTime(fromMs), Gaps, Size: diskBytes };
+}

@@ -1,0 +1,79 @@
+// The sum of a run of commits: who edited which object and when, and how many tasks of each service came and failed.
+
+import type { ObjectEdit } from "../../proto/gen/past.ts";
+import type { WholeTask } from "../../proto/model/objects.ts";
+import { TaskState } from "../../proto/model/task-state.ts";
+import { eventsOf } from "../events/events-of.ts";
+import type { PastCommit } from "../history/types.ts";
+import type { StoreEvent } from "../store/events.ts";
+import type { Kind } from "../store/kinds.ts";
+import { changedLines, compared } from "./compared.ts";
+
+/** Of one object; older ones are counted. */
+const EDITS_MAX = 10;
+
+interface Edited {
+  readonly type: string;
+  readonly name: string;
+  readonly edits: readonly ObjectEdit[];
+  readonly earlierEdits: number;
+}
+
+interface TaskCounts {
+  readonly created: number;
+  readonly failed: number;
+}
+
+export class Activity {
+  readonly #edited = new Map<Kind, Map<string, Edited>>();
+  readonly #tasks = new Map<string, TaskCounts>();
+
+  add(commit: PastCommit): void {
+    for (const event of commit.events) {
+      if (event.kind === "task") this.#count(event);
+      else this.#note(event, commit);
+    }
+  }
+
+  /** By id. */
+  edited(kind: Kind): ReadonlyMap<string, Edited> {
+    return this.#edited.get(kind) ?? new Map();
+  }
+
+  tasksOf(serviceId: string): TaskCounts {
+    return this.#tasks.get(serviceId) ?? { created: 0, failed: 0 };
+  }
+
+  #count({ object, old }: StoreEvent & { readonly kind: "task" }): void {
+    const { created, failed } = this.tasksOf(object.serviceId);
+    this.#tasks.set(object.serviceId, {
+      created: created + Number(old === undefined),
+      failed: failed + Number(hasFailed(object) && !hasFailed(old)),
+    });
+  }
+
+  #note({ action: stored, kind, object, old }: StoreEvent, commit: PastCommit): void {
+    const before = compared(kind, old);
+    const after = stored === "remove" ? undefined : compared(kind, object);
+    const known = after ?? before;
+    if (known === undefined) return;
+    const action = before === undefined ? "create" : after === undefined ? "remove" : "update";
+    const lines = action === "update" ? changedLines({ before, after }, []) : [];
+    if (action === "update" && lines.length === 0) return;
+    const paths = [...new Set(lines.map((line) => line.slice("~ ".length, line.indexOf(": "))))];
+    const by = commit.author ?? eventsOf(commit).find(({ id }) => id === object.id)?.attributes["by"] ?? "";
+    const ofKind = this.#edited.get(kind) ?? new Map<string, Edited>();
+    const { edits = [], earlierEdits = 0 } = ofKind.get(object.id) ?? {};
+    ofKind.set(object.id, {
+      type: known.type,
+      name: known.name,
+      edits: [...edits, { atMs: commit.atMs, action, by, paths }].slice(-EDITS_MAX),
+      earlierEdits: earlierEdits + Number(edits.length === EDITS_MAX),
+    });
+    this.#edited.set(kind, ofKind);
+  }
+}
+
+function hasFailed(task: WholeTask | undefined): boolean {
+  return task?.status.state === TaskState.FAILED || task?.status.state === TaskState.REJECTED;
+}

@@ -1,0 +1,73 @@
+// What `diff` compares of each kind of object: what people set, and of a node also its state and version.
+
+import { NodeStatus_State } from "../../proto/gen/objects.ts";
+import { NodeRole, NodeSpec_Availability } from "../../proto/gen/specs.ts";
+import type { WholeFile, WholeServiceSpec } from "../../proto/model/objects.ts";
+import { fieldDifferences, specDifferences } from "../../proto/model/spec-diff.ts";
+import { equalValues } from "../control/equal.ts";
+import { nodeName } from "../control/node-name.ts";
+import type { Kind, Objects } from "../store/kinds.ts";
+import type { ReadTx } from "../store/tx.ts";
+
+export interface Compared {
+  /** As events call it. */
+  readonly type: string;
+  readonly name: string;
+  readonly fields: object;
+}
+
+const ROWS: { readonly [K in Kind]?: (object: Objects[K]) => Compared | undefined } = {
+  cluster: ({ spec }) => ({ type: "cluster", name: spec.name, fields: spec }),
+  node: (node) => ({
+    type: "node",
+    name: nodeName(node),
+    fields: {
+      ...node.spec,
+      role: wordOf(NodeRole, node.spec.role),
+      availability: wordOf(NodeSpec_Availability, node.spec.availability),
+      state: wordOf(NodeStatus_State, node.status.state),
+      addr: node.status.addr,
+      engineVersion: node.description.engineVersion,
+    },
+  }),
+  network: ({ spec }) => ({ type: "network", name: spec.name, fields: spec }),
+  secret: (file) => ofFile("secret", file),
+  config: (file) => ofFile("config", file),
+  registryCredential: ({ spec }) => ({ type: "login", name: spec.registry, fields: { username: spec.username } }),
+  service: ({ pendingDelete, spec }) =>
+    pendingDelete ? undefined : { type: "service", name: spec.name, fields: spec },
+};
+
+function ofFile(type: string, { current, spec }: WholeFile): Compared {
+  return { type, name: spec.name, fields: { ...spec, version: current } };
+}
+
+/** In the order in which they are shown. */
+export const COMPARED_KINDS = Object.keys(ROWS) as readonly Kind[];
+
+/** Undefined: to people there is no such object. */
+export function compared<K extends Kind>(kind: K, object: Objects[K] | undefined): Compared | undefined {
+  return object && ROWS[kind]?.(object);
+}
+
+/** A line for each field. Networks are called by the names that they have in `views`. */
+export function changedLines(
+  { before, after }: { readonly before: Compared | undefined; readonly after: Compared | undefined },
+  views: readonly ReadTx[],
+): readonly string[] {
+  if (after === undefined || equalValues(before?.fields, after.fields)) return [];
+  if (after.type !== "service") return fieldDifferences(before?.fields, after.fields);
+  const nameOf = (id: string): string => views.flatMap((view) => view.networks.get(id) ?? [])[0]?.spec.name ?? id;
+  const named = ({ fields }: Compared): WholeServiceSpec => {
+    const spec = fields as WholeServiceSpec;
+    const networks = spec.task.networks.map((place) => ({ ...place, target: nameOf(place.target) }));
+    return { ...spec, task: { ...spec.task, networks } };
+  };
+  return specDifferences(before && named(before), named(after));
+}
+
+function wordOf(names: Readonly<Record<string, number>>, value: number): string | undefined {
+  return Object.keys(names)
+    .find((name) => names[name] === value)
+    ?.toLowerCase();
+}

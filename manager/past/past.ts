@@ -1,0 +1,67 @@
+// Answers `--at` and `diff` from this manager's own history. It needs no leader; where there is one, it first catches up with it.
+
+import { withDeadline } from "../../proto/base/abort.ts";
+import type { Clock, UnixMs } from "../../proto/base/clock.ts";
+import { isSwarmError } from "../../proto/base/errors.ts";
+import type { LocalService } from "../../proto/gen/local.ts";
+import { ObjectDiff, type PastSource } from "../../proto/gen/past.ts";
+import type { Handlers } from "../../proto/rpc/methods.ts";
+import { pagesOf, unhurried } from "../../proto/rpc/pages.ts";
+import type { GroupLog } from "../group-log.ts";
+import type { History, PastView } from "../history/types.ts";
+import { differences } from "./diff.ts";
+import { readAt } from "./reads.ts";
+
+export type Past = Pick<Handlers<LocalService>, "openPast" | "readPast" | "diffPast">;
+
+export interface PastOptions {
+  readonly nodeId: string;
+  readonly history: History;
+  readonly log: Pick<GroupLog, "readBarrier">;
+  readonly clock: Clock;
+}
+
+const CATCH_UP_MS = 500;
+
+export function createPast(options: PastOptions): Past {
+  const { clock, history } = options;
+  /** A command reads one moment several times. Held weakly: nobody says when it has ended. */
+  let last: { readonly atMs: UnixMs; readonly view: WeakRef<PastView> } | undefined;
+  const load = async (atMs: UnixMs, signal: AbortSignal): Promise<PastView> => {
+    const view = await history.stateAt(atMs, signal);
+    last = { atMs, view: new WeakRef(view) };
+    return view;
+  };
+  return {
+    async openPast({ atMs }, { signal }) {
+      const source = await caughtUp(options, signal);
+      await load(atMs, signal);
+      return source;
+    },
+    async *readPast(request, context) {
+      const kept = last?.atMs === request.atMs ? last.view.deref() : undefined;
+      yield* readAt({ clock, view: kept ?? (await load(request.atMs, context.signal)) }, request, context);
+    },
+    async *diffPast({ sinceMs, untilMs }, { signal }) {
+      let source: PastSource | undefined = await caughtUp(options, signal);
+      // The leader's clock may be ahead of this one.
+      const period = { sinceMs: Math.max(sinceMs, history.reach().fromMs), untilMs: untilMs ?? Infinity };
+      const found = await differences(history, period, signal);
+      for await (const objects of unhurried(pagesOf(found, ObjectDiff), { clock, signal })) {
+        yield { source, objects };
+        source = undefined;
+      }
+    },
+  };
+}
+
+async function caughtUp({ clock, history, log, nodeId }: PastOptions, parent: AbortSignal): Promise<PastSource> {
+  let isCutOff = false;
+  try {
+    await withDeadline({ clock, ms: CATCH_UP_MS, what: "catching up", parent }, (signal) => log.readBarrier(signal));
+  } catch (error) {
+    if (parent.aborted || !isSwarmError(error)) throw error;
+    isCutOff = true;
+  }
+  return { nodeId, reach: history.reach(), isCutOff };
+}

@@ -1,0 +1,65 @@
+// Control's reads over a state of the past: the same functions that answer for the present, given nothing of the present.
+
+import type { Clock } from "../../proto/base/clock.ts";
+import { SwarmError } from "../../proto/base/errors.ts";
+import { ControlService } from "../../proto/gen/control.ts";
+import { NodeStatus_State } from "../../proto/gen/objects.ts";
+import type { ReadPastRequest, ReadPastResponse } from "../../proto/gen/past.ts";
+import type { CallContext } from "../../proto/rpc/caller.ts";
+import { unhurried } from "../../proto/rpc/pages.ts";
+import type { ClusterControl } from "../control/cluster-control.ts";
+import { listFiles } from "../control/files/read.ts";
+import type { MemberFacts } from "../control/members.ts";
+import { listNetworks } from "../control/networks.ts";
+import { getNode, listNodes } from "../control/nodes.ts";
+import { findService, listServices } from "../control/services.ts";
+import { listTasks } from "../control/tasks.ts";
+import { why } from "../control/why.ts";
+import type { PastView } from "../history/types.ts";
+
+type Messages = Iterable<unknown> | Promise<Iterable<unknown>>;
+type Reads = { readonly [K in keyof ClusterControl]?: (request: Parameters<ClusterControl[K]>[0]) => Messages };
+
+/** Throws InvalidArgument for a method that history does not answer. */
+export async function* readAt(
+  { clock, view }: { readonly clock: Clock; readonly view: PastView },
+  { atMs, method, request }: ReadPastRequest,
+  context: CallContext,
+): AsyncGenerator<ReadPastResponse> {
+  const then = {
+    store: { view: () => view, needsLevel: view.clusters.all()[0]?.needsLevel ?? 0 },
+    members: () => membersOf(view),
+    clock: { now: () => atMs, sleep: clock.sleep.bind(clock) },
+  };
+  const reads = {
+    listNodes: (asked) => listNodes(then, asked, []),
+    getNode: ({ ref }) => [getNode(then, ref)],
+    listNetworks: (asked) => listNetworks(view, asked),
+    listServices: (asked) => listServices(view, asked),
+    getService: ({ ref }) => [findService(view, ref)],
+    listTasks: (asked) => listTasks(view, asked),
+    listFiles: (asked) => listFiles(view, asked),
+    why: async (asked) => [await why(then, asked, context)],
+  } satisfies Reads;
+  if (!Object.hasOwn(reads, method)) throw new SwarmError("InvalidArgument", `history does not answer "${method}"`);
+  const name = method as keyof typeof reads;
+  const { requestDeserialize, responseSerialize } = ControlService[name];
+  const messages = await reads[name](requestDeserialize(Buffer.from(request)) as never);
+  for await (const message of unhurried<unknown>(messages, { clock, signal: context.signal }))
+    yield { response: responseSerialize(message as never) };
+}
+
+/** Whom Raft reached is not in the log: a manager counts as reachable unless its node was down. */
+function membersOf(view: PastView): readonly MemberFacts[] {
+  return view.nodes.all().flatMap(({ id, managerStatus, status }) =>
+    managerStatus === undefined
+      ? []
+      : {
+          nodeId: id,
+          addr: managerStatus.addr,
+          isLeader: id === view.leaderId,
+          isReachable: status.state !== NodeStatus_State.DOWN,
+          isLearner: false,
+        },
+  );
+}
