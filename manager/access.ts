@@ -31,6 +31,10 @@ export const ACCESS: AccessTable = {
   control: {
     getCluster: OPERATORS,
     updateCluster: OPERATORS,
+    setWebhook: OPERATORS,
+    listWebhooks: OPERATORS,
+    testWebhook: OPERATORS,
+    removeWebhook: OPERATORS,
     listNodes: OPERATORS,
     getNode: OPERATORS,
     updateNode: OPERATORS,

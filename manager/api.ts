@@ -11,6 +11,8 @@ import type { MetricFamily } from "../proto/model/metrics.ts";
 import type { EventSource } from "../proto/model/events.ts";
 import type { RpcChannel } from "../proto/rpc/channel.ts";
 import type { RpcServer } from "../proto/rpc/serve.ts";
+import type { Alerts } from "./alerts/alerts.ts";
+import type { PostWebhook } from "./alerts/sender.ts";
 import type { Bootstrap, Bootstrapped } from "./bootstrap.ts";
 import type { History } from "./history/types.ts";
 import type { ManagerNetwork } from "./network.ts";
@@ -28,6 +30,8 @@ export interface GroupManagerOptions {
   readonly network?: ManagerNetwork;
   /** The cluster's Redis, as this node reaches it. */
   readonly archive?: Archive | undefined;
+  /** Absent: no alert is posted. */
+  readonly postWebhook?: PostWebhook | undefined;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
@@ -85,6 +89,7 @@ export interface GroupManager extends EventSource {
   readonly clusterId: string;
   /** The cluster's API for the local socket: answered here by the leader, and by the leader through this one otherwise. */
   readonly control: ClusterControl;
+  readonly alerts: Pick<Alerts, "metrics"> | undefined;
   /** What this manager remembers; needs no leader. */
   readonly history: History;
   readonly past: Past;

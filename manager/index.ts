@@ -9,6 +9,7 @@ export type {
   ManagerState,
   RestoreGroup,
 } from "./api.ts";
+export type { PostWebhook } from "./alerts/sender.ts";
 export type { Bootstrap, Bootstrapped } from "./bootstrap.ts";
 export type { ClusterControl } from "./control/cluster-control.ts";
 export { Manager } from "./manager.ts";

@@ -9,6 +9,8 @@ import { Notice } from "../proto/base/notice.ts";
 import type { Random } from "../proto/base/random.ts";
 import { newId } from "../proto/model/ids.ts";
 import { Durations, type MetricFamily, counter } from "../proto/model/metrics.ts";
+import { AnnouncePass } from "./alerts/announce.ts";
+import { EpisodePass } from "./alerts/episodes.ts";
 import { AllocatePass } from "./allocator/allocate.ts";
 import { FileRollPass } from "./files/roll.ts";
 import { FileSweepPass } from "./files/sweep.ts";
@@ -49,6 +51,8 @@ export function leaderPasses(newTaskId: NewId, draw: () => number = () => 0): re
     new PrunePass(),
     new ReapPass(),
     new FileSweepPass(),
+    new EpisodePass(newTaskId),
+    new AnnouncePass(newTaskId),
   ];
 }
 

@@ -11,6 +11,7 @@ import type { RaftMembershipService } from "../proto/gen/raft.ts";
 import type { Archive } from "../proto/model/archive.ts";
 import type { MetricFamily } from "../proto/model/metrics.ts";
 import type { Handlers } from "../proto/rpc/methods.ts";
+import type { Alerts } from "./alerts/alerts.ts";
 import { nodeCaHandlers } from "./ca/serve.ts";
 import { rotateTokens } from "./ca/tokens.ts";
 import type { ClusterControl } from "./control/cluster-control.ts";
@@ -40,6 +41,7 @@ export interface LeadingOptions {
   readonly history: History;
   /** The cluster's Redis, as this node reaches it. */
   readonly archive?: Archive | undefined;
+  readonly alerts?: Alerts | undefined;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
@@ -84,6 +86,7 @@ export class Leading {
       random,
       streams,
       archive: options.archive,
+      alerts: options.alerts,
       playOut: (service, signal) =>
         rehearse({ view: store.view(), clock, random, logger: logger.child("rehearsal") }, service, signal),
       members: () => memberFacts(log.members()),
@@ -128,6 +131,7 @@ export class Leading {
     const { archive, history } = this.#options;
     if (archive !== undefined)
       group.spawn((stop) => shipEvents({ archive, history, store, clock, random, logger }, stop));
+    group.spawn(async (stop) => this.#options.alerts?.lead(stop));
     try {
       await group.join();
     } finally {

@@ -16,6 +16,7 @@ import type { Handlers } from "../proto/rpc/methods.ts";
 import type { RpcServer } from "../proto/rpc/serve.ts";
 import { ACCESS } from "./access.ts";
 import { checkForwarder, checkOperator, checkPeer } from "./admission.ts";
+import { Alerts } from "./alerts/alerts.ts";
 import { announce } from "./announce.ts";
 import type { GroupManager, GroupManagerOptions, JoinGroup, ManagerState, RestoreGroup } from "./api.ts";
 import { encodeBackup } from "./backup.ts";
@@ -65,6 +66,7 @@ export class Manager implements GroupManager {
   readonly nodeId: string;
   readonly clusterId: string;
   readonly control: ClusterControl;
+  readonly alerts: Alerts | undefined;
   readonly history: History;
   readonly past: Past;
   readonly #options: GroupManagerOptions;
@@ -97,6 +99,8 @@ export class Manager implements GroupManager {
     const peers = new Peers((addr) => network.connect(addr));
     const leadership = new Leadership({ log, store, clock: options.clock });
     this.#peers = peers;
+    const { postWebhook: post } = options;
+    this.alerts = post && new Alerts({ ...options, store, post, logger: options.logger.child("alerts") });
     this.#leadership = leadership;
     const onRoles = (listener: () => void): (() => void) =>
       store.subscribe(({ events }) => {
@@ -306,8 +310,11 @@ export class Manager implements GroupManager {
     const group = new Group(signal);
     group.spawn((stop) => this.#log.run(stop));
     group.spawn((stop) => this.#keeper.run(() => segmentSources(this.#log, this.#peers), stop));
-    group.spawn((stop) => lead({ ...parts, advertiseAddr, archive, clock, logger, random, strict }, stop));
+    group.spawn((stop) =>
+      lead({ ...parts, alerts: this.alerts, advertiseAddr, archive, clock, logger, random, strict }, stop),
+    );
     group.spawn((stop) => announce(this.#options, self, stop));
+    group.spawn(async (stop) => this.alerts?.watch(this.#log, stop));
     await group.join();
   }
 

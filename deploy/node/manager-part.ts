@@ -12,6 +12,8 @@ import { callerOf } from "../../proto/rpc/tls-caller.ts";
 import { clientCredentials, serverCredentials } from "../../proto/rpc/tls.ts";
 import type { NodeAddresses } from "./config.ts";
 import type { Machine, Surroundings } from "./machine.ts";
+import { webhookPoster } from "./post-webhook.ts";
+import { registryOptions } from "./registry-settings.ts";
 
 export interface ManagerPartOptions extends Surroundings {
   readonly machine: Machine;
@@ -114,6 +116,10 @@ export function managerOptions(
     stateDir: options.options.stateDir,
     advertiseAddr: addresses.advertiseAddr,
     dial: (addr) => tlsChannel(addr, clientCredentials(identity().tls)),
+    postWebhook: webhookPoster(clock, async () => {
+      const { environment } = await registryOptions({ flags: options.options, environment: process.env }, logger);
+      return environment;
+    }),
     archive: options.machine.archive,
     clock,
     random,

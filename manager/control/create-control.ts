@@ -32,9 +32,10 @@ import { steerUpdate } from "./steer-update.ts";
 import { getTask, listTasks } from "./tasks.ts";
 import { updateService } from "./update-service.ts";
 import { watch } from "./watch.ts";
+import { type WebhookDeps, listWebhooks, removeWebhook, setWebhook, testWebhook } from "./webhooks.ts";
 import { type WhyDeps, why } from "./why.ts";
 
-export interface ControlDeps extends ClusterDeps, NodeDeps, ServiceDeps, WhyDeps, PlanDeps, SendImageDeps {
+export interface ControlDeps extends ClusterDeps, NodeDeps, ServiceDeps, WhyDeps, PlanDeps, WebhookDeps, SendImageDeps {
   /** The cluster's Redis, as this node reaches it. */
   readonly archive?: Archive | undefined;
   readonly streams: TaskStreams;
@@ -58,6 +59,11 @@ export function createControl(deps: ControlDeps): ClusterControl {
     getCluster: answering((_request, context) => getCluster(deps, context)),
     setRedis: (request, { signal }) => setRedis(deps, request, signal),
     updateCluster: (request, context) => updateCluster(deps, request, context),
+
+    setWebhook: (request, context) => setWebhook(deps, request, context),
+    listWebhooks: answering((_request, context) => listWebhooks(store.view(), context)),
+    testWebhook: ({ ref }, { signal }) => testWebhook(deps, ref, signal),
+    removeWebhook: ({ ref }) => removeWebhook(deps, ref),
 
     listNodes: paged((request) => listNodes(deps, request, doctor.warnings())),
     getNode: answering(({ ref }) => getNode(deps, ref)),

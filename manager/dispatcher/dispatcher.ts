@@ -166,11 +166,18 @@ export class Dispatcher {
     try {
       const addr = this.#addressOf(caller);
       this.#life.arrived(nodeId, addr);
-      await this.#writer.write([nodeReady(nodeId, { description, addr })]);
+      const ready = nodeReady(nodeId, { description, addr });
+      let level = this.#storedLevel();
+      await this.#writer.write([ready]);
       let told: { readonly node: WholeNode; readonly managers: readonly string[] } | undefined;
       let announced = new Set<string>();
       for (;;) {
         stream.signal.throwIfAborted();
+        // What the store had to leave out of the description, it may take now.
+        if (level !== this.#storedLevel()) {
+          level = this.#storedLevel();
+          await this.#writer.write([(tx) => (stream.signal.aborted ? 0 : ready(tx))]);
+        }
         const node = this.#node(nodeId);
         const open = streams.announced(nodeId);
         const fresh = open.filter((each) => !announced.has(each.streamId));
@@ -271,6 +278,10 @@ export class Dispatcher {
     return { unacknowledgedNodeIds: await this.#feed().withdraw(taskId, signal) };
   }
 
+  #storedLevel(): number | undefined {
+    return this.#options.store.view().clusters.all()[0]?.needsLevel;
+  }
+
   #feed(): NetworkFeed {
     if (this.#networks === undefined) throw new SwarmError("Unavailable", "the manager is starting or stopping");
     return this.#networks;
@@ -311,6 +322,8 @@ export class Dispatcher {
           this.#life.removed(id);
         } else this.#sessions.get(id)?.news.raise();
         if (managerStatus !== undefined) this.#findManagers();
+      } else if (kind === "cluster") {
+        for (const session of this.#sessions.values()) session.news.raise();
       } else if (kind === "registryCredential" || kind === "redisSetting") {
         for (const session of this.#sessions.values()) session.work.raise();
       }

@@ -20,6 +20,8 @@ import { nodeState, taskOrphaned } from "./node-writes.ts";
 /** How long the tasks of a node that is down may still come back. */
 const ORPHANED_AFTER_MS = 86_400_000;
 
+export const LEFT_MESSAGE = "the node has left the cluster";
+
 export interface NodeLifeOptions {
   readonly store: Store;
   readonly clock: Clock;
@@ -90,7 +92,7 @@ export class NodeLife {
     this.#heartbeats.forget(nodeId);
     this.#hosts?.forget(nodeId);
     logger.info("a node has left the cluster", { node: nodeId });
-    const message = "the node has left the cluster";
+    const message = LEFT_MESSAGE;
     const tasks = store.view().tasks.byNode(nodeId);
     await writer.write([
       nodeState(nodeId, { state: NodeStatus_State.DOWN, message, stale: () => isHere(nodeId) }),

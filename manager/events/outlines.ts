@@ -124,6 +124,17 @@ export const OUTLINES: { readonly [K in Kind]: (object: Objects[K], find: Find) 
     facts: { state: wordOf(DeploymentStep_State, state) },
   }),
   redisSetting: ({ address }) => ({ type: "redis", about: { name: address } }),
+  webhook: ({ delivered, dropped, error, origin }) => ({
+    type: "webhook",
+    about: { name: origin, reason: error },
+    facts: { delivered, dropped },
+  }),
+  alert: ({ announced, event, objectId, objectName, objectType, reason, resolved }) => ({
+    type: "alert",
+    about: { name: event, [objectType]: objectName, [`${objectType}.id`]: objectId, reason },
+    facts: { state: resolved ? "resolved" : announced ? "firing" : "pending" },
+  }),
+  webhookMessage: ({ webhookId }, find) => ({ type: "delivery", about: { name: find("webhook", webhookId)?.origin } }),
   registryCredential: ({ spec }) => ({ type: "login", about: { name: spec.registry } }),
 };
 

@@ -40,6 +40,8 @@ import {
 } from "../../proto/model/objects.ts";
 import { Deployment, DeploymentStep } from "../../proto/gen/stacks.ts";
 import { type Step, type WholeDeployment, withMeta } from "../../proto/model/stack.ts";
+import { Alert, Webhook, WebhookMessage } from "../../proto/gen/alerts.ts";
+import type { WholeAlert, WholeWebhook, WholeWebhookMessage } from "../../proto/model/webhook.ts";
 import { type KindDescriptor, type KindName, by } from "./kind.ts";
 import { type SlotName, isSameSlot, slotKey } from "./slot-name.ts";
 
@@ -85,6 +87,9 @@ interface Types {
     readonly object: Step;
     readonly lookups: { readonly byDeployment: string; readonly byObject: string };
   };
+  readonly webhook: { readonly object: WholeWebhook; readonly lookups: unknown };
+  readonly alert: { readonly object: WholeAlert; readonly lookups: { readonly byObject: string } };
+  readonly webhookMessage: { readonly object: WholeWebhookMessage; readonly lookups: { readonly byWebhook: string } };
   readonly registryCredential: {
     readonly object: WholeRegistryCredential;
     readonly lookups: {
@@ -181,6 +186,19 @@ export const KINDS: { readonly [K in Kind]: KindDescriptor<K, Objects[K], Lookup
     secrets: {},
   },
   redisSetting: { message: RedisSetting, whole: wholeRedisSetting, lookups: {}, secrets: { url: "shown to nobody" } },
+  webhook: {
+    message: Webhook,
+    whole: withMeta,
+    lookups: {},
+    secrets: { url: "shown to nobody", secret: "shown to nobody" },
+  },
+  alert: { message: Alert, whole: withMeta, lookups: { byObject: by(({ objectId }) => objectId) }, secrets: {} },
+  webhookMessage: {
+    message: WebhookMessage,
+    whole: withMeta,
+    lookups: { byWebhook: by(({ webhookId }) => webhookId) },
+    secrets: {},
+  },
   registryCredential: {
     message: RegistryCredential,
     whole: wholeRegistryCredential,

@@ -16,13 +16,15 @@ export type Saving = "whole" | "without secrets";
 export function savedTables(tables: Tables, saving: Saving): Iterable<Uint8Array> {
   const lists = KIND_NAMES.filter((kind) => kind !== "redisSetting" || saving === "whole").map((kind) => ({
     kind,
-    objects: kind === "fileVersion" && saving !== "whole" ? withoutSecrets(tables) : tables.rows[kind].all(),
+    objects: saving === "whole" ? tables.rows[kind].all() : withoutSecrets(tables, kind),
   }));
   return pieces(lists, stampOf(tables.needsLevel));
 }
 
-/** Only what is known to be a config's keeps its content. */
-function withoutSecrets({ rows }: Tables): readonly Objects["fileVersion"][] {
+function withoutSecrets({ rows }: Tables, kind: Kind): readonly Objects[Kind][] {
+  if (kind === "webhook") return rows.webhook.all().map((webhook) => ({ ...webhook, url: "", secret: "" }));
+  if (kind !== "fileVersion") return rows[kind].all();
+  // Only what is known to be a config's keeps its content.
   return rows.fileVersion
     .all()
     .map((version) =>

@@ -61,6 +61,13 @@ const ATTACHMENTS: Feature = {
   otherwise: "refuse",
 };
 
+const WEBHOOKS: Feature = {
+  level: 2,
+  what: "a webhook",
+  fields: ["Webhook", "Alert", "WebhookMessage"],
+  otherwise: "refuse",
+};
+
 const NEARLY_FULL: Feature = {
   level: 2,
   what: "a node whose disk is nearly full",
@@ -104,6 +111,7 @@ export const FEATURES: readonly Feature[] = [
   REDIS_LOGS,
   STACKS,
   NEARLY_FULL,
+  WEBHOOKS,
   ATTACHMENTS,
 ];
 

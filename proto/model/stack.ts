@@ -17,7 +17,7 @@ export const STACK_LABEL = "com.docker.stack.namespace";
 export type WholeDeployment = Deployment & { readonly meta: Meta };
 export type Step = DeploymentStep & { readonly meta: Meta };
 
-export function withMeta<T extends Deployment | DeploymentStep>(object: T): T & { readonly meta: Meta } {
+export function withMeta<T extends { readonly meta?: Meta | undefined }>(object: T): T & { readonly meta: Meta } {
   return { ...object, meta: object.meta ?? Meta.create() };
 }
 

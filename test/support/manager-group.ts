@@ -51,6 +51,8 @@ export class ManagerGroup {
   readonly machines: Machine[] = [];
   clusterId = "";
   made: Bootstrapped | undefined;
+  /** For managers that start from now on. */
+  postWebhook: GroupManagerOptions["postWebhook"];
   /** Pairs "from to" of names between which nothing arrives. */
   readonly #cut = new Set<string>();
   readonly #raft: MemoryNetwork;
@@ -308,6 +310,7 @@ export class ManagerGroup {
       random: seededRandom(this.#seed * 1_000 + this.#starts),
       logger: this.#logger.child(machine.name),
       disk: machine.disk,
+      postWebhook: this.postWebhook,
       snapshotEvery: SNAPSHOT_EVERY,
       segmentBytes: 65_536,
       strict: true,

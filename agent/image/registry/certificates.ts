@@ -115,7 +115,7 @@ export class Certificates {
 }
 
 /** PEM. Node's own list where the system has none. */
-async function systemAuthorities(): Promise<string> {
+export async function systemAuthorities(): Promise<string> {
   for (const file of SYSTEM_FILES) {
     try {
       return await readFile(file, "utf8");

@@ -4,7 +4,7 @@ import { errorText } from "../../../proto/base/errors.ts";
 import { RegistryFault } from "./fault.ts";
 
 /** Certificates that no authority we know stands for. */
-const UNKNOWN_AUTHORITY: ReadonlySet<string> = new Set([
+export const UNKNOWN_AUTHORITY: ReadonlySet<string> = new Set([
   "DEPTH_ZERO_SELF_SIGNED_CERT",
   "SELF_SIGNED_CERT_IN_CHAIN",
   "UNABLE_TO_GET_ISSUER_CERT",

@@ -124,7 +124,7 @@ function oneLine(text: string): string {
 }
 
 /** Seconds or a date. */
-function retryAfter(value: string | undefined, nowMs: number): { readonly retryAfterMs?: number } {
+export function retryAfter(value: string | undefined, nowMs: number): { readonly retryAfterMs?: number } {
   if (value === undefined) return {};
   const ms = /^\d+$/.test(value) ? Number(value) * 1000 : Date.parse(value) - nowMs;
   return Number.isNaN(ms) ? {} : { retryAfterMs: Math.max(0, ms) };

@@ -6,12 +6,14 @@ import { parseBytes, parseDuration } from "../../../proto/base/units.ts";
 import { ClusterSpec, NodeRole, NodeSpec_Availability } from "../../../proto/gen/specs.ts";
 import { type Context, print } from "../context.ts";
 import { helpText, terminalWidth } from "../help.ts";
-import { readableBy } from "../options.ts";
+import { collect, readableBy } from "../options.ts";
 import { addAbsentVerbs } from "./absent.ts";
 import { joinTokenText, showJoinToken } from "./join-token.ts";
 import { type PoolOptions, addPoolFlags, poolsOf } from "./pools.ts";
 import { addRedisFlags } from "./redis.ts";
 import { type SwarmUpdateOptions, addSettings, changedCluster, updateSwarm } from "./update.ts";
+import { addWebhookVerbs } from "./webhook.ts";
+import { changeWebhooks, readWebhooks } from "./webhook-flags.ts";
 
 const AVAILABILITY: Readonly<Record<string, NodeSpec_Availability>> = {
   active: NodeSpec_Availability.ACTIVE,
@@ -50,6 +52,7 @@ interface JoinOptions {
 export function addSwarm(command: Command, context: Context): void {
   const { signal } = context;
   addAbsentVerbs(command);
+  addWebhookVerbs(command, context);
   const addressFlags = (verb: Command): Command =>
     verb
       .option("--listen-addr <node-addr>", 'Listen address (format: "<ip|interface>[:port]")', "")
@@ -69,6 +72,7 @@ export function addSwarm(command: Command, context: Context): void {
       "Make a cluster of this manager alone from its state, when the others are lost for good",
     )
     .action(async (options: InitOptions) => {
+      const webhooks = await readWebhooks(context, options);
       const local = await context.local();
       const spec = { ...changedCluster(ClusterSpec.create({ name: "default" }), options), ...poolsOf(options) };
       const { listenAddr, advertiseAddr, dataPathAddr, forceNewCluster = false } = options;
@@ -89,6 +93,7 @@ export function addSwarm(command: Command, context: Context): void {
         context,
         "To add a manager to this swarm, run 'tsswarm swarm join-token manager' and follow the instructions.\n",
       );
+      await changeWebhooks(context, webhooks);
     });
 
   addressFlags(
@@ -142,6 +147,7 @@ export function addSwarm(command: Command, context: Context): void {
       "Workers that are down for so long are removed (default 0 = never)",
       readableBy(parseDuration),
     )
+    .option("--webhook-rm <webhook>", "Remove a webhook, by its ID or URL", collect)
     .action((options: SwarmUpdateOptions) => {
       if (Object.keys(options).length > 0) return updateSwarm(context, options);
       print(context, helpText(update, terminalWidth(context.stdout)));

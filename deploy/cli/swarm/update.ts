@@ -7,11 +7,12 @@ import { ABSENT_SETTINGS } from "./absent.ts";
 import { type Context, print } from "../context.ts";
 import { onNewest } from "../on-newest.ts";
 import { addAbsentFlags, readableBy, wholeNumber } from "../options.ts";
+import { type WebhookOptions, addWebhookFlags, changeWebhooks, readWebhooks } from "./webhook-flags.ts";
 import { type RedisOptions, redisRequest } from "./redis.ts";
 
 /** The settings that `swarm init` and `swarm update` have in common. */
 export function addSettings(command: Command): Command {
-  return addAbsentFlags(command, ABSENT_SETTINGS)
+  return addWebhookFlags(addAbsentFlags(command, ABSENT_SETTINGS))
     .option(
       "--cert-expiry <duration>",
       "Validity period for node certificates (ns|us|ms|s|m|h) (default 2160h0m0s)",
@@ -25,7 +26,7 @@ export function addSettings(command: Command): Command {
     .option("--task-history-limit <int>", "Task history retention limit (default 5)", readableBy(historyLimit));
 }
 
-export interface SwarmUpdateOptions extends RedisOptions {
+export interface SwarmUpdateOptions extends WebhookOptions, RedisOptions {
   readonly certExpiry?: string;
   readonly dispatcherHeartbeat?: string;
   readonly taskHistoryLimit?: string;
@@ -51,10 +52,11 @@ export function changedCluster(spec: ClusterSpec, options: SwarmUpdateOptions): 
 
 export async function updateSwarm(context: Context, options: SwarmUpdateOptions): Promise<void> {
   const { signal } = context;
+  const webhooks = await readWebhooks(context, options);
   const control = await context.control();
   const redis = await redisRequest(context, options);
   if (redis !== undefined) await control.setRedis(redis, { signal });
-  if (Object.keys(options).some((flag) => !flag.startsWith("redis")))
+  if (Object.keys(options).some((flag) => !/^(redis|webhook)/.test(flag)))
     await onNewest(async () => {
       const { meta, spec } = await control.getCluster({}, { signal });
       const changed = changedCluster(spec ?? ClusterSpec.create(), options);
@@ -64,6 +66,7 @@ export async function updateSwarm(context: Context, options: SwarmUpdateOptions)
         { signal },
       );
     });
+  await changeWebhooks(context, webhooks);
   print(context, "Swarm updated.");
 }
 

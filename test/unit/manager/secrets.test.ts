@@ -53,6 +53,16 @@ const CONTENT = Buffer.from("secret-fileVersion-data");
 const REQUESTS: { readonly [Call in keyof ClusterControl]: Parameters<ClusterControl[Call]>[0] } = {
   getCluster: {},
   updateCluster: { version: 1, spec: ClusterSpec.create(), rotateWorkerToken: false, rotateManagerToken: false },
+  setWebhook: {
+    url: "https://h.example/secret-webhook-url",
+    secret: `whsec_${"A".repeat(32)}`,
+    keepSecret: false,
+    events: [],
+    caPem: "",
+  },
+  listWebhooks: {},
+  testWebhook: { ref: "webhook" },
+  removeWebhook: { ref: "https://other.example/secret-webhook-url" },
   listNodes: { filters: [] },
   getNode: { ref: "node" },
   updateNode: { id: "node", version: 1, spec: NodeSpec.create() },

@@ -1,0 +1,94 @@
+// The --webhook flags of `swarm init` and `swarm update`. They are read and checked before anything is changed.
+
+import { X509Certificate, randomBytes } from "node:crypto";
+import type { Command } from "commander";
+import { SwarmError } from "../../../proto/base/errors.ts";
+import { asUtf8 } from "../../../proto/base/saved-text.ts";
+import type { SetWebhookRequest } from "../../../proto/gen/alerts.ts";
+import { ALERT_EVENTS, CA_BYTES_MAX, SECRET_PREFIX, checkWebhook } from "../../../proto/model/webhook.ts";
+import { type Context, print } from "../context.ts";
+import { readContent } from "../files/content.ts";
+import { collect } from "../options.ts";
+import { typedLine } from "../registry/prompt.ts";
+import { linesOf } from "../text.ts";
+
+export interface WebhookOptions {
+  readonly webhook?: readonly string[];
+  readonly webhookEvents?: readonly string[];
+  readonly webhookSecretFile?: string;
+  readonly webhookCa?: string;
+  readonly webhookRm?: readonly string[];
+}
+
+export interface WebhookChanges {
+  readonly set: readonly SetWebhookRequest[];
+  readonly remove: readonly string[];
+}
+
+export function addWebhookFlags(command: Command): Command {
+  return command
+    .option("--webhook <url>", 'Post alerts to this URL ("-" reads it from STDIN)', collect)
+    .option(
+      "--webhook-events <list>",
+      `Alerts that the webhook gets (${ALERT_EVENTS.join(", ")}) (default all)`,
+      collect,
+    )
+    .option("--webhook-secret-file <file>", "File with the webhook's signing secret (default: a new one, shown once)")
+    .option("--webhook-ca <file>", "Certificate of a private CA that signed the webhook's");
+}
+
+/** Throws InvalidArgument. */
+export async function readWebhooks(context: Context, options: WebhookOptions): Promise<WebhookChanges> {
+  const { webhook: urls = [], webhookCa: caFile, webhookEvents, webhookSecretFile: secretFile } = options;
+  if (urls.length === 0 && (caFile ?? webhookEvents ?? secretFile) !== undefined)
+    throw new SwarmError(
+      "InvalidArgument",
+      "--webhook-events, --webhook-secret-file and --webhook-ca need --webhook URL",
+    );
+  if ([...urls, caFile, secretFile].filter((each) => each === "-").length > 1)
+    throw new SwarmError("InvalidArgument", "only one of the --webhook flags can read from STDIN");
+  const events = (webhookEvents ?? []).flatMap((list) => list.split(",")).map((event) => event.trim());
+  const given = secretFile === undefined ? undefined : await readText(context, secretFile, { what: "secret" });
+  const caPem = caFile === undefined ? "" : await readCa(context, caFile);
+  const set: SetWebhookRequest[] = [];
+  for (const each of urls) {
+    const url = each === "-" ? await readText(context, each, { what: "URL" }) : each;
+    const secret = given ?? SECRET_PREFIX + randomBytes(32).toString("base64");
+    const request = { url, events, caPem, secret, keepSecret: given === undefined };
+    checkWebhook(request);
+    set.push(request);
+  }
+  return { set, remove: options.webhookRm ?? [] };
+}
+
+export async function changeWebhooks(context: Context, { remove, set }: WebhookChanges): Promise<void> {
+  const { signal } = context;
+  for (const ref of remove) {
+    const { id } = await (await context.control()).removeWebhook({ ref }, { signal });
+    print(context, `Webhook ${id} removed.`);
+  }
+  for (const request of set) {
+    const { created, webhook } = await (await context.control()).setWebhook(request, { signal });
+    print(context, `Webhook ${webhook?.id ?? ""} (${webhook?.origin ?? ""}) ${created ? "added" : "updated"}.`);
+    if (created && request.keepSecret) print(context, `Its signing secret is shown only now: ${request.secret}`);
+  }
+}
+
+async function readText(context: Context, path: string, { what }: { readonly what: string }): Promise<string> {
+  if (path === "-" && context.stdin.isTTY === true && what !== "CA")
+    return (await typedLine(context, `Webhook ${what}: `, { isHidden: true })).trim();
+  const bytes = await readContent(context, path, { what: `webhook ${what}`, bytesMax: CA_BYTES_MAX });
+  return linesOf(asUtf8(bytes), `the webhook ${what}`).join("\n").trim();
+}
+
+async function readCa(context: Context, path: string): Promise<string> {
+  const pem = await readText(context, path, { what: "CA" });
+  try {
+    void new X509Certificate(pem);
+    return pem;
+  } catch (error) {
+    throw new SwarmError("InvalidArgument", `--webhook-ca ${path} holds no certificate in PEM format`, {
+      cause: error,
+    });
+  }
+}

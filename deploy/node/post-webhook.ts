@@ -1,0 +1,60 @@
+// One POST to a webhook, with the proxies and the system's authorities that registries are reached with. Only the head of the answer
+// is read. Errors are told by their codes: their texts, like the answer's body, may repeat a URL or a proxy's password.
+
+import { Agent, type IncomingMessage, request as httpRequest } from "node:http";
+import { Agent as TlsAgent, request as httpsRequest } from "node:https";
+import { unescape } from "node:querystring";
+import { type Environment, UNKNOWN_AUTHORITY, proxyFor, retryAfter, systemAuthorities } from "../../agent/index.ts";
+import type { PostWebhook } from "../../manager/index.ts";
+import type { Clock } from "../../proto/base/clock.ts";
+import { SwarmError } from "../../proto/base/errors.ts";
+
+/** Ends the connection to a silent proxy, which belongs to no request yet. */
+const TUNNEL_MS = 20_000;
+const REASONS: Readonly<Record<string, string>> = {
+  ENOTFOUND: "no such host",
+  EAI_AGAIN: "temporary failure in name resolution",
+  ECONNREFUSED: "connection refused",
+  ECONNRESET: "the connection broke off",
+  EHOSTUNREACH: "no route to host",
+  ENETUNREACH: "network is unreachable",
+  EPROTO: "the TLS handshake failed",
+  CERT_HAS_EXPIRED: "its certificate has expired",
+  ERR_TLS_CERT_ALTNAME_INVALID: "its certificate is for another host",
+  ERR_PROXY_TUNNEL: "no tunnel was opened",
+};
+
+export function webhookPoster(clock: Clock, environment: () => Promise<Environment>): PostWebhook {
+  return async ({ body, caPem, headers, url: href }, signal) => {
+    const url = new URL(href);
+    const login = Buffer.from(unescape(`${url.username}:${url.password}`));
+    const authorization = login.length > 1 && { authorization: `Basic ${login.toString("base64")}` };
+    [url.username, url.password] = ["", ""];
+    const proxy = proxyFor(url, await environment());
+    const way = proxy === undefined ? {} : { timeout: TUNNEL_MS, proxyEnv: { HTTP_PROXY: proxy, HTTPS_PROXY: proxy } };
+    const ca = url.protocol === "https:" ? [await systemAuthorities(), caPem] : undefined;
+    try {
+      const answer = await new Promise<IncomingMessage>((resolve, reject) => {
+        (ca === undefined ? httpRequest : httpsRequest)(url, {
+          method: "POST",
+          agent: ca === undefined ? new Agent(way) : new TlsAgent({ ...way, ca }),
+          headers: { "content-type": "application/json", "user-agent": "tsswarm", ...authorization, ...headers },
+          signal,
+        })
+          .on("response", resolve)
+          .on("error", reject)
+          .end(body);
+      });
+      answer.destroy();
+      return { status: answer.statusCode ?? 0, ...retryAfter(answer.headers["retry-after"], clock.now()) };
+    } catch (error) {
+      throw new SwarmError("Unavailable", `${reasonOf(error)}${proxy === undefined ? "" : " (through the proxy)"}`);
+    }
+  };
+}
+
+function reasonOf(error: unknown): string {
+  const code = error instanceof Error && "code" in error ? String(error.code) : "no answer";
+  if (UNKNOWN_AUTHORITY.has(code)) return "certificate signed by unknown authority: name it with --webhook-ca";
+  return REASONS[code] ?? `the request failed: ${code}`;
+}

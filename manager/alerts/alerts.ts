@@ -1,0 +1,62 @@
+// What one manager posts to webhooks: the stored messages while it leads, its own about the quorum at any time, and tests.
+
+import type { TestWebhookResponse, Webhook } from "../../proto/gen/alerts.ts";
+import { Meta } from "../../proto/gen/objects.ts";
+import { newId } from "../../proto/model/ids.ts";
+import { type MetricFamily, counter } from "../../proto/model/metrics.ts";
+import { wants } from "../../proto/model/webhook.ts";
+import { messageBody } from "./message.ts";
+import { memoryOutbox, storedOutbox } from "./outbox.ts";
+import { type QuorumOptions, derivedId, watchQuorum } from "./quorum.ts";
+import { Sender, type SenderOptions } from "./sender.ts";
+
+export class Alerts {
+  readonly #options: SenderOptions;
+  readonly #sender: Sender;
+
+  constructor(options: SenderOptions) {
+    this.#options = options;
+    this.#sender = new Sender(options);
+  }
+
+  metrics(): MetricFamily[] {
+    const points = Object.entries(this.#sender.counts).map(([result, value]) => ({ labels: { result }, value }));
+    return [
+      counter(
+        "tsswarm_webhook_deliveries_total",
+        "Messages to webhooks: delivered, failed and to be tried again, or dropped.",
+        points,
+      ),
+    ];
+  }
+
+  async watch(log: QuorumOptions["log"], signal: AbortSignal): Promise<void> {
+    const { clock, store } = this.#options;
+    const outbox = memoryOutbox();
+    const end = watchQuorum({ clock, log, store }, (alert, status) => {
+      const [view, atMs] = [store.view(), clock.now()];
+      const body = messageBody(view, { event: alert.event, status, alerts: [alert], atMs });
+      const meta = Meta.create({ createdAtMs: atMs });
+      for (const { id } of view.webhooks.all().filter((webhook) => wants(webhook, alert.event)))
+        outbox.add({ id: derivedId([alert.id, status, id]), meta, webhookId: id, body });
+    });
+    await this.#sender.run(outbox, signal).finally(end);
+  }
+
+  async lead(signal: AbortSignal): Promise<void> {
+    const { store } = this.#options;
+    const outbox = storedOutbox(store);
+    const end = store.subscribe(({ events }) => {
+      if (events.some(({ kind }) => kind === "webhookMessage")) outbox.changed.raise();
+    });
+    await this.#sender.run(outbox, signal).finally(end);
+  }
+
+  /** One attempt, ahead of what waits. */
+  async test(webhook: Webhook, signal: AbortSignal): Promise<TestWebhookResponse> {
+    const { clock, random, store } = this.#options;
+    const body = messageBody(store.view(), { event: "test", status: "firing", alerts: [], atMs: clock.now() });
+    const { error } = await this.#sender.attempt(webhook, { id: newId(random), body }, signal);
+    return { error };
+  }
+}

@@ -1,0 +1,90 @@
+// The pass that turns alerts into messages for the webhooks that want them: those of one kind together, and seldom.
+// A message is stored by the commit that marks its alerts as announced, so no leader makes a second one.
+
+import type { UnixMs } from "../../proto/base/clock.ts";
+import { WebhookMessage } from "../../proto/gen/alerts.ts";
+import { withMeta } from "../../proto/model/stack.ts";
+import { type WholeAlert, wants } from "../../proto/model/webhook.ts";
+import { type NewId, type Pass, earlier } from "../pass.ts";
+import type { StoreEvent } from "../store/events.ts";
+import type { WriteTx } from "../store/tx.ts";
+import { messageBody } from "./message.ts";
+
+/** From an alert to its message, for others to join it; and between two messages of one kind and status. */
+const GATHER_MS = 2_000;
+const INTERVAL_MS = 30_000;
+/** Of one message: with one for each webhook they fit into a run. */
+const ALERTS_MAX = 50;
+
+export class AnnouncePass implements Pass {
+  readonly name = "announce";
+  readonly carriesOn = true;
+  readonly #newId: NewId;
+  /** By group. */
+  readonly #lastAtMs = new Map<string, UnixMs>();
+  #next: UnixMs | null = null;
+
+  constructor(newId: NewId) {
+    this.#newId = newId;
+  }
+
+  observe({ kind }: StoreEvent): void {
+    if (kind === "alert" || kind === "webhook") this.#next = 0;
+  }
+
+  run(tx: WriteTx, now: UnixMs, limit: number): UnixMs | null {
+    if (this.#next !== null && this.#next <= now)
+      this.#next = tx.webhooks.count() === 0 ? forget(tx, now, limit) : this.#announceDue(tx, now, limit);
+    return this.#next;
+  }
+
+  #announceDue(tx: WriteTx, now: UnixMs, limit: number): UnixMs | null {
+    const news = tx.alerts.all().filter((alert) => !alert.announced || alert.resolved);
+    news.sort((a, b) => a.meta.updatedAtMs - b.meta.updatedAtMs);
+    const wakes: UnixMs[] = [];
+    for (const [group, alerts] of Map.groupBy(news, ({ announced, event }) => `${event} ${announced}`)) {
+      const [first] = alerts;
+      if (first === undefined) continue;
+      const dueAtMs = Math.max(first.meta.updatedAtMs + GATHER_MS, (this.#lastAtMs.get(group) ?? 0) + INTERVAL_MS);
+      // A longer wait is one that a clock set back has made.
+      if (dueAtMs > now && dueAtMs <= now + INTERVAL_MS) {
+        wakes.push(dueAtMs);
+        continue;
+      }
+      if (this.#announce(tx, { first, alerts: alerts.slice(0, ALERTS_MAX) }, limit)) this.#lastAtMs.set(group, now);
+      // One to a commit: messages are sent in the order of their versions.
+      return now;
+    }
+    return earlier(wakes);
+  }
+
+  /** False: the transaction is full. */
+  #announce(
+    tx: WriteTx,
+    { alerts, first }: { readonly first: WholeAlert; readonly alerts: readonly WholeAlert[] },
+    limit: number,
+  ): boolean {
+    const { announced, event } = first;
+    const body = messageBody(tx, { event, status: announced ? "resolved" : "firing", alerts, atMs: tx.atMs });
+    const messages = tx.webhooks
+      .all()
+      .filter((webhook) => wants(webhook, event))
+      .map(({ id }) => withMeta(WebhookMessage.create({ id: this.#newId(), webhookId: id, body })));
+    if (!tx.fits(limit, [...messages, ...alerts])) return false;
+    for (const message of messages) tx.webhookMessages.create(message);
+    for (const alert of alerts) {
+      if (announced) tx.alerts.remove(alert.id);
+      else tx.alerts.update({ ...alert, announced: true });
+    }
+    return true;
+  }
+}
+
+/** Alerts go with the last webhook. */
+function forget(tx: WriteTx, now: UnixMs, limit: number): UnixMs | null {
+  for (const alert of tx.alerts.all()) {
+    if (!tx.fits(limit, [alert])) return now;
+    tx.alerts.remove(alert.id);
+  }
+  return null;
+}

@@ -1,0 +1,117 @@
+// What is wrong with an object, read from the state alone, so that every leader finds the same.
+// It knows nothing of what was said before, or to whom.
+
+import type { UnixMs } from "../../proto/base/clock.ts";
+import { NodeStatus_State } from "../../proto/gen/objects.ts";
+import type { WholeTask } from "../../proto/model/objects.ts";
+import { DeploymentState } from "../../proto/model/stack.ts";
+import { TaskState, wantsToRun } from "../../proto/model/task-state.ts";
+import { isUnderWay } from "../../proto/model/update-plan.ts";
+import type { AlertEvent } from "../../proto/model/webhook.ts";
+import { nodeName } from "../control/node-name.ts";
+import { deploymentOf } from "../control/stack/deployments.ts";
+import { LEFT_MESSAGE } from "../dispatcher/node-life.ts";
+import type { StoreEvent } from "../store/events.ts";
+import { slotKey } from "../store/slot-name.ts";
+import type { ReadTx } from "../store/tx.ts";
+
+/** "undecided": an alert neither begins nor ends. */
+export type Finding = "well" | "undecided" | Trouble;
+
+export interface Trouble {
+  readonly objectName: string;
+  readonly reason: string;
+  readonly occurrence?: string;
+}
+
+export interface Check {
+  readonly event: AlertEvent;
+  readonly objectType: "node" | "service" | "stack";
+  readonly find: (view: ReadTx, id: string, now: UnixMs) => Finding;
+  /** Of trouble that ends with time alone: how often it is looked at. */
+  readonly everyMs?: number;
+}
+
+export const CHECKS: readonly Check[] = [
+  { event: "node-down", objectType: "node", find: nodeDown },
+  { event: "disk", objectType: "node", find: diskFull },
+  { event: "crash-loop", objectType: "service", find: crashLoop, everyMs: 30_000 },
+  { event: "update-failed", objectType: "service", find: updateFailed },
+  { event: "update-failed", objectType: "stack", find: deployFailed },
+];
+
+/** A loop is so many failures of one slot, each soon after its start or all within the window. It is over when a task keeps running. */
+const FAILURES = 3;
+const WINDOW_MS = 600_000;
+const STEADY_MS = 300_000;
+
+/** The object whose checks may come out differently after a change. */
+export function concerned({ kind, object }: StoreEvent): { readonly type: string; readonly id: string } | undefined {
+  if (kind === "node" || kind === "service") return { type: kind, id: object.id };
+  if (kind === "deployment") return { type: "stack", id: object.stack };
+  if (kind === "task" && (hasFailed(object) || object.quickFailures >= FAILURES))
+    return { type: "service", id: object.serviceId };
+  return undefined;
+}
+
+function nodeDown(view: ReadTx, id: string): Finding {
+  const node = view.nodes.get(id);
+  if (node?.status.state === NodeStatus_State.UNKNOWN) return "undecided";
+  if (node?.status.state !== NodeStatus_State.DOWN || node.status.message === LEFT_MESSAGE) return "well";
+  return { objectName: nodeName(node), reason: node.status.message };
+}
+
+function diskFull(view: ReadTx, id: string): Finding {
+  const node = view.nodes.get(id);
+  return node?.description.diskNearlyFull === true ? { objectName: nodeName(node), reason: "" } : "well";
+}
+
+function crashLoop(view: ReadTx, id: string, now: UnixMs): Finding {
+  const service = view.services.get(id);
+  if (service === undefined || service.pendingDelete) return "well";
+  for (const slot of Map.groupBy(view.tasks.byService(id), slotKey).values()) {
+    const [newest] = slot.sort((a, b) => b.generation - a.generation);
+    if (
+      newest === undefined ||
+      !isUnsettled(newest, now) ||
+      newest.jobIteration !== (service.jobStatus?.iteration ?? 0)
+    )
+      continue;
+    const failed = slot.filter((task) => hasFailed(task) && task.specVersion === newest.specVersion);
+    const recent = failed.filter((task) => task.endedAtMs > newest.meta.createdAtMs - WINDOW_MS);
+    if (Math.max(newest.quickFailures, recent.length) >= FAILURES)
+      return { objectName: service.spec.name, reason: failed[0]?.status.error ?? "" };
+  }
+  return "well";
+}
+
+/** It has failed, perhaps as the last that its restart policy allows, or it has yet to prove itself. */
+function isUnsettled(task: WholeTask, now: UnixMs): boolean {
+  if (hasFailed(task)) return task.desiredState !== TaskState.REMOVE;
+  if (!wantsToRun(task.desiredState) || task.status.state > TaskState.RUNNING) return false;
+  return task.status.state < TaskState.RUNNING || now - task.runningAtMs < STEADY_MS;
+}
+
+function hasFailed({ status }: WholeTask): boolean {
+  return status.state === TaskState.FAILED || status.state === TaskState.REJECTED;
+}
+
+function updateFailed(view: ReadTx, id: string): Finding {
+  const service = view.services.get(id);
+  if (service?.updateStatus === undefined || service.pendingDelete) return "well";
+  const { reason } = service.updateStatus;
+  if (reason !== "" && !reason.startsWith("update paused after its canary"))
+    return { objectName: service.spec.name, reason, occurrence: reason };
+  return isUnderWay(service.updateStatus) ? "undecided" : "well";
+}
+
+function deployFailed(view: ReadTx, stack: string): Finding {
+  const deployment = deploymentOf(view, { stack, requestId: "" });
+  if (deployment === undefined || deployment.state === DeploymentState.COMPLETE) return "well";
+  const { id, isRemoval, reason, state } = deployment;
+  const isStuck = state === DeploymentState.FAILED;
+  const isAskedFor = isStuck ? reason.endsWith(" is removing the stack") : reason.startsWith("cancelled by ");
+  if (reason === "" || isRemoval || isAskedFor) return "undecided";
+  // A rollback that fails in its turn is news.
+  return { objectName: stack, reason, occurrence: isStuck ? `${id} stuck` : id };
+}

@@ -1,0 +1,61 @@
+// What a webhook gets: JSON with a `text` that chat servers show, signed as https://www.standardwebhooks.com has it.
+// The body has no `type`, which that recommends: Mattermost takes it for the type of the post, and allows only its own.
+
+import { createHmac } from "node:crypto";
+import type { UnixMs } from "../../proto/base/clock.ts";
+import { plainLine } from "../../proto/base/plain-text.ts";
+import type { Alert, WebhookMessage } from "../../proto/gen/alerts.ts";
+import { signingKey } from "../../proto/model/webhook.ts";
+import type { ReadTx } from "../store/tx.ts";
+
+export interface News {
+  readonly event: string;
+  readonly status: "firing" | "resolved";
+  readonly alerts: readonly Alert[];
+  readonly atMs: UnixMs;
+}
+
+export type Message = Pick<WebhookMessage, "id" | "body">;
+
+const LINES_MAX = 10;
+/** They follow the object's name. An object that was removed is resolved too, so none says that it is well. */
+const WORDS: Readonly<Record<string, Readonly<Record<News["status"], string>>>> = {
+  "crash-loop": { firing: "is in a crash loop", resolved: "is no longer in a crash loop" },
+  "node-down": { firing: "is down", resolved: "is no longer down" },
+  disk: { firing: "is nearly out of disk space", resolved: "is no longer short of disk space" },
+  "update-failed": { firing: "failed to update", resolved: "no longer has a failed update" },
+  "no-quorum": { firing: "finds no quorum of managers", resolved: "has a quorum of managers again" },
+};
+
+export function messageBody(view: ReadTx, { alerts, atMs, event, status }: News): string {
+  const lines = alerts.slice(0, LINES_MAX).map(({ objectName, objectType, reason }) => {
+    const why = status === "firing" && reason !== "" ? `: ${quoted(reason)}` : "";
+    return `[${status.toUpperCase()}] ${objectType} ${quoted(objectName)} ${WORDS[event]?.[status] ?? event}${why}`;
+  });
+  if (alerts.length > LINES_MAX) lines.push(`and ${alerts.length - LINES_MAX} more`);
+  return JSON.stringify({
+    text: event === "test" ? "[TEST] alerts of tsswarm arrive here" : lines.join("\n"),
+    event,
+    status,
+    timestamp: new Date(atMs).toISOString(),
+    cluster: view.clusters.all()[0]?.id,
+    alerts: alerts.map(({ id, meta, objectId, objectName, objectType, reason }) => ({
+      id,
+      object: { type: objectType, id: objectId, name: objectName },
+      reason,
+      since: new Date(meta?.createdAtMs ?? atMs).toISOString(),
+    })),
+  });
+}
+
+export function signedHeaders({ body, id }: Message, secret: string, atMs: UnixMs): Record<string, string> {
+  const seconds = Math.floor(atMs / 1_000);
+  const signature = createHmac("sha256", signingKey(secret)).update(`msg_${id}.${seconds}.${body}`).digest("base64");
+  return { "webhook-id": `msg_${id}`, "webhook-timestamp": String(seconds), "webhook-signature": `v1,${signature}` };
+}
+
+/** As code, where it neither mentions anybody nor is a link. */
+function quoted(text: string): string {
+  const escaped = plainLine(text).replaceAll("&", "&amp;").replaceAll("<", "&lt;").replaceAll(">", "&gt;");
+  return `\`${escaped.replaceAll("`", "'")}\``;
+}

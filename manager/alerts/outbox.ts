@@ -1,0 +1,55 @@
+// Where messages wait for their webhooks: in the store, or in the memory of a manager that can store nothing.
+
+import { Notice } from "../../proto/base/notice.ts";
+import type { WholeWebhookMessage } from "../../proto/model/webhook.ts";
+import type { Store } from "../store/store.ts";
+
+export interface Outcome {
+  readonly result: "delivered" | "failed" | "dropped";
+  readonly error: string;
+}
+
+export interface Outbox {
+  readonly changed: Notice;
+  /** The oldest first. */
+  waiting(): readonly WholeWebhookMessage[];
+  /** One that has failed stays. */
+  record(message: WholeWebhookMessage, outcome: Outcome): Promise<void>;
+}
+
+export function storedOutbox(store: Store): Outbox {
+  return {
+    changed: new Notice(),
+    waiting: () =>
+      store
+        .view()
+        .webhookMessages.all()
+        .toSorted((a, b) => a.meta.version - b.meta.version),
+    record: ({ id, webhookId }, { error, result }) =>
+      store.update((tx) => {
+        const webhook = tx.webhooks.get(webhookId);
+        if (webhook === undefined || tx.webhookMessages.get(id) === undefined) return;
+        if (result !== "failed") {
+          tx.webhookMessages.remove(id);
+          tx.webhooks.update({ ...webhook, error, [result]: webhook[result] + 1 });
+        } else if (error !== webhook.error) tx.webhooks.update({ ...webhook, error });
+      }),
+  };
+}
+
+export function memoryOutbox(): Outbox & { add(message: WholeWebhookMessage): void } {
+  const messages = new Set<WholeWebhookMessage>();
+  const changed = new Notice();
+  return {
+    changed,
+    add: (message) => {
+      messages.add(message);
+      changed.raise();
+    },
+    waiting: () => [...messages],
+    record: (message, { result }) => {
+      if (result !== "failed") messages.delete(message);
+      return Promise.resolve();
+    },
+  };
+}

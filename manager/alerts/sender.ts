@@ -1,0 +1,133 @@
+// Gets the messages of an outbox to their webhooks: in order for each, and each webhook at its own pace.
+// It decides when to try again and when to give up; HTTP itself is handed in.
+
+import { abortable, withDeadline } from "../../proto/base/abort.ts";
+import { Backoff } from "../../proto/base/backoff.ts";
+import type { Clock } from "../../proto/base/clock.ts";
+import { isSwarmError } from "../../proto/base/errors.ts";
+import { Group } from "../../proto/base/group.ts";
+import type { Logger } from "../../proto/base/log.ts";
+import type { Random } from "../../proto/base/random.ts";
+import type { Webhook } from "../../proto/gen/alerts.ts";
+import { URL_LOST } from "../../proto/model/webhook.ts";
+import type { Store } from "../store/store.ts";
+import { type Message, signedHeaders } from "./message.ts";
+import type { Outbox, Outcome } from "./outbox.ts";
+
+/** One request. Throws a SwarmError that holds nothing of the URL when there is no answer. */
+export type PostWebhook = (
+  request: Pick<Webhook, "url" | "caPem"> & {
+    readonly headers: Readonly<Record<string, string>>;
+    readonly body: string;
+  },
+  signal: AbortSignal,
+) => Promise<{ readonly status: number; readonly retryAfterMs?: number }>;
+
+export interface SenderOptions {
+  readonly store: Store;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+  readonly post: PostWebhook;
+}
+
+type Attempt = Outcome & { readonly retryAfterMs?: number };
+
+const TIMEOUT_MS = 15_000;
+const RETRY = { firstMs: 2_000, maxMs: 300_000 };
+const RETRY_AFTER_MAX_MS = 3_600_000;
+const AGE_MAX_MS = 86_400_000;
+/** Of one webhook; the oldest are dropped. A long wait is interrupted this often to count them. */
+const WAITING_MAX = 100;
+const COUNT_EVERY_MS = 30_000;
+/** The same message would be refused again, and hold up those behind it. */
+const FINAL: ReadonlySet<number> = new Set([400, 410, 413, 422]);
+
+export class Sender {
+  /** Since this manager started. */
+  readonly counts: Record<Outcome["result"], number> = { delivered: 0, failed: 0, dropped: 0 };
+  readonly #options: SenderOptions;
+
+  constructor(options: SenderOptions) {
+    this.#options = options;
+  }
+
+  async run(outbox: Outbox, signal: AbortSignal): Promise<void> {
+    const group = new Group(signal);
+    const busy = new Set<string>();
+    group.spawn(async (stop) => {
+      for (;;) {
+        for (const { webhookId } of outbox.waiting()) {
+          if (busy.has(webhookId)) continue;
+          busy.add(webhookId);
+          group.spawn(async () => {
+            await this.#drain(outbox, webhookId, stop);
+            busy.delete(webhookId);
+            outbox.changed.raise();
+          });
+        }
+        await outbox.changed.wait(stop);
+      }
+    });
+    await group.join();
+  }
+
+  async attempt({ caPem, secret, url }: Webhook, message: Message, signal: AbortSignal): Promise<Attempt> {
+    const { clock, post } = this.#options;
+    if (url === "") return { result: "dropped", error: URL_LOST };
+    const request = { url, caPem, body: message.body, headers: signedHeaders(message, secret, clock.now()) };
+    try {
+      const deadline = { clock, ms: TIMEOUT_MS, what: "the request", parent: signal };
+      const { status, retryAfterMs = 0 } = await withDeadline(deadline, (stop) => abortable(post(request, stop), stop));
+      if (status >= 200 && status < 300) return { result: "delivered", error: "" };
+      const error = `HTTP ${status}${status >= 300 && status < 400 ? ": redirects are not followed" : ""}`;
+      return { result: FINAL.has(status) ? "dropped" : "failed", error, retryAfterMs };
+    } catch (error) {
+      if (signal.aborted || !isSwarmError(error)) throw error;
+      return { result: "failed", error: error.message };
+    }
+  }
+
+  async #drain(outbox: Outbox, webhookId: string, signal: AbortSignal): Promise<void> {
+    const { clock, logger, random, store } = this.#options;
+    const backoff = new Backoff({ ...RETRY, random });
+    let waitMs = 0;
+    for (;;) {
+      signal.throwIfAborted();
+      const [message, ...behind] = outbox.waiting().filter((each) => each.webhookId === webhookId);
+      if (message === undefined) return;
+      const webhook = store.view().webhooks.get(webhookId);
+      const facts = { webhook: webhookId, message: `msg_${message.id}` };
+      let outcome: Attempt;
+      if (webhook === undefined) outcome = { result: "dropped", error: "the webhook was removed" };
+      else if (behind.length >= WAITING_MAX) outcome = { result: "dropped", error: "too many messages wait" };
+      else if (waitMs > 0) {
+        await clock.sleep(Math.min(waitMs, COUNT_EVERY_MS), signal);
+        waitMs -= COUNT_EVERY_MS;
+        continue;
+      } else outcome = await this.attempt(webhook, message, signal);
+      const { error, retryAfterMs = 0 } = outcome;
+      if (outcome.result === "delivered") backoff.reset();
+      if (outcome.result === "failed") {
+        if (backoff.tries === 0) logger.warn("an alert cannot be delivered; trying again", { ...facts, error });
+        waitMs = Math.max(backoff.nextMs(), Math.min(retryAfterMs, RETRY_AFTER_MAX_MS));
+        if (clock.now() - message.meta.createdAtMs > AGE_MAX_MS) outcome = { result: "dropped", error };
+      }
+      if (outcome.result === "dropped") logger.warn("an alert is dropped", { ...facts, error });
+      this.counts[outcome.result] += 1;
+      await this.#persist(() => outbox.record(message, outcome), signal);
+    }
+  }
+
+  /** While the log takes nothing, a message that has arrived is not sent again and again. */
+  async #persist(write: () => Promise<void>, signal: AbortSignal): Promise<void> {
+    for (;;) {
+      try {
+        return await write();
+      } catch (error) {
+        if (!isSwarmError(error, "Unavailable", "Internal", "ResourceExhausted")) throw error;
+        await this.#options.clock.sleep(RETRY.firstMs, signal);
+      }
+    }
+  }
+}

@@ -1,0 +1,99 @@
+// The webhooks that alerts are posted to: added, changed, listed, tried and removed. Of a URL only its origin is ever said.
+
+import { SwarmError } from "../../proto/base/errors.ts";
+import type { Random } from "../../proto/base/random.ts";
+import {
+  type ListWebhooksResponse,
+  type SetWebhookRequest,
+  type SetWebhookResponse,
+  type TestWebhookResponse,
+  Webhook,
+} from "../../proto/gen/alerts.ts";
+import type { RemoveResponse } from "../../proto/gen/control.ts";
+import { newId } from "../../proto/model/ids.ts";
+import { withMeta } from "../../proto/model/stack.ts";
+import { URL_LOST, type WholeWebhook, checkWebhook } from "../../proto/model/webhook.ts";
+import type { CallContext } from "../../proto/rpc/caller.ts";
+import type { Store } from "../store/store.ts";
+import type { ReadTx } from "../store/tx.ts";
+import { notFound, resolve } from "./resolve.ts";
+import { shownTo } from "./shown.ts";
+import { refused } from "./validate.ts";
+
+export interface WebhookDeps {
+  readonly store: Store;
+  readonly random: Random;
+  /** Absent: this manager posts nothing. */
+  readonly alerts?: { test(webhook: Webhook, signal: AbortSignal): Promise<TestWebhookResponse> } | undefined;
+}
+
+const WEBHOOKS_MAX = 10;
+
+export async function setWebhook(
+  { random, store }: WebhookDeps,
+  request: SetWebhookRequest,
+  { caller }: CallContext,
+): Promise<SetWebhookResponse> {
+  const { href: url, origin } = checkWebhook(request);
+  const { caPem, events, keepSecret, secret } = request;
+  const { created, id } = await store.update((tx) => {
+    const all = tx.webhooks.all();
+    const same = all.find((each) => each.url === url);
+    const before = same ?? all.find((each) => each.url === "" && each.origin === origin);
+    const webhook = {
+      ...(before ?? withMeta(Webhook.create({ id: newId(random), origin }))),
+      url,
+      secret: keepSecret ? (same?.secret ?? secret) : secret,
+      error: same?.error ?? "",
+      ...(events.length > 0 && { events: events.includes("all") ? [] : [...new Set(events)] }),
+      ...(caPem !== "" && { caPem }),
+    };
+    if (before !== undefined) tx.webhooks.update(webhook);
+    else if (all.length < WEBHOOKS_MAX) tx.webhooks.create(webhook);
+    else throw refused("url", `the cluster has ${WEBHOOKS_MAX} webhooks; remove one with --webhook-rm first`);
+    return { id: webhook.id, created: same === undefined };
+  });
+  return { webhook: shownTo(caller, "webhook", findWebhook(store.view(), id)), created };
+}
+
+export function listWebhooks(view: ReadTx, { caller }: CallContext): ListWebhooksResponse {
+  const all = view.webhooks.all().toSorted((a, b) => a.meta.createdAtMs - b.meta.createdAtMs);
+  return {
+    webhooks: all.map((each) => shownTo(caller, "webhook", each.url === "" ? { ...each, error: URL_LOST } : each)),
+    waiting: Object.fromEntries(all.map(({ id }) => [id, view.webhookMessages.byWebhook(id).length])),
+  };
+}
+
+/** With the messages that wait for it. */
+export function removeWebhook({ store }: WebhookDeps, ref: string): Promise<RemoveResponse> {
+  return store.update((tx) => {
+    const { id } = findWebhook(tx, ref);
+    for (const message of tx.webhookMessages.byWebhook(id)) tx.webhookMessages.remove(message.id);
+    tx.webhooks.remove(id);
+    return { id };
+  });
+}
+
+export async function testWebhook(
+  { alerts, store }: WebhookDeps,
+  ref: string,
+  signal: AbortSignal,
+): Promise<TestWebhookResponse> {
+  if (alerts === undefined) throw new SwarmError("FailedPrecondition", "this manager posts no alerts");
+  return await alerts.test(findWebhook(store.view(), ref), signal);
+}
+
+/** By its id, its whole URL or its origin. */
+function findWebhook({ webhooks }: ReadTx, ref: string): WholeWebhook {
+  const href = URL.parse(ref)?.href;
+  const exact = webhooks.all().find(({ url }) => url === href);
+  if (exact !== undefined) return exact;
+  const named = webhooks.all().filter(({ origin }) => origin === ref);
+  if (named.length === 0 && /[/?@]/.test(ref)) throw notFound("webhook", "with this URL");
+  return resolve(ref, {
+    noun: "webhook",
+    byId: (id) => webhooks.get(id),
+    byName: () => named,
+    all: () => webhooks.all(),
+  });
+}
