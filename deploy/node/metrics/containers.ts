@@ -8,6 +8,10 @@ import type { Labelled } from "./container-labels.ts";
 /** The name after "container_", which ends in "_total" for a counter; the help; the value, where there is one. */
 type Row<Of> = readonly [name: string, help: string, value: (of: Of) => number | undefined];
 
+/** Of containers within a container: their names are random. */
+const INNER_DEVICE = /^(veth|br-|docker)/;
+const INTERFACES_MAX = 64;
+
 const OF_CONTAINER: readonly Row<DetailedSample>[] = [
   ["start_time_seconds", "When it started.", ({ view }) => Math.floor(view.state.startedAtMs / 1000)],
   ["cpu_usage_seconds_total", "CPU time used.", ({ cpuUs }) => cpuUs / 1e6],
@@ -45,7 +49,10 @@ const OF_INTERFACE: readonly Row<DetailedSample["interfaces"][number]>[] = [
 export function containerFamilies(containers: readonly Labelled[], atMs: UnixMs): MetricFamily[] {
   const limited = containers.filter(({ sample }) => sample.cpuLimit !== undefined);
   const interfaces = containers.flatMap(({ labels, sample }) =>
-    sample.interfaces.map((each) => ({ sample: each, labels: { ...labels, interface: each.name } })),
+    sample.interfaces
+      .filter(({ name }) => !INNER_DEVICE.test(name))
+      .slice(0, INTERFACES_MAX)
+      .map((each) => ({ sample: each, labels: { ...labels, interface: each.name } })),
   );
   return [
     familyOf(["last_seen", "The time of this scrape.", () => Math.floor(atMs / 1000)], containers),
