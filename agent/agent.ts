@@ -27,7 +27,7 @@ import { Managers } from "./managers.ts";
 import { Reporter } from "./reporter.ts";
 import { type ImageFollower, type NetworkFollower, type Redirect, runSession } from "./session.ts";
 import { Streams } from "./streams.ts";
-import { type ServeProbe, Worker, type WorkerCounts } from "./worker.ts";
+import { type ServeFigures, type ServeProbe, Worker, type WorkerCounts } from "./worker.ts";
 
 /** SwarmKit's figures for sessions that fail. */
 const BACKOFF_FIRST_MS = 100;
@@ -64,6 +64,8 @@ export interface AgentOptions {
   readonly networks?: NetworkFollower;
   /** Tells the leader which images are here, and hears who has others; absent: nobody does. */
   readonly images?: ImageFollower;
+  /** Says what is used here; absent: nobody does. */
+  readonly figures?: ServeFigures;
   /** Gets the cluster's logins to registries; absent: nobody does. */
   readonly logins?: Pick<ClusterLogins, "take">;
   /** Gets the cluster's Redis, or that it has none. */
@@ -103,7 +105,7 @@ export class Agent {
     const journal = new Journal({ dir: join(options.dir, "journal"), logger });
     const probe: ServeProbe | undefined = networks?.probe?.bind(networks);
     const receiveImage = options.images?.receive.bind(options.images);
-    const serves = { probe, receiveImage };
+    const serves = { probe, receiveImage, figures: options.figures };
     this.#worker = new Worker({ executor, journal, reporter: this.#reporter, ...serves, clock, random, logger });
   }
 

@@ -9,6 +9,7 @@ import { Group } from "../proto/base/group.ts";
 import type { Logger } from "../proto/base/log.ts";
 import { Notice } from "../proto/base/notice.ts";
 import type { Random } from "../proto/base/random.ts";
+import type { FiguresOpen } from "../proto/gen/figures.ts";
 import type { CapsulesOpen, ImageOpen, ProbeOpen, StreamFrame, StreamOpen } from "../proto/gen/streams.ts";
 import type { WholeTask } from "../proto/model/objects.ts";
 import { TaskState, isEnded } from "../proto/model/task-state.ts";
@@ -28,6 +29,8 @@ export type ServeProbe = (
 
 export type ServeImage = (open: ImageOpen, signal: AbortSignal) => AsyncIterable<StreamFrame>;
 
+export type ServeFigures = (open: FiguresOpen, signal: AbortSignal) => AsyncIterable<StreamFrame>;
+
 export interface WorkerOptions {
   readonly executor: Executor;
   readonly journal: Journal;
@@ -36,6 +39,8 @@ export interface WorkerOptions {
   readonly probe?: ServeProbe | undefined;
   /** Gets an image from other nodes; absent: this node takes none. */
   readonly receiveImage?: ServeImage | undefined;
+  /** Absent: this node measures nothing. */
+  readonly figures?: ServeFigures | undefined;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
@@ -129,6 +134,7 @@ export class Worker {
     if (open.kind?.$case === "capsules") return this.#capsules(open.kind.value);
     if (open.kind?.$case === "probe") return this.#probe(open.kind.value, input, signal);
     if (open.kind?.$case === "image") return this.#receiveImage(open.kind.value, signal);
+    if (open.kind?.$case === "figures") return this.#figures(open.kind.value, signal);
     const entry = this.#entries.get(open.taskId);
     if (entry === undefined) throw new SwarmError("NotFound", `task ${open.taskId} is not on this node`);
     return entry.manager.stream(open, input, signal);
@@ -144,6 +150,12 @@ export class Worker {
     const { receiveImage } = this.#options;
     if (receiveImage === undefined) throw new SwarmError("Unavailable", "this node takes no images from others");
     return receiveImage(open, signal);
+  }
+
+  #figures(open: FiguresOpen, signal: AbortSignal): AsyncIterable<StreamFrame> {
+    const { figures } = this.#options;
+    if (figures === undefined) throw new SwarmError("Unavailable", "this node measures nothing");
+    return figures(open, signal);
   }
 
   async *#capsules(wanted: CapsulesOpen): AsyncGenerator<StreamFrame, void, undefined> {

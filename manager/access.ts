@@ -61,6 +61,7 @@ export const ACCESS: AccessTable = {
     why: OPERATORS,
     capsules: OPERATORS,
     setRedis: OPERATORS,
+    stats: OPERATORS,
     setRegistryLogin: OPERATORS,
     listRegistryLogins: OPERATORS,
     removeRegistryLogin: OPERATORS,

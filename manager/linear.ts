@@ -50,6 +50,7 @@ export const CONTROL_READS: readonly (keyof ClusterControl)[] = [
   "watch",
   "watchDeployment",
   "logs",
+  "stats",
   "capsules",
 ];
 

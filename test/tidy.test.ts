@@ -154,6 +154,13 @@ const LAYERS: readonly Layer[] = [
     forbidden: [CLOCK, RANDOM],
   },
   {
+    name: "agent/figures",
+    files: /^agent\/figures\//,
+    may: /^(agent\/measure\/types\.ts$|proto\/)/,
+    packages: /^node:/,
+    forbidden: [CLOCK, RANDOM],
+  },
+  {
     name: "agent/measure",
     files: /^agent\/measure\//,
     may: /^(agent\/(container|engine|network)\/|native\/index\.ts$|proto\/)/,

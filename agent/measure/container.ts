@@ -27,6 +27,7 @@ export function sampleContainer(
       name: view.name,
       image: view.config.container.image,
       task: taskOf(view),
+      startedAtMs: view.state.startedAtMs,
       cpuUs: Math.round(usage.cpu.totalNs / 1000),
       workingSetBytes: Math.max(0, usedBytes - (details["total_inactive_file"] ?? details["inactive_file"] ?? 0)),
       memoryLimitBytes: view.config.limits.memoryBytes,
@@ -47,7 +48,7 @@ export function sampleContainer(
   }
 }
 
-function taskOf({ config, name, owner }: ContainerView): TaskIdentity | undefined {
+export function taskOf({ config, name, owner }: ContainerView): TaskIdentity | undefined {
   if (owner !== "task") return undefined;
   const { labels } = config.container;
   return {

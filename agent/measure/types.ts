@@ -24,6 +24,7 @@ export interface ContainerSample {
   readonly name: string;
   readonly image: string;
   readonly task: TaskIdentity | undefined;
+  readonly startedAtMs: UnixMs;
   readonly cpuUs: number;
   /** Without the page cache that the kernel can take back. */
   readonly workingSetBytes: number;

@@ -3,6 +3,8 @@
 import { plainLine } from "../../proto/base/plain-text.ts";
 import type { Context } from "./context.ts";
 
+export const CLEAR_SCREEN = "\x1b[H\x1b[J";
+
 export class Screen {
   readonly #context: Context;
   #shown: readonly string[] = [];

@@ -27,6 +27,7 @@ import {
   NodeNetwork,
   NodeNetworks,
   RedisArchive,
+  PortCounters,
   RegistryClient,
   type Sampler,
   Transfers,
@@ -39,6 +40,7 @@ import {
   offerEvent,
   openBuilder,
   registryOrigin,
+  samplePorts,
 } from "../../agent/index.ts";
 import { parseImageReference } from "../../proto/model/image-reference.ts";
 import { openContainerRuntime } from "../../native/index.ts";
@@ -121,6 +123,7 @@ export async function openMachine(surroundings: Surroundings, signal: AbortSigna
     apiPorts.push({ port: options.metricsAddr.port, protocol: "tcp", use: "metrics are served there" });
   const networkOptions = { dir: join(stateDir, "network"), clock, logger: logger.child("network") };
   const bridge = new NodeNetwork(networkOptions);
+  const ingressCounters = new PortCounters("ingress", { ...networkOptions, worker: bridge.worker });
   const network: NodeNetworks = new NodeNetworks({
     ...networkOptions,
     bridge,
@@ -137,6 +140,7 @@ export async function openMachine(surroundings: Surroundings, signal: AbortSigna
         new NamesPart({ ...networkOptions, nodeId: id, worker, random, machineServers, lead }),
         new Mesh({
           ...{ ...networkOptions, dir: join(runDir, "netns"), worker, nodeId: id, dataPath },
+          counters: ingressCounters,
           ownPorts: [...network.ownPorts(options.imagePort), ...apiPorts],
         }),
       ];
@@ -148,6 +152,7 @@ export async function openMachine(surroundings: Surroundings, signal: AbortSigna
     runDir: join(runDir, "endpoints"),
     ownPorts: () => [...network.ownPorts(options.imagePort), ...apiPorts],
   });
+  const counters = [networks.counters, bridge.counters, ingressCounters];
   const buildOptions = { dir: join(stateDir, "build"), clock, random, logger: logger.child("build") };
   const records = new CacheRecords(buildOptions);
   // The store asks the executor which images are in use, and the executor asks the store for images.
@@ -245,7 +250,7 @@ export async function openMachine(surroundings: Surroundings, signal: AbortSigna
       keepsFilesOpen: options.metricsAddr !== undefined,
       engine,
       stateDir,
-      ports: () => Promise.resolve([]),
+      ports: (until) => samplePorts({ counters, engine }, until),
       clock,
     }),
     files,

@@ -1,8 +1,9 @@
 // A node's life in one cluster: its identity, its agent, and the manager while its certificate is a manager's. Opened when the
 // node joins or the daemon starts as a member; closed when it leaves or the daemon stops. A changed role changes nothing for tasks.
 
+import { hostname } from "node:os";
 import { join } from "node:path";
-import { Agent, type NodeIdentity, receiveImage, renewingIssuer } from "../../agent/index.ts";
+import { Agent, MinuteFile, NodeFigures, type NodeIdentity, receiveImage, renewingIssuer } from "../../agent/index.ts";
 import type { GroupManager } from "../../manager/index.ts";
 import { AssertionError } from "../../proto/base/assert.ts";
 import { childOf } from "../../proto/base/abort.ts";
@@ -40,6 +41,7 @@ const RETRY_MAX_MS = 30_000;
 export class Membership {
   readonly identity: NodeIdentity;
   readonly agent: Agent;
+  readonly #figures: NodeFigures;
   readonly #options: MembershipOptions;
   readonly #group: Group = new Group(new AbortController().signal);
   /** Raised when the certificate was renewed or the group has removed this manager. */
@@ -57,8 +59,17 @@ export class Membership {
     this.#options = options;
     this.identity = identity;
     this.#addresses = addresses;
+    const dir = join(options.options.stateDir, "agent");
+    this.#figures = new NodeFigures({
+      node: { id: identity.facts.nodeId, name: hostname() },
+      file: new MinuteFile(dir),
+      sampler: machine.sampler,
+      archive: machine.archive,
+      clock,
+      logger: logger.child("figures"),
+    });
     this.agent = new Agent({
-      dir: join(options.options.stateDir, "agent"),
+      dir,
       managers: part === undefined ? identity.managers : [addresses.advertiseAddr, ...identity.managers],
       dial: (address) => {
         const channel = this.#dial(address, clientCredentials(identity.tls));
@@ -70,6 +81,7 @@ export class Membership {
           close: () => channel.close(),
         };
       },
+      figures: (open, signal) => this.#figures.serve(open, signal),
       executor: machine.executor,
       networks: machine.network,
       images: {
@@ -174,6 +186,7 @@ export class Membership {
     const unsubscribe = identity.onChange(() => this.#news.raise());
     this.#group.signal.addEventListener("abort", unsubscribe, { once: true });
     this.#group.spawn((signal) => this.agent.run(signal));
+    this.#group.spawn((signal) => this.#figures.run(signal));
     this.#group.spawn((signal) => identity.run(issuer, signal));
     this.#group.spawn((signal) => this.#followRole(signal));
     this.#group.join().catch((error: unknown) => this.#options.onFailure(error));

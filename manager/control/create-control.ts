@@ -28,6 +28,7 @@ import { type SendImageDeps, sendImage } from "./send-image.ts";
 import { listRegistryLogins, removeRegistryLogin, setRegistryLogin } from "./registry-logins.ts";
 import { cancelDeployment, deployStack, removeStack } from "./stack/stacks.ts";
 import { watchDeployment } from "./stack/watch.ts";
+import { stats } from "./stats/stats.ts";
 import { steerUpdate } from "./steer-update.ts";
 import { getTask, listTasks } from "./tasks.ts";
 import { updateService } from "./update-service.ts";
@@ -94,6 +95,7 @@ export function createControl(deps: ControlDeps): ClusterControl {
     getTask: answering((request) => getTask(store.view(), request)),
     why: (request, context) => why(deps, request, context),
     capsules: (request, context) => capsules(deps, request, context),
+    stats: (request, context) => stats(deps, request, context),
     rebalance: (request, context) => rebalance(deps, request, context),
     sendImage: (request, context) => sendImage(deps, request, context),
     planService: (request, context) => planService(deps, request, context),

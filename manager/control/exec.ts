@@ -66,6 +66,8 @@ function checkOpen(open: StreamOpen): StreamOpen {
       throw refused("open.logs", "logs are read with the Logs call");
     case "capsules":
       throw refused("open.capsules", "capsules are read with the Capsules call");
+    case "figures":
+      throw refused("open.figures", "figures are read with the Stats call");
     case "probe":
       throw refused("open.probe", "the ways between nodes are tried with the NetworkDoctor call");
     case "image":

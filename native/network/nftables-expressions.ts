@@ -84,6 +84,16 @@ export function conntrack(key: 0 | 1 | 2 | 3, register: number): Expression {
   ]);
 }
 
+/** Loads the port that the connection's first packet was sent to, before any translation. */
+export function originalPort(register: number): Expression {
+  const [KEY_PROTO_DST, ORIGINAL] = [12, 0];
+  return expression("ct", [
+    [1, u32be(register)],
+    [2, u32be(KEY_PROTO_DST)],
+    [3, Buffer.from([ORIGINAL])],
+  ]);
+}
+
 /** Looks a key up in a map; the rule ends where it is not in it. */
 export function lookup(map: { readonly name: string; readonly from: number; readonly to: number }): Expression {
   return expression("lookup", [

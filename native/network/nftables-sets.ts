@@ -94,6 +94,14 @@ export function addSet(name: SetName, key: KeyKind): NetlinkMessage {
   });
 }
 
+/** A set in which each element counts the packets that it was looked up for (Linux 5.7). */
+export function addCountingSet(name: SetName, key: KeyKind): NetlinkMessage {
+  return message(MESSAGE.NEWSET, name, {
+    flags: FLAGS.CREATE,
+    attributes: [...setAttributes({ name: name.set, key, flags: 0 }), [17, [[1, "counter"]]]],
+  });
+}
+
 /** A set that rules may put keys into as well, and that forgets each after a time. */
 export function addCache(
   name: SetName,
@@ -200,16 +208,34 @@ export function addVerdicts(name: SetName, elements: readonly VerdictElement[]):
 
 /** What dumpElements brought of a set (chain: empty) or verdict map. */
 export function verdictsOf(messages: readonly ReceivedMessage[]): readonly VerdictElement[] {
-  return messages.flatMap(({ type, payload }) => {
-    if (type !== ((SUBSYSTEM << 8) | MESSAGE.NEWSETELEM)) return [];
-    const list = decodeAttributes(payload.subarray(4)).get(3) ?? Buffer.alloc(0);
-    return attributeList(list).map(([, each]) => {
-      const parts = decodeAttributes(each);
-      const key = decodeAttributes(parts.get(1) ?? Buffer.alloc(0)).get(1) ?? Buffer.alloc(0);
-      const verdict = decodeAttributes(parts.get(2) ?? Buffer.alloc(0)).get(2) ?? Buffer.alloc(0);
-      return { key: Buffer.from(key), chain: text(decodeAttributes(verdict).get(2)) };
-    });
-  });
+  return dumpedElements(messages).map((each) => ({
+    key: Buffer.from(nested(each, [1, 1])),
+    chain: text(nested(each, [2, 2, 2])),
+  }));
+}
+
+/** What dumpElements brought of a counting set, by the keys in hex. */
+export function countersOf(
+  messages: readonly ReceivedMessage[],
+): ReadonlyMap<string, Readonly<Record<"packets" | "bytes", number>>> {
+  return new Map(
+    dumpedElements(messages).map((each) => {
+      const counter = decodeAttributes(nested(each, [7, 2]));
+      const count = (type: number): number => Number(counter.get(type)?.readBigUInt64BE() ?? 0);
+      return [nested(each, [1, 1]).toString("hex"), { bytes: count(1), packets: count(2) }];
+    }),
+  );
+}
+
+function dumpedElements(messages: readonly ReceivedMessage[]): readonly Buffer[] {
+  return messages
+    .filter(({ type }) => type === ((SUBSYSTEM << 8) | MESSAGE.NEWSETELEM))
+    .flatMap(({ payload }) => attributeList(nested(payload.subarray(4), [3])).map(([, each]) => each));
+}
+
+/** The attribute within attributes; empty where there is none. */
+function nested(bytes: Buffer, types: readonly number[]): Buffer {
+  return types.reduce((outer, type) => decodeAttributes(outer).get(type) ?? Buffer.alloc(0), bytes);
 }
 
 function element(key: Uint8Array, data?: Attribute): Attribute {

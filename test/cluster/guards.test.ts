@@ -32,7 +32,8 @@ test("a container on a network hears no routers there, and cannot speak as its n
 });
 
 test("rules that were flushed are back within seconds", async () => {
-  const tables = async (): Promise<string> => (await lab.on("m1", ["nft", "list", "tables"])).stdout;
+  const tables = async (): Promise<string> =>
+    (await lab.on("m1", ["nft", "list", "tables"])).stdout.split("\n").sort().join("\n");
   const before = await tables();
   assert.match(before, /ip tsswarm/);
   await lab.on("m1", ["nft", "flush", "ruleset"]);

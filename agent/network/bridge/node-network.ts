@@ -8,7 +8,8 @@ import { SwarmError, errorText } from "../../../proto/base/errors.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import { Slots } from "../../../proto/base/slots.ts";
 import { type PortConfig, PortConfig_PublishMode } from "../../../proto/gen/specs.ts";
-import { printPort, protocolName } from "../../../proto/model/port.ts";
+import { printPort } from "../../../proto/model/port.ts";
+import { PortCounters, countedPort } from "../counters/port-counters.ts";
 import { type BridgeGuests, GUEST_VETH } from "./guests.ts";
 import { speaksV6 } from "./host-v6.ts";
 import { KernelNetwork, type WantedNetwork } from "./kernel.ts";
@@ -62,6 +63,7 @@ export class NodeNetwork {
   /** For the other parts of the node's network too; it ends with this one. */
   readonly worker: NetworkWorker = new NetworkWorker();
   readonly claims: PortClaims = new PortClaims({ worker: this.worker });
+  readonly counters: PortCounters;
   readonly #relay: LoopbackRelay;
   readonly #kernel: KernelNetwork;
   #reserved: Map<string, Reserved> = new Map();
@@ -84,6 +86,7 @@ export class NodeNetwork {
     this.#file = new ReservationFile(options);
     const onClosed = (table: string): void => options.logger.warn(closedFirewall(table));
     this.#kernel = new KernelNetwork({ worker: this.worker, bridge: this.#bridge, onClosed });
+    this.counters = new PortCounters("host", { worker: this.worker, logger: options.logger });
     this.#relay = new LoopbackRelay(options);
   }
 
@@ -128,7 +131,7 @@ export class NodeNetwork {
     await this.#kernel.build(() => this.#wanted(subnet));
     for (const [taskId, { ports }] of this.#reserved) for (const port of ports) await this.#keep(port, taskId);
     this.#subnet = subnet;
-    await this.#serveLoopback();
+    await this.#followPorts();
     this.#checkLater();
   }
 
@@ -174,7 +177,7 @@ export class NodeNetwork {
     }
     this.#attached.add(taskId);
     await this.#kernel.publish(this.#elementsOf(taskId));
-    await this.#serveLoopback();
+    await this.#followPorts();
   }
 
   /** Nothing but the ports of this node leads to a container, and who comes there is served until its end. */
@@ -188,7 +191,7 @@ export class NodeNetwork {
     if (reserved === undefined) return;
     const elements = this.#elementsOf(taskId);
     this.#attached.delete(taskId);
-    await this.#serveLoopback();
+    await this.#followPorts();
     await this.#kernel.withdraw(elements);
     await this.#kernel.unplug(vethName(taskId));
     for (const port of reserved.ports) await this.claims.release(port, taskId);
@@ -304,10 +307,11 @@ export class NodeNetwork {
         what: changed.join(", "),
       });
       await this.#kernel.build(() => this.#wanted(subnet));
+      await this.counters.mend();
     } else if ((await this.#kernel.firewall.pass()) > 0) {
       this.#options.logger.info("the host's firewall is told to let containers pass");
     }
-    await this.#serveLoopback();
+    await this.#followPorts();
   }
 
   #wanted(subnet: Subnet): WantedNetwork {
@@ -328,12 +332,12 @@ export class NodeNetwork {
     return reserved.ports.flatMap((port) => portElements(port, address));
   }
 
-  /** Published ports answer on [::1] too. */
-  async #serveLoopback(): Promise<void> {
-    const ports = [...this.#attached].flatMap((taskId) => this.#reserved.get(taskId)?.ports ?? []);
-    await this.#relay.serve(
-      ports.map(({ protocol, publishedPort }) => ({ protocol: protocolName(protocol), port: publishedPort })),
+  /** Published ports are counted, and answer on [::1] too. */
+  async #followPorts(): Promise<void> {
+    const ports = [...this.#attached].flatMap((containerId) =>
+      (this.#reserved.get(containerId)?.ports ?? []).map((port) => countedPort(port, { containerId })),
     );
+    await Promise.all([this.counters.count(ports), this.#relay.serve(ports)]);
   }
 
   #started(): Subnet {

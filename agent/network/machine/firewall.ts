@@ -7,6 +7,7 @@ import { PortConfig_Protocol } from "../../../proto/gen/specs.ts";
 import { PROTOCOL_NUMBER } from "../../../proto/model/port.ts";
 import { elementText, sameTexts } from "../bridge/kernel.ts";
 import type { Family } from "../bridge/rules.ts";
+import { type PortCounters, countedPort } from "../counters/port-counters.ts";
 import { speaks } from "../device/plug.ts";
 import type { MeshSpace } from "../mesh/mesh-space.ts";
 import { ruleText } from "../rule-parts.ts";
@@ -24,11 +25,13 @@ export interface Published {
 /** Invariant: messages are sent in the turn in which they are worked out, so the kernel gets changes in their order. */
 export class Firewall {
   readonly #space: MeshSpace;
+  readonly #counters: PortCounters;
   /** By container. */
   readonly #published = new Map<string, Published>();
   #networks: readonly NetworkEntry[] = [];
 
-  constructor(space: MeshSpace) {
+  constructor(space: MeshSpace, counters: PortCounters) {
+    this.#counters = counters;
     this.#space = space;
   }
 
@@ -41,6 +44,8 @@ export class Firewall {
     this.#networks = networks;
     const tables = FAMILIES.flatMap((family) => machineTable(family, networks));
     await this.#space.nft("host", [...tables, ...leadMessages("add", this.#leads())]);
+    await this.#counters.mend();
+    await this.#count();
   }
 
   async publish(containerId: string, { addresses, ports }: Published): Promise<void> {
@@ -56,6 +61,7 @@ export class Firewall {
       // Somebody else has changed the table.
       await this.write(this.#networks);
     }
+    if (ports.length > 0) await this.#count();
     await this.#forgetStreams({ ports, addresses: before });
   }
 
@@ -85,6 +91,14 @@ export class Firewall {
           original.protocol === PROTOCOL_NUMBER.udp &&
           udp.has(original.destinationPort) &&
           (isTranslated ? addresses.includes(reply.source) : reply.destination === original.source),
+      ),
+    );
+  }
+
+  #count(): Promise<void> {
+    return this.#counters.count(
+      [...this.#published].flatMap(([containerId, { ports }]) =>
+        ports.map(({ port }) => countedPort(port, { containerId })),
       ),
     );
   }

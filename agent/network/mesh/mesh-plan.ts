@@ -160,7 +160,7 @@ export function portKey(port: Pick<MeshPort, "protocol" | "port">): string {
   return `${port.protocol}_${port.port}`;
 }
 
-function isMeshPort(port: PortConfig): boolean {
+export function isMeshPort(port: PortConfig): boolean {
   return port.publishMode === PortConfig_PublishMode.INGRESS && port.publishedPort !== 0;
 }
 

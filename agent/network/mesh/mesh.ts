@@ -11,10 +11,11 @@ import { PortConfig, PortConfig_Protocol } from "../../../proto/gen/specs.ts";
 import type { OwnPort } from "../../../proto/model/own-ports.ts";
 import { HostFirewall } from "../bridge/host-firewall.ts";
 import { LoopbackRelay } from "../bridge/loopback-relay.ts";
+import { type PortCounters, countedPort } from "../counters/port-counters.ts";
 import { MeshConcern } from "./mesh-concern.ts";
 import { MeshKernel } from "./mesh-kernel.ts";
 import { MESH } from "./mesh-names.ts";
-import { type MeshPlan, type MeshPort, bare, pairOf, planMesh, portKey, withoutV6 } from "./mesh-plan.ts";
+import { type MeshPlan, type MeshPort, bare, isMeshPort, pairOf, planMesh, portKey, withoutV6 } from "./mesh-plan.ts";
 import {
   type NetworkPart,
   type NetworkTable,
@@ -38,6 +39,8 @@ export interface MeshOptions {
   readonly dataPath: { readonly addr: string; readonly port: number; readonly mtu: number };
   /** What the cluster needs of this node's ports. */
   readonly ownPorts: readonly Pick<OwnPort, "port" | "protocol" | "yields">[];
+  /** Absent: ports are not counted. */
+  readonly counters?: PortCounters;
   /** The node's own bridge; absent: tsswarm0. */
   readonly bridge?: string;
 }
@@ -85,7 +88,7 @@ export class Mesh implements NetworkPart {
     signal.throwIfAborted();
     const plan = this.#plan(table);
     if (plan === undefined) await this.#kernel.remove();
-    else await this.#follow(plan);
+    await this.#follow(plan, table);
   }
 
   async attach(wiring: Wiring, table: NetworkTable, signal: AbortSignal): Promise<void> {
@@ -98,7 +101,7 @@ export class Mesh implements NetworkPart {
         "Unavailable",
         "this node has no address in the ingress network yet; the task is tried again",
       );
-    if (!this.#kernel.isBuilt) await this.#follow(plan);
+    if (!this.#kernel.isBuilt) await this.#follow(plan, table);
     const address = pairOf(ingress.addresses.map(bare));
     if (address === undefined)
       throw new SwarmError("FailedPrecondition", `task ${wiring.taskId} has no IPv4 address in the ingress network`);
@@ -121,7 +124,7 @@ export class Mesh implements NetworkPart {
     signal.throwIfAborted();
     if (!this.#concern.has(table, changes) && !this.#isBehind) return;
     this.#isBehind = true;
-    await this.#follow(this.#plan(table));
+    await this.#follow(this.#plan(table), table);
     this.#isBehind = false;
   }
 
@@ -129,7 +132,7 @@ export class Mesh implements NetworkPart {
     signal.throwIfAborted();
     const plan = this.#plan(table);
     if (plan === undefined || !this.#kernel.isBuilt) {
-      await this.#follow(plan);
+      await this.#follow(plan, table);
       return [];
     }
     const before = this.#programs;
@@ -137,6 +140,7 @@ export class Mesh implements NetworkPart {
     const led = this.#led(plan);
     if (!isDeepStrictEqual(before, this.#programs)) await this.#kernel.follow(led);
     const found = await this.#kernel.mend(led);
+    if (found.length > 0) await this.#options.counters?.mend();
     if ((await this.#firewall.pass()) > 0) found.push("the way through the host's firewall");
     await this.#relay.serve(led.ports);
     return found;
@@ -160,6 +164,7 @@ export class Mesh implements NetworkPart {
     this.#taken.clear();
     this.#tasks.clear();
     if (!remove) return;
+    await this.#options.counters?.count([]);
     await this.#firewall.withdraw();
     await this.#kernel.remove();
   }
@@ -186,7 +191,12 @@ export class Mesh implements NetworkPart {
     return { ...plan, ports: plan.ports.filter(({ protocol }) => protocol !== "sctp") };
   }
 
-  async #follow(plan: MeshPlan | undefined): Promise<void> {
+  async #follow(plan: MeshPlan | undefined, table: NetworkTable): Promise<void> {
+    await this.#options.counters?.count(
+      [...(plan === undefined ? [] : table.services.values())].flatMap(({ id, name, ports }) =>
+        ports.filter(isMeshPort).map((port) => countedPort(port, { serviceId: id, serviceName: name })),
+      ),
+    );
     if (plan === undefined) {
       if (!this.#kernel.isBuilt) return;
       await this.#claim([]);

@@ -1,11 +1,10 @@
-// The verbs that look into one container: logs, top and diff.
+// The verbs that look into one container: logs and diff.
 
 import type { Command } from "commander";
 import { plainLine } from "../../../proto/base/plain-text.ts";
 import { type Context, print } from "../context.ts";
 import { showOutput } from "../engine/output.ts";
 import { type Period, containerPath, periodQuery } from "../engine/query.ts";
-import { table } from "../format/table.ts";
 import { readableBy } from "../options.ts";
 import { detailsOf } from "./details.ts";
 import { integer } from "./flags/field.ts";
@@ -29,20 +28,6 @@ export function addLogs(command: Command, context: Context): void {
       const { Config, Id } = await detailsOf(context, ref);
       const logs = await (await context.engine()).stream(`GET ${containerPath(Id)}/logs`, { query });
       await showOutput(context, logs, { tty: Config.Tty });
-    });
-}
-
-export function addTop(command: Command, context: Context): void {
-  command
-    .argument("<container>")
-    .argument("[arg...]", "options of ps")
-    .action(async (ref: string, words: readonly string[]) => {
-      const engine = await context.engine();
-      const query = { ps_args: words.join(" ") };
-      const top = await engine.call<{ Titles: string[]; Processes: string[][] }>(`GET ${containerPath(ref)}/top`, {
-        query,
-      });
-      context.stdout.write(table([top.Titles, ...top.Processes]));
     });
 }
 

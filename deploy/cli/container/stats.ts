@@ -7,7 +7,9 @@ import { printBytes, printDecimalBytes } from "../../../proto/base/units.ts";
 import { type Context, writeAll } from "../context.ts";
 import { containerPath } from "../engine/query.ts";
 import { type Columns, type Row, formatList } from "../format/list.ts";
+import { percent } from "../format/percent.ts";
 import { FORMAT_HELP } from "../options.ts";
+import { CLEAR_SCREEN } from "../screen.ts";
 import { detailsOf } from "./details.ts";
 import type { Listed } from "./ps.ts";
 
@@ -36,7 +38,6 @@ interface StatsFlags {
 }
 
 const EVERY_MS = 1_000;
-const CLEAR_SCREEN = "\x1b[H\x1b[J";
 const COLUMNS: Columns = [
   ["CONTAINER ID", "ID"],
   ["NAME", "Name"],
@@ -116,8 +117,4 @@ function rowOf({ sample, before }: Readonly<Record<"sample" | "before", Sample>>
 
 function total(bytes: readonly number[]): string {
   return printDecimalBytes(bytes.reduce((sum, each) => sum + each, 0));
-}
-
-function percent(part: number): string {
-  return `${(Number.isFinite(part) && part > 0 ? part * 100 : 0).toFixed(2)}%`;
 }

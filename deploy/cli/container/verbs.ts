@@ -36,7 +36,11 @@ export const CONTAINER_VERBS: readonly ShortForm[] = [
   verb("start", "Start one or more stopped containers", async () => (await import("./run.ts")).addStart),
   verb("stats", "Show live what containers use", async () => (await import("./stats.ts")).addStats),
   verb("stop", "Stop one or more running containers", async () => (await import("./lifecycle.ts")).addStop),
-  verb("top", "List the processes of a container", async () => (await import("./look.ts")).addTop),
+  verb(
+    "top",
+    "Show the busiest nodes and services, or the processes of a container",
+    async () => (await import("./top.ts")).addTop,
+  ),
   verb("unpause", "Let one or more paused containers go on", async () => (await import("./lifecycle.ts")).addPause),
   verb(
     "update",

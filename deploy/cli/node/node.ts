@@ -8,6 +8,7 @@ import { type Context, print } from "../context.ts";
 import { inspectObjects } from "../inspect.ts";
 import { FORMAT_HELP, collect, collectFilter } from "../options.ts";
 import { forEachRef } from "../refs.ts";
+import { addStats } from "../stats/flags.ts";
 import { drainNodes } from "./drain.ts";
 import { listNodes } from "./ls.ts";
 import { prettyNode } from "./pretty.ts";
@@ -30,6 +31,8 @@ export function addNode(command: Command, context: Context): void {
     .option("--format <string>", FORMAT_HELP)
     .option("-q, --quiet", "Only display IDs")
     .action((options: Parameters<typeof listNodes>[1]) => listNodes(context, options));
+
+  addStats(command, context, "node");
 
   command
     .command("inspect")

@@ -8,6 +8,7 @@ import { type Context, print } from "../context.ts";
 import { inspectObjects } from "../inspect.ts";
 import { FORMAT_HELP, collectFilter, filtersOf } from "../options.ts";
 import { forEachRef } from "../refs.ts";
+import { addStats } from "../stats/flags.ts";
 import { createService } from "./create.ts";
 import { type Given, addFlags } from "./flags.ts";
 import { networkNaming } from "./flags-network.ts";
@@ -112,6 +113,8 @@ export function addService(command: Command, context: Context): void {
   detachable(command.command("scale").description("Scale one or multiple replicated services"))
     .argument("<service=replicas...>")
     .action(async (pairs: readonly string[], options: { detach?: boolean }) => scaleServices(context, pairs, options));
+
+  addStats(command, context, "service");
 
   command
     .command("logs")

@@ -99,6 +99,7 @@ const REQUESTS: { readonly [Call in keyof ClusterControl]: Parameters<ClusterCon
   setFile: { kind: FileKind.SECRET, ref: "db", data: CONTENT },
   removeFile: { kind: FileKind.SECRET, ref: "db" },
   capsules: { task: "", service: "", nodeRef: "", withLog: false },
+  stats: { range: undefined, withServices: true, serviceRefs: [], nodeRefs: [] },
   rebalance: { refs: [], maxMoves: 1, dryRun: true },
   planService: { id: "", spec: webSpec() },
   watch: { kinds: [], serviceId: "", includePresent: true },

@@ -1,0 +1,85 @@
+// A week of minutes in one file of fixed size. Each minute has its slot, which it takes from the one a week before: a checksum, a length,
+// and Figures. Nothing is synced and no slot depends on another, so a torn write costs that minute.
+
+import { constants } from "node:fs";
+import { mkdir, open } from "node:fs/promises";
+import { dirname, join } from "node:path";
+import { crc32 } from "node:zlib";
+import { diskErrorCode } from "../../proto/base/disk.ts";
+import { Figures } from "../../proto/gen/figures.ts";
+import { MINUTE_MS, busiest } from "../../proto/model/figures.ts";
+
+/** Seven days and some hours. */
+const SLOTS = 10_240;
+const SLOT_BYTES = 8_192;
+const HEAD_BYTES = 8;
+const SLOTS_A_READ = 64;
+export const KEPT_MS: number = SLOTS * MINUTE_MS;
+
+export class MinuteFile {
+  readonly path: string;
+
+  constructor(dir: string) {
+    // Another format gets another number.
+    this.path = join(dir, "figures-1");
+  }
+
+  async write(minute: Figures): Promise<void> {
+    const body = fitting(minute);
+    const slot = Buffer.concat([Buffer.alloc(HEAD_BYTES), body]);
+    slot.writeUInt32LE(crc32(body), 0);
+    slot.writeUInt32LE(body.length, 4);
+    await mkdir(dirname(this.path), { recursive: true, mode: 0o700 });
+    const file = await open(this.path, constants.O_WRONLY | constants.O_CREAT, 0o600);
+    try {
+      const position = slotOf(minute.atMs) * SLOT_BYTES;
+      for (let done = 0; done < slot.length;)
+        done += (await file.write(slot, done, slot.length - done, position + done)).bytesWritten;
+    } finally {
+      await file.close();
+    }
+  }
+
+  /** The minutes that are there, in their order. The range is of whole minutes, without its end. */
+  async *read(
+    { sinceMs, untilMs }: Readonly<Record<"sinceMs" | "untilMs", number>>,
+    signal: AbortSignal,
+  ): AsyncGenerator<Figures, void, undefined> {
+    const file = await open(this.path).catch((error: unknown) => {
+      if (diskErrorCode(error) !== "ENOENT") throw error;
+    });
+    if (file === undefined) return;
+    try {
+      const bytes = Buffer.alloc(SLOTS_A_READ * SLOT_BYTES);
+      for (let atMs = Math.max(0, sinceMs, untilMs - KEPT_MS); atMs < untilMs;) {
+        signal.throwIfAborted();
+        const length = Math.min(SLOTS_A_READ, SLOTS - slotOf(atMs), (untilMs - atMs) / MINUTE_MS) * SLOT_BYTES;
+        bytes.fill(0, (await file.read(bytes, 0, length, slotOf(atMs) * SLOT_BYTES)).bytesRead);
+        for (let from = 0; from < length; from += SLOT_BYTES, atMs += MINUTE_MS) {
+          const minute = decode(bytes.subarray(from, from + SLOT_BYTES));
+          if (minute?.atMs === atMs) yield minute;
+        }
+      }
+    } finally {
+      await file.close();
+    }
+  }
+}
+
+function slotOf(atMs: number): number {
+  return (atMs / MINUTE_MS) % SLOTS;
+}
+
+function fitting(minute: Figures): Uint8Array {
+  const room = SLOT_BYTES - HEAD_BYTES;
+  for (let max = minute.services.length; ;) {
+    const body = Figures.encode({ ...minute, services: busiest(minute.services, max) }).finish();
+    if (body.length <= room) return body;
+    max = Math.floor((max * room) / body.length);
+  }
+}
+
+function decode(slot: Buffer): Figures | undefined {
+  const body = slot.subarray(HEAD_BYTES, HEAD_BYTES + slot.readUInt32LE(4));
+  return body.length > 0 && crc32(body) === slot.readUInt32LE(0) ? Figures.decode(body) : undefined;
+}

@@ -1,0 +1,57 @@
+// A node's figures as managers ask for them: of the last seconds, or of recorded minutes in the steps that are wanted.
+
+import type { Figures, FiguresOpen } from "../../proto/gen/figures.ts";
+import type { StreamFrame } from "../../proto/gen/streams.ts";
+import { MINUTE_MS, SERVICES_MAX, busiest, inSteps, startOf, wantedServices } from "../../proto/model/figures.ts";
+import type { NodeSample } from "../measure/types.ts";
+import { KEPT_MS } from "./minute-file.ts";
+import { figuresBetween } from "./rates.ts";
+import { Recorder, type RecorderOptions } from "./recorder.ts";
+
+/** How long the span is that counts as now. */
+const NOW_MS = { min: 1_000, max: 5_000 } as const;
+
+export class NodeFigures {
+  readonly #options: RecorderOptions;
+  readonly #recorder: Recorder;
+  /** Who asks again and again costs one sample each time. */
+  #last: NodeSample | undefined;
+
+  constructor(options: RecorderOptions) {
+    this.#options = options;
+    this.#recorder = new Recorder(options);
+  }
+
+  run(signal: AbortSignal): Promise<void> {
+    return this.#recorder.run(signal);
+  }
+
+  async *serve(wanted: FiguresOpen, signal: AbortSignal): AsyncGenerator<StreamFrame, void, undefined> {
+    const { range } = wanted;
+    if (range === undefined) {
+      yield { frame: { $case: "figures", value: await this.#now(wanted, signal) } };
+    } else {
+      const endMs = startOf(this.#options.clock.now()) + MINUTE_MS;
+      const kept = { sinceMs: endMs - KEPT_MS, untilMs: endMs };
+      for await (const { atMs } of this.#recorder.minutes(kept, signal)) {
+        yield { frame: { $case: "figuresOldestMs", value: atMs } };
+        break;
+      }
+      const within = { sinceMs: Math.max(range.sinceMs, kept.sinceMs), untilMs: Math.min(range.untilMs, endMs) };
+      for await (const value of inSteps(this.#recorder.minutes(within, signal), { ...wanted, range }))
+        yield { frame: { $case: "figures", value } };
+    }
+    yield { frame: { $case: "exit", value: { code: 0 } } };
+  }
+
+  async #now(wanted: FiguresOpen, signal: AbortSignal): Promise<Figures> {
+    const { clock, sampler } = this.#options;
+    const ageMs = (sample: NodeSample): number => clock.monotonicMs() - sample.monotonicMs;
+    const before =
+      this.#last !== undefined && ageMs(this.#last) < NOW_MS.max ? this.#last : await sampler.sample(signal);
+    await clock.sleep(Math.max(0, NOW_MS.min - ageMs(before)), signal);
+    this.#last = await sampler.sample(signal);
+    const figures = figuresBetween({ before, after: this.#last }, wanted.services);
+    return { ...figures, services: busiest(wantedServices(figures.services, wanted), SERVICES_MAX) };
+  }
+}

@@ -1,0 +1,72 @@
+// What was used between two samples. Pure.
+
+import { type Figures, Usage } from "../../proto/gen/figures.ts";
+import { sumOf, sumsByName } from "../../proto/model/figures.ts";
+import type { ContainerSample, NodeSample, PortSample } from "../measure/types.ts";
+
+export type Span = Readonly<Record<"before" | "after", NodeSample>>;
+
+const US_A_SECOND = 1_000_000;
+
+/** `tasksOf`: names of the services whose tasks are listed. */
+export function figuresBetween({ before, after }: Span, tasksOf: readonly string[] = []): Figures {
+  const seconds = (after.monotonicMs - before.monotonicMs) / 1_000;
+  // A counter that fell has begun again.
+  const rate = (now: number, was = 0): number => (now < was ? now : now - was) / seconds;
+  const earlier = new Map(before.containers.map((container) => [runKey(container), container]));
+  const containers = after.containers.map((now) => {
+    // One that ran before it was first seen has not used it all in this span.
+    const was = earlier.get(runKey(now)) ?? (now.startedAtMs < before.atMs ? now : undefined);
+    const traffic = (way: "receivedBytes" | "sentBytes"): number =>
+      now.devices.reduce(
+        (sum, each) => sum + rate(each[way], was?.devices.find(({ name }) => name === each.name)?.[way]),
+        0,
+      );
+    const usage = Usage.create({
+      name: now.task?.serviceName ?? "",
+      tasks: now.task === undefined ? 0 : 1,
+      cpus: rate(now.cpuUs, was?.cpuUs) / US_A_SECOND,
+      memoryBytes: now.workingSetBytes,
+      memoryLimitBytes: now.memoryLimitBytes,
+      received: traffic("receivedBytes"),
+      sent: traffic("sentBytes"),
+      read: rate(now.readBytes, was?.readBytes),
+      written: rate(now.writtenBytes, was?.writtenBytes),
+    });
+    return { usage, name: now.task?.name ?? "" };
+  });
+  const counted = new Map(before.ports.map((port) => [portKey(port), port.connections]));
+  const ports = after.ports
+    .map((port) =>
+      Usage.create({ name: port.serviceName, connections: rate(port.connections, counted.get(portKey(port))) }),
+    )
+    .filter(({ connections }) => connections > 0);
+  const all = [...containers.map(({ usage }) => usage), ...ports];
+  const { machine } = after;
+  return {
+    atMs: before.atMs,
+    count: 1,
+    node: {
+      ...sumOf(all),
+      cpus: Math.min(machine.cpus, Math.max(0, machine.cpuUs - before.machine.cpuUs) / seconds / US_A_SECOND),
+      cpusTotal: machine.cpus,
+      memoryBytes: machine.memoryUsedBytes,
+      memoryLimitBytes: machine.memoryBytes,
+      diskUsedBytes: machine.diskUsedBytes,
+      diskBytes: machine.diskBytes,
+    },
+    services: sumsByName(all).filter(({ name }) => name !== ""),
+    tasks: containers
+      .filter(({ usage }) => tasksOf.includes(usage.name))
+      .map(({ usage, name }) => ({ ...usage, name })),
+  };
+}
+
+function runKey({ id, startedAtMs }: ContainerSample): string {
+  return `${id} ${startedAtMs}`;
+}
+
+/** Without its service, which is not known for the port of a task that is still to be adopted. */
+function portKey({ port, protocol }: PortSample): string {
+  return `${port}/${protocol}`;
+}

@@ -1,0 +1,84 @@
+// Takes a sample at each full minute, and gives what was used since the last one to the file and to the archive.
+
+import { AssertionError } from "../../proto/base/assert.ts";
+import type { Clock } from "../../proto/base/clock.ts";
+import { errorText } from "../../proto/base/errors.ts";
+import type { Logger } from "../../proto/base/log.ts";
+import type { Figures } from "../../proto/gen/figures.ts";
+import type { Archive } from "../../proto/model/archive.ts";
+import { LISTED_EVERY_MS, NODE_LIST, recordOf, seriesOf } from "../../proto/model/figures-record.ts";
+import { MINUTE_MS, SERVICES_MAX, busiest, startOf } from "../../proto/model/figures.ts";
+import type { NodeSample, Sampler } from "../measure/types.ts";
+import type { MinuteFile } from "./minute-file.ts";
+import { figuresBetween } from "./rates.ts";
+
+export interface RecorderOptions {
+  readonly node: { readonly id: string; readonly name: string };
+  readonly file: Pick<MinuteFile, "read" | "write">;
+  readonly sampler: Sampler;
+  readonly archive: Pick<Archive, "isSet" | "offer">;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+/** Minutes that wait for a disk that takes none; the oldest are dropped. */
+const UNWRITTEN_MAX = 120;
+/** A timer that comes a little early does not make a minute of what is left. */
+const SPAN_MS_MIN = 2_000;
+
+export class Recorder {
+  readonly #options: RecorderOptions;
+  #unwritten: readonly Figures[] = [];
+  #before: NodeSample | undefined;
+  #listedAtMs = -Infinity;
+
+  constructor(options: RecorderOptions) {
+    this.#options = options;
+  }
+
+  async run(signal: AbortSignal): Promise<void> {
+    const { clock, logger } = this.#options;
+    for (let isFailing = false; ;) {
+      try {
+        await this.#record(signal);
+        isFailing = false;
+      } catch (error) {
+        signal.throwIfAborted();
+        if (error instanceof AssertionError) throw error;
+        if (!isFailing) logger.warn("figures cannot be recorded; it is tried each minute", { error: errorText(error) });
+        isFailing = true;
+      }
+      const nowMs = clock.now();
+      await clock.sleep(startOf(nowMs + SPAN_MS_MIN) + MINUTE_MS - nowMs, signal);
+    }
+  }
+
+  /** As the file's `read`, with what it has not taken yet. */
+  async *minutes(...[range, signal]: Parameters<MinuteFile["read"]>): AsyncGenerator<Figures, void, undefined> {
+    const unwritten = this.#unwritten.filter(({ atMs }) => atMs >= range.sinceMs && atMs < range.untilMs);
+    yield* this.#options.file.read({ sinceMs: range.sinceMs, untilMs: unwritten[0]?.atMs ?? range.untilMs }, signal);
+    yield* unwritten;
+  }
+
+  async #record(signal: AbortSignal): Promise<void> {
+    const [before, after] = [this.#before, await this.#options.sampler.sample(signal)];
+    this.#before = after;
+    if (before === undefined) return;
+    const minute = { ...figuresBetween({ before, after }), atMs: startOf(after.atMs - MINUTE_MS / 2) };
+    this.#offer(minute);
+    this.#unwritten = [...this.#unwritten, minute].slice(-UNWRITTEN_MAX);
+    for (const each of this.#unwritten) {
+      await this.#options.file.write(each);
+      this.#unwritten = this.#unwritten.slice(1);
+    }
+  }
+
+  #offer(minute: Figures): void {
+    const { archive, node } = this.#options;
+    if (!archive.isSet) return;
+    archive.offer(seriesOf(node.id), recordOf({ ...minute, services: busiest(minute.services, SERVICES_MAX) }));
+    if (Math.abs(minute.atMs - this.#listedAtMs) < LISTED_EVERY_MS) return;
+    this.#listedAtMs = minute.atMs;
+    archive.offer(NODE_LIST, { atMs: minute.atMs, fields: node });
+  }
+}

@@ -1,0 +1,35 @@
+// `top`: the processes of a container; as a command by itself and without one, the cluster's nodes and services.
+
+import type { Command } from "commander";
+import { SwarmError } from "../../../proto/base/errors.ts";
+import type { Context } from "../context.ts";
+import { containerPath } from "../engine/query.ts";
+import { table } from "../format/table.ts";
+import { parseSort } from "../stats/sort.ts";
+import type { TopFlags } from "../stats/top.ts";
+
+export function addTop(command: Command, context: Context): void {
+  if (command.parent?.name() === "container")
+    command.description("List the processes of a container").argument("<container>");
+  else
+    command
+      .argument("[container]")
+      .option("--no-stream", "Print nodes and services once and end")
+      .option("--sort <string>", "Order nodes and services by cpu (default), memory or connections", parseSort);
+  command
+    .argument("[arg...]", "options of ps")
+    .action(async (ref: string | undefined, words: readonly string[], flags: TopFlags) => {
+      if (ref === undefined) return (await import("../stats/top.ts")).showTop(context, flags);
+      if (flags.sort !== undefined)
+        throw new SwarmError(
+          "InvalidArgument",
+          "--sort orders nodes and services: options of ps go after the container",
+        );
+      const engine = await context.engine();
+      const query = { ps_args: words.join(" ") };
+      const top = await engine.call<{ Titles: string[]; Processes: string[][] }>(`GET ${containerPath(ref)}/top`, {
+        query,
+      });
+      context.stdout.write(table([top.Titles, ...top.Processes]));
+    });
+}

@@ -1,0 +1,66 @@
+// Asks for the figures of the nodes and makes those of the cluster of them: a service is the sum over all nodes.
+
+import { type Figures, StatsRequest, type StatsMessage, Usage } from "../../../proto/gen/figures.ts";
+import { UsageSums, sumOf, sumsByName } from "../../../proto/model/figures.ts";
+import type { Context } from "../context.ts";
+
+/** What one row is about. */
+export interface Entry {
+  /** 0: now. */
+  readonly atMs: number;
+  readonly usage: Usage;
+  /** Of a node, and of a task. */
+  readonly node?: { readonly id: string; readonly name: string };
+}
+
+/** Each list by name, then by time. */
+export interface Gathered extends Readonly<Record<"nodes" | "services" | "tasks", readonly Entry[]>> {
+  readonly warnings: readonly string[];
+  /** Infinity: nothing is recorded. */
+  readonly oldestMs: number;
+}
+
+const collator = new Intl.Collator("en", { numeric: true });
+
+export async function gather(context: Context, request: Partial<StatsRequest>): Promise<Gathered> {
+  const control = await context.control();
+  const messages = await Array.fromAsync(control.stats(StatsRequest.create(request), { signal: context.signal }));
+  const timeOf = ({ atMs }: Figures): number => (request.range === undefined ? 0 : atMs);
+  const steps = messages.flatMap((message) =>
+    [...Map.groupBy(message.figures, timeOf)].map(([atMs, parts]) => {
+      return { atMs, parts, node: nodeOf(message), count: parts.reduce((sum, { count }) => sum + count, 0) };
+    }),
+  );
+  const nodes = steps.map(({ atMs, count, node, parts }) => {
+    const shares = parts.flatMap((part) => sumsByName([part.node ?? Usage.create()], part.count / count));
+    return { atMs, node, usage: { ...sumOf(shares), name: node.name } };
+  });
+  const idle = messages.flatMap(({ services }) => services).map((name) => Usage.create({ name }));
+  const services = [...Map.groupBy(steps, ({ atMs }) => atMs)].flatMap(([atMs, ofNodes]) => {
+    // A node that was there for half of a step adds half, or a task that moved would count twice.
+    const whole = Math.max(...ofNodes.map(({ count }) => count));
+    const sums = new UsageSums();
+    for (const usage of idle) sums.add(usage);
+    for (const part of ofNodes.flatMap(({ parts }) => parts))
+      for (const usage of part.services) sums.add(usage, part.count / whole);
+    return sums.all().map((usage) => ({ atMs, usage }));
+  });
+  const tasks = steps.flatMap(({ atMs, node, parts }) =>
+    parts.flatMap((part) => part.tasks).map((usage) => ({ atMs, node, usage })),
+  );
+  return {
+    nodes: inOrder(nodes),
+    services: inOrder(services),
+    tasks: inOrder(tasks),
+    warnings: messages.flatMap(({ warning }) => warning || []).sort(collator.compare),
+    oldestMs: Math.min(...messages.map(({ oldestMs }) => oldestMs || Infinity)),
+  };
+}
+
+export function inOrder(entries: readonly Entry[]): readonly Entry[] {
+  return entries.toSorted((a, b) => collator.compare(a.usage.name, b.usage.name) || a.atMs - b.atMs);
+}
+
+function nodeOf({ nodeId, nodeName }: StatsMessage): NonNullable<Entry["node"]> {
+  return { id: nodeId, name: nodeName };
+}

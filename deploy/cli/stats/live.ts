@@ -1,0 +1,23 @@
+// The figures of now, again and again. Once there was an answer, a cluster without a leader is waited for.
+
+import { systemClock } from "../../../proto/base/clock.ts";
+import { isSwarmError } from "../../../proto/base/errors.ts";
+import type { StatsRequest } from "../../../proto/gen/figures.ts";
+import type { Context } from "../context.ts";
+import { type Gathered, gather } from "./gather.ts";
+
+const EVERY_MS = 2_000;
+
+export async function* live(
+  context: Context,
+  request: Partial<StatsRequest>,
+): AsyncGenerator<Gathered, never, undefined> {
+  yield await gather(context, request);
+  for (;;) {
+    await systemClock.sleep(EVERY_MS, context.signal);
+    yield await gather(context, request).catch((error: unknown) => {
+      if (!isSwarmError(error, "Unavailable") && !isSwarmError(error, "DeadlineExceeded")) throw error;
+      return { nodes: [], services: [], tasks: [], warnings: [error.message], oldestMs: Infinity };
+    });
+  }
+}

@@ -1,0 +1,48 @@
+// From --at, --since, --until and --step to whole minutes.
+
+import { SwarmError } from "../../../proto/base/errors.ts";
+import { parseMoment, printMoment } from "../../../proto/base/moment.ts";
+import { parseDuration } from "../../../proto/base/units.ts";
+import type { FiguresRange } from "../../../proto/gen/figures.ts";
+import { MINUTE_MS, startOf } from "../../../proto/model/figures.ts";
+
+export type RangeFlags = Readonly<Partial<Record<"at" | "since" | "until" | "step", string>>>;
+
+const DAY_MS = 1_440 * MINUTE_MS;
+/** The shortest that makes no more than ROWS rows is taken. */
+const STEPS_MS = [1, 2, 5, 10, 15, 30, 60, 120, 180, 360, 720].map((minutes) => minutes * MINUTE_MS);
+const ROWS = 30;
+
+/** Undefined: now. Throws InvalidArgument. */
+export function rangeOf({ at, since, step, until }: RangeFlags, nowMs: number): FiguresRange | undefined {
+  /** The minute that runs is not recorded yet: the one before stands for it. */
+  const minuteOf = (name: string, text: string): number => {
+    const atMs = parseMoment(text, { name, nowMs });
+    if (atMs > nowMs) throw invalid(`--${name} ${printMoment(atMs)} is in the future`);
+    return Math.max(0, startOf(Math.min(atMs, nowMs - MINUTE_MS)));
+  };
+  if (at !== undefined) {
+    if ((since ?? until ?? step) !== undefined)
+      throw invalid("--at cannot be combined with --since, --until or --step");
+    const sinceMs = minuteOf("at", at);
+    return { sinceMs, untilMs: sinceMs + MINUTE_MS, stepMs: MINUTE_MS };
+  }
+  if (since === undefined) {
+    if ((until ?? step) !== undefined) throw invalid("--until and --step need --since");
+    return undefined;
+  }
+  const sinceMs = minuteOf("since", since);
+  const endMs = Math.min(startOf(nowMs), parseMoment(until ?? "now", { name: "until", nowMs }));
+  if (endMs <= sinceMs)
+    throw invalid(`--until (${printMoment(endMs)}) must be after --since (${printMoment(sinceMs)})`);
+  const untilMs = Math.ceil(endMs / MINUTE_MS) * MINUTE_MS;
+  const leastMs = (untilMs - sinceMs) / ROWS;
+  const fitting = STEPS_MS.find((ms) => ms >= leastMs) ?? Math.ceil(leastMs / DAY_MS) * DAY_MS;
+  const stepMs = step === undefined ? fitting : parseDuration(step);
+  if (stepMs <= 0 || stepMs % MINUTE_MS !== 0) throw invalid("--step must be whole minutes: 1m, 15m, 24h");
+  return { sinceMs, untilMs, stepMs };
+}
+
+function invalid(sentence: string): SwarmError {
+  return new SwarmError("InvalidArgument", sentence);
+}

@@ -1,0 +1,58 @@
+// Figures as rows, with the headings and template fields of `docker stats` where it has them.
+
+import { printBytes, printDecimalBytes } from "../../../proto/base/units.ts";
+import type { Usage } from "../../../proto/gen/figures.ts";
+import type { Columns, Row } from "../format/list.ts";
+import { percent } from "../format/percent.ts";
+import type { Entry } from "./gather.ts";
+
+/** After the name, what matters most first. */
+export const SERVICE_COLUMNS: Columns = [
+  ["TASKS", "Tasks"],
+  ["CPU %", "CPUPerc"],
+  ["MEM USAGE / LIMIT", "MemUsage"],
+  ["CONN/s", "Connections"],
+  ["NET I/O per s", "NetIO"],
+  ["BLOCK I/O per s", "BlockIO"],
+];
+export const NODE_COLUMNS: Columns = [...SERVICE_COLUMNS, ["DISK %", "DiskPerc"]];
+
+const NONE = "--";
+
+/** Of a service, or of one of its tasks, for which no connections are counted. */
+export function serviceRow({ node, usage }: Entry): Row {
+  return { ...usageRow(usage), Node: node?.name ?? "", ...(node && { Connections: NONE }) };
+}
+
+export function nodeRow({ node, usage }: Entry): Row {
+  return {
+    ...usageRow(usage),
+    CPUPerc: percent(usage.cpus / usage.cpusTotal),
+    CPUs: rounded(usage.cpusTotal),
+    DiskPerc: percent(usage.diskUsedBytes / usage.diskBytes),
+    DiskUsage: pair([usage.diskUsedBytes, usage.diskBytes]),
+    ID: node?.id ?? "",
+  };
+}
+
+function usageRow(usage: Usage): Row {
+  const [memory, limit] = [Math.round(usage.memoryBytes), Math.round(usage.memoryLimitBytes)];
+  return {
+    BlockIO: pair([usage.read, usage.written]),
+    CPUPerc: percent(usage.cpus),
+    Connections: rounded(usage.connections),
+    MemPerc: limit === 0 ? NONE : percent(memory / limit),
+    MemUsage: `${printBytes(memory)} / ${limit === 0 ? NONE : printBytes(limit)}`,
+    Name: usage.name,
+    NetIO: pair([usage.received, usage.sent]),
+    Tasks: rounded(usage.tasks),
+  };
+}
+
+function pair(bytes: readonly [number, number]): string {
+  return bytes.map((each) => printDecimalBytes(Math.round(each))).join(" / ");
+}
+
+function rounded(value: number): string {
+  return String(Number(value.toFixed(2)));
+}

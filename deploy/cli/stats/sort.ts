@@ -1,0 +1,17 @@
+// What `top` can order its rows by.
+
+import { SwarmError } from "../../../proto/base/errors.ts";
+import type { Usage } from "../../../proto/gen/figures.ts";
+
+export type Sort = "cpu" | "memory" | "connections";
+
+export const VALUES: Readonly<Record<Sort, (usage: Usage) => number>> = {
+  cpu: ({ cpus, cpusTotal }) => cpus / (cpusTotal || 1),
+  memory: ({ memoryBytes }) => memoryBytes,
+  connections: ({ connections }) => connections,
+};
+
+export function parseSort(text: string): Sort {
+  if (Object.hasOwn(VALUES, text)) return text as Sort;
+  throw new SwarmError("InvalidArgument", "it must be cpu, memory or connections");
+}

@@ -1,0 +1,73 @@
+// `service stats` and `node stats`: a table that is renewed, or rows of the past.
+
+import { SwarmError } from "../../../proto/base/errors.ts";
+import { printMoment } from "../../../proto/base/moment.ts";
+import { OTHERS } from "../../../proto/model/figures.ts";
+import { type Context, warn, writeAll } from "../context.ts";
+import { type Columns, formatList } from "../format/list.ts";
+import { nodeRef } from "../node/node.ts";
+import { CLEAR_SCREEN } from "../screen.ts";
+import { type Gathered, gather, inOrder } from "./gather.ts";
+import { live } from "./live.ts";
+import { type RangeFlags, rangeOf } from "./range.ts";
+import { NODE_COLUMNS, SERVICE_COLUMNS, nodeRow, serviceRow } from "./rows.ts";
+
+export interface StatsFlags extends RangeFlags {
+  readonly format?: string;
+  readonly stream: boolean;
+}
+
+interface Asked {
+  readonly kind: "service" | "node";
+  readonly refs: readonly string[];
+  readonly flags: StatsFlags;
+}
+
+export async function showStats(context: Context, asked: Asked): Promise<void> {
+  const { flags, kind, refs } = asked;
+  const range = rangeOf(flags, context.now());
+  const request =
+    kind === "service"
+      ? { range, withServices: true, serviceRefs: refs }
+      : { range, nodeRefs: await Promise.all(refs.map((ref) => nodeRef(context, ref))) };
+  if (range !== undefined) return showPast(context, await gather(context, request), asked);
+  const clear = flags.stream && context.stdout.isTTY === true ? CLEAR_SCREEN : "";
+  let told: readonly string[] = [];
+  for await (const found of live(context, request)) {
+    await writeAll(context.stdout, clear + tableOf(found, asked, context.now()));
+    for (const warning of found.warnings)
+      if (clear !== "" || !told.includes(warning)) warn(context, `warning: ${warning}`);
+    told = found.warnings;
+    if (!flags.stream) return;
+  }
+}
+
+async function showPast(context: Context, found: Gathered, asked: Asked): Promise<void> {
+  for (const warning of found.warnings) warn(context, `warning: ${warning}`);
+  const reach = Number.isFinite(found.oldestMs)
+    ? `Figures reach back to ${printMoment(found.oldestMs)}.`
+    : "A node records its figures at the end of each minute.";
+  if (found.nodes.length === 0) throw new SwarmError("NotFound", `There are no figures of that time. ${reach}`);
+  const isNamed = asked.kind === "service" && asked.refs.length > 0;
+  const services = found.services.filter(({ usage }) => !isNamed || usage.name !== OTHERS);
+  if (services.length < found.services.length)
+    warn(context, `warning: a node had too many services to record each: what it counted as ${OTHERS} is missing`);
+  if (isNamed && services.length === 0)
+    throw new SwarmError("NotFound", `no such service, now or at that time: ${asked.refs.join(", ")}`);
+  await writeAll(context.stdout, tableOf({ ...found, services }, asked));
+  warn(context, reach);
+}
+
+/** `nowMs`: absent for the past. */
+function tableOf(found: Gathered, { flags, kind, refs }: Asked, nowMs?: number): string {
+  const isNodes = kind === "node";
+  const entries = isNodes ? found.nodes : inOrder([...found.services, ...found.tasks]);
+  const rows = entries.map((entry) => ({
+    ...(isNodes ? nodeRow : serviceRow)(entry),
+    Time: printMoment(nowMs ?? entry.atMs),
+  }));
+  const time: Columns = nowMs === undefined ? [["TIME", "Time"]] : [];
+  const node: Columns = nowMs !== undefined && !isNodes && refs.length > 0 ? [["NODE", "Node"]] : [];
+  const columns: Columns = [...time, ["NAME", "Name"], ...node, ...(isNodes ? NODE_COLUMNS : SERVICE_COLUMNS)];
+  return formatList({ rows, columns, id: "Name" }, flags);
+}

@@ -1,0 +1,61 @@
+// The lines of `tsswarm top`: nodes and services, the busiest first, cut to a terminal's size. Pure.
+
+import { printMoment } from "../../../proto/base/moment.ts";
+import { plainLine } from "../../../proto/base/plain-text.ts";
+import { sumOf } from "../../../proto/model/figures.ts";
+import { ellipsis } from "../format/ellipsis.ts";
+import { type Columns, type Row, formatList } from "../format/list.ts";
+import type { Entry, Gathered } from "./gather.ts";
+import { NODE_COLUMNS, SERVICE_COLUMNS, nodeRow, serviceRow } from "./rows.ts";
+import { type Sort, VALUES } from "./sort.ts";
+
+type Size = Readonly<Record<"columns" | "rows", number>>;
+
+const KEYS = "Sort: c CPU, m memory, n connections. q quits.";
+const WARNINGS_MAX = 3;
+
+/** `size`: of the terminal that they fill, with keys and warnings; absent: all rows and columns. */
+export function topLines(
+  found: Gathered,
+  { nowMs, size, sort }: { readonly sort: Sort; readonly nowMs: number; readonly size?: Size },
+): readonly string[] {
+  const { columns, rows } = size ?? { columns: Infinity, rows: Infinity };
+  const sorted = (entries: readonly Entry[]): readonly Entry[] =>
+    entries.toSorted((a, b) => VALUES[sort](b.usage) - VALUES[sort](a.usage));
+  const { tasks } = sumOf(found.nodes.map(({ usage }) => usage));
+  const warnings = cut(
+    found.warnings.map((each) => `warning: ${plainLine(each)}`),
+    WARNINGS_MAX,
+  );
+  const head = [
+    `${printMoment(nowMs)}   Nodes: ${found.nodes.length}   Services: ${found.services.length}   Tasks: ${tasks}   By: ${sort}`,
+    ...(size === undefined ? [] : [KEYS, ...warnings]),
+  ];
+  const nodes = narrowed(sorted(found.nodes).map(nodeRow), [nameColumn("NODE", columns), ...NODE_COLUMNS], columns);
+  const services = narrowed(
+    sorted(found.services).map(serviceRow),
+    [nameColumn("SERVICE", columns), ...SERVICE_COLUMNS],
+    columns,
+  );
+  const room = rows - head.length - 2;
+  const upper = cut(nodes, Math.max(Math.floor(room / 2), room - services.length));
+  return [...head, "", ...upper, "", ...cut(services, room - upper.length)]
+    .slice(0, rows)
+    .map((line) => line.slice(0, columns));
+}
+
+function nameColumn(heading: string, width: number): Columns[number] {
+  return [heading, "Name", (row) => ellipsis(String(row["Name"]), Math.ceil(width / 3))];
+}
+
+/** Without the columns on the right that there is no room for. */
+function narrowed(rows: readonly Row[], columns: Columns, width: number): readonly string[] {
+  const lines = formatList({ rows, columns, id: "Name" }, {}).trimEnd().split("\n");
+  const fits = columns.length === 1 || lines.every(({ length }) => length <= width);
+  return fits ? lines : narrowed(rows, columns.slice(0, -1), width);
+}
+
+function cut(lines: readonly string[], max: number): readonly string[] {
+  if (lines.length <= max) return lines;
+  return max < 3 ? lines.slice(0, 2) : [...lines.slice(0, max - 1), `(${lines.length - max + 1} more)`];
+}

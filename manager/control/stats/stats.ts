@@ -1,0 +1,88 @@
+// What nodes and services use, now or over a range of time: which nodes are asked, and for what.
+
+import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
+import { StatsMessage, type StatsRequest } from "../../../proto/gen/figures.ts";
+import { MINUTE_MS, STEPS_MAX } from "../../../proto/model/figures.ts";
+import type { WholeNode } from "../../../proto/model/objects.ts";
+import type { CallContext } from "../../../proto/rpc/caller.ts";
+import type { Store } from "../../store/store.ts";
+import { askEach } from "../ask-nodes.ts";
+import { nodeName } from "../node-name.ts";
+import { findNode } from "../nodes.ts";
+import { findService } from "../services.ts";
+import { refused } from "../validate.ts";
+import { archivedNodes } from "./archived.ts";
+import { type NodeStatsDeps, type Source, statsOf } from "./of-node.ts";
+
+export interface StatsDeps extends NodeStatsDeps {
+  readonly store: Store;
+}
+
+const REFS_MAX = 1_000;
+const REF_LENGTH_MAX = 255;
+
+/** Throws NotFound for an unknown node, and for an unknown service unless the past is asked for. */
+export async function* stats(
+  deps: StatsDeps,
+  request: StatsRequest,
+  { signal }: CallContext,
+): AsyncGenerator<StatsMessage, void, undefined> {
+  check(request);
+  const { range, withServices } = request;
+  const view = deps.store.view();
+  const named = request.serviceRefs.map((ref) => ({
+    ref,
+    service: range === undefined ? findService(view, ref) : ifThere(() => findService(view, ref)),
+  }));
+  const wanted = {
+    range,
+    withServices,
+    services: [...new Set(named.map(({ ref, service }) => service?.spec.name ?? ref))],
+  };
+  const { nodes: listed, warning } = await archivedNodes(deps, range, signal);
+  const removed = listed.filter(({ id }) => view.nodes.get(id) === undefined);
+  const sourcesOf = (ref: string): readonly Source[] => {
+    const node = ifThere(() => findNode(view, ref));
+    const former = removed.filter(({ id, name }) => id === ref || name === ref);
+    return node === undefined && former.length > 0 ? former : [sourceOf(node ?? findNode(view, ref)), ...former];
+  };
+  const sources =
+    request.nodeRefs.length === 0
+      ? [...view.nodes.all().map(sourceOf), ...removed]
+      : request.nodeRefs.flatMap(sourcesOf);
+  const isAllNow = withServices && range === undefined && named.length === 0;
+  const shown = isAllNow ? view.services.all() : named.flatMap(({ service }) => service ?? []);
+  yield { ...StatsMessage.create({ warning }), services: shown.map(({ spec }) => spec.name) };
+  // An archive that has just failed is not waited for once more for each node.
+  const useArchive = warning === "";
+  const once = [...new Map(sources.map((source) => [source.id, source])).values()];
+  yield* askEach(once, (source) => statsOf(deps, { source, wanted, useArchive }, signal));
+}
+
+function sourceOf(node: WholeNode): Source {
+  return { id: node.id, name: nodeName(node), node };
+}
+
+function ifThere<T>(find: () => T): T | undefined {
+  try {
+    return find();
+  } catch (error) {
+    if (isSwarmError(error, "NotFound")) return undefined;
+    throw error;
+  }
+}
+
+function check({ nodeRefs, range, serviceRefs }: StatsRequest): void {
+  const refs = [...nodeRefs, ...serviceRefs];
+  if (refs.length > REFS_MAX || refs.some(({ length }) => length > REF_LENGTH_MAX))
+    throw refused("refs", `${REFS_MAX} names of ${REF_LENGTH_MAX} characters can be given at a time`);
+  if (range === undefined) return;
+  const { sinceMs, stepMs, untilMs } = range;
+  if ([sinceMs, stepMs, untilMs].some((ms) => ms < 0 || ms % MINUTE_MS !== 0) || stepMs === 0 || untilMs <= sinceMs)
+    throw refused("range", "it must be of whole minutes, and end after it begins");
+  if ((untilMs - sinceMs) / stepMs > STEPS_MAX)
+    throw new SwarmError(
+      "InvalidArgument",
+      `these are more than ${STEPS_MAX} steps: choose a longer step or a shorter time`,
+    );
+}

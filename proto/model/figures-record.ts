@@ -1,0 +1,61 @@
+// Figures in the archive: a series for each node with a record a minute, and one in which nodes say hourly that they are there, by which
+// those that were removed are found.
+
+import { type Figures, Usage } from "../gen/figures.ts";
+import type { ArchiveRecord, FoundRecord, Series } from "./archive.ts";
+
+/** Its records have the fields `id` and `name`. */
+export const NODE_LIST: Series = { topic: "figures", part: "nodes" };
+export const LISTED_EVERY_MS = 3_600_000;
+
+const SERVICE = "service:";
+/** The order of the numbers in a field. New ones go at the end. */
+const NUMBERS = [
+  "tasks",
+  "cpus",
+  "memoryBytes",
+  "memoryLimitBytes",
+  "received",
+  "sent",
+  "read",
+  "written",
+  "connections",
+  "cpusTotal",
+  "diskUsedBytes",
+  "diskBytes",
+] as const;
+const decoder = new TextDecoder();
+
+export function seriesOf(nodeId: string): Series {
+  return { topic: "figures", part: nodeId };
+}
+
+export function recordOf({ atMs, node = Usage.create(), services }: Figures): ArchiveRecord {
+  const fields = Object.fromEntries(services.map((usage) => [SERVICE + usage.name, printUsage(usage)]));
+  return { atMs, fields: { node: printUsage(node), ...fields } };
+}
+
+export function figuresOf({ atMs, fields }: FoundRecord): Figures {
+  const services = Object.keys(fields)
+    .filter((key) => key.startsWith(SERVICE))
+    .map((key) => parseUsage(key.slice(SERVICE.length), fields[key]));
+  return { atMs, count: 1, node: parseUsage("", fields["node"]), services, tasks: [] };
+}
+
+export function listedNode({ fields }: FoundRecord): { readonly id: string; readonly name: string } {
+  return { id: decoder.decode(fields["id"]), name: decoder.decode(fields["name"]) };
+}
+
+/** Without the zeros at its end. */
+function printUsage(usage: Usage): string {
+  return NUMBERS.map((field) => Number(usage[field].toPrecision(6)))
+    .join(" ")
+    .replace(/( 0)+$/, "");
+}
+
+function parseUsage(name: string, text: Uint8Array | undefined): Usage {
+  const numbers = decoder.decode(text).split(" ", NUMBERS.length);
+  const usage = { ...Usage.create({ name }) };
+  for (const [at, field] of NUMBERS.entries()) usage[field] = Number(numbers[at]) || 0;
+  return usage;
+}

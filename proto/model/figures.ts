@@ -1,0 +1,102 @@
+// Arithmetic of figures, the same on nodes, on managers and in the command: sums, means over steps, and the bounds of an answer.
+
+import { type Figures, type FiguresOpen, type FiguresRange, Usage } from "../gen/figures.ts";
+
+export const MINUTE_MS = 60_000;
+export const STEPS_MAX = 1_500;
+/** Stands for the services that there was no room for. No service can have this name. */
+export const OTHERS = "(others)";
+/** In one step of one node, so that it fits a frame. */
+export const SERVICES_MAX = 500;
+
+export function startOf(atMs: number, { stepMs }: Pick<FiguresRange, "stepMs"> = { stepMs: MINUTE_MS }): number {
+  return Math.floor(atMs / stepMs) * stepMs;
+}
+
+/** Sums by name. */
+export class UsageSums {
+  readonly #sums = new Map<string, { -readonly [Field in keyof Usage]: Usage[Field] }>();
+
+  /** Field by field: a week of a full node comes by here a million times. */
+  add(usage: Usage, weight = 1): void {
+    let sum = this.#sums.get(usage.name);
+    if (sum === undefined) this.#sums.set(usage.name, (sum = Usage.create({ name: usage.name })));
+    sum.tasks += usage.tasks * weight;
+    sum.cpus += usage.cpus * weight;
+    sum.memoryBytes += usage.memoryBytes * weight;
+    sum.memoryLimitBytes += usage.memoryLimitBytes * weight;
+    sum.received += usage.received * weight;
+    sum.sent += usage.sent * weight;
+    sum.read += usage.read * weight;
+    sum.written += usage.written * weight;
+    sum.connections += usage.connections * weight;
+    sum.cpusTotal += usage.cpusTotal * weight;
+    sum.diskUsedBytes += usage.diskUsedBytes * weight;
+    sum.diskBytes += usage.diskBytes * weight;
+  }
+
+  all(): readonly Usage[] {
+    return [...this.#sums.values()];
+  }
+}
+
+export function sumsByName(usages: readonly Usage[], weight = 1): readonly Usage[] {
+  const sums = new UsageSums();
+  for (const usage of usages) sums.add(usage, weight);
+  return sums.all();
+}
+
+export function sumOf(usages: readonly Usage[]): Usage {
+  return sumsByName(usages.map((usage) => ({ ...usage, name: "" })))[0] ?? Usage.create();
+}
+
+/** At most `max`: those with the largest share of anything, and the sum of the others. */
+export function busiest(services: readonly Usage[], max: number): readonly Usage[] {
+  if (services.length <= max) return services;
+  const all = sumOf(services);
+  const fields = ["cpus", "memoryBytes", "connections", "received", "sent", "read", "written"] as const;
+  const ranked = services
+    .map((usage) => ({ usage, share: Math.max(...fields.map((field) => usage[field] / all[field] || 0)) }))
+    .sort((a, b) => b.share - a.share);
+  return sumsByName(ranked.map(({ usage }, rank) => (rank < max - 1 ? usage : { ...usage, name: OTHERS })));
+}
+
+/** With the sum of the others, which may hide one that was named. */
+export function wantedServices(services: readonly Usage[], wanted: FiguresOpen): readonly Usage[] {
+  if (!wanted.withServices) return [];
+  if (wanted.services.length === 0) return services;
+  const named = services.filter(({ name }) => wanted.services.includes(name));
+  return named.length === wanted.services.length
+    ? named
+    : [...named, ...services.filter(({ name }) => name === OTHERS)];
+}
+
+export type PastWanted = FiguresOpen & { readonly range: FiguresRange };
+
+/** The mean of each step in which something was measured, from minutes in their order. */
+export async function* inSteps(
+  minutes: AsyncIterable<Figures>,
+  wanted: PastWanted,
+): AsyncGenerator<Figures, void, undefined> {
+  const { sinceMs, untilMs } = wanted.range;
+  let step = { atMs: sinceMs, count: 0, sums: new UsageSums() };
+  const mean = (): Figures => {
+    const [node, ...services] = sumsByName(step.sums.all(), 1 / step.count);
+    return { atMs: step.atMs, count: step.count, node, services: busiest(services, SERVICES_MAX), tasks: [] };
+  };
+  let nextMs = sinceMs;
+  for await (const minute of minutes) {
+    // An archive has a minute twice when a clock was set back.
+    if (minute.atMs < nextMs || minute.atMs >= untilMs) continue;
+    nextMs = minute.atMs + MINUTE_MS;
+    const atMs = sinceMs + startOf(minute.atMs - sinceMs, wanted.range);
+    if (atMs !== step.atMs) {
+      if (step.count > 0) yield mean();
+      step = { atMs, count: 0, sums: new UsageSums() };
+    }
+    step.count += 1;
+    step.sums.add(minute.node ?? Usage.create());
+    for (const usage of wantedServices(minute.services, wanted)) step.sums.add(usage);
+  }
+  if (step.count > 0) yield mean();
+}
