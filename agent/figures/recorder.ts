@@ -30,6 +30,7 @@ export class Recorder {
   readonly #options: RecorderOptions;
   #unwritten: readonly Figures[] = [];
   #before: NodeSample | undefined;
+  #isFailing = false;
   #listedAtMs = -Infinity;
 
   constructor(options: RecorderOptions) {
@@ -38,15 +39,16 @@ export class Recorder {
 
   async run(signal: AbortSignal): Promise<void> {
     const { clock, logger } = this.#options;
-    for (let isFailing = false; ;) {
+    for (;;) {
       try {
         await this.#record(signal);
-        isFailing = false;
+        this.#isFailing = false;
       } catch (error) {
         signal.throwIfAborted();
         if (error instanceof AssertionError) throw error;
-        if (!isFailing) logger.warn("figures cannot be recorded; it is tried each minute", { error: errorText(error) });
-        isFailing = true;
+        if (!this.#isFailing)
+          logger.warn("figures cannot be recorded; it is tried each minute", { error: errorText(error) });
+        this.#isFailing = true;
       }
       const nowMs = clock.now();
       await clock.sleep(startOf(nowMs + SPAN_MS_MIN) + MINUTE_MS - nowMs, signal);

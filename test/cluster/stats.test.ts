@@ -56,6 +56,11 @@ test("connections and bytes of each kind of port are counted once, where they ca
   );
 });
 
+test("a firewall that is saved with their table can be loaded again", async () => {
+  const ran = await lab.on("w1", ["sh", "-c", "nft list table inet tsswarm-count-machine | nft -c -f -"]);
+  assert.deepEqual([ran.code, ran.stderr], [0, ""]);
+});
+
 test("they count on without a daemon, and through a change of the table", async () => {
   await lab.stop("w1");
   for (const port of [8080, 8081, 8082]) await call("w1", `127.0.0.1:${port}`);

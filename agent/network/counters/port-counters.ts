@@ -83,7 +83,10 @@ export class PortCounters {
     const keys = (hex: readonly string[]): Buffer[] => hex.map((each) => Buffer.from(each, "hex"));
     try {
       const rules = await this.#rules();
-      if (ports.size === 0) return await this.#space.nft("host", rules === 0 ? [] : dropTable(table));
+      if (ports.size === 0) {
+        if (rules > 0) await this.#space.nft("host", dropTable(table));
+        return;
+      }
       const sets = rules === RULES.length ? await this.#counters() : undefined;
       const changes = SETS.flatMap((set, at) => {
         const there = new Set(sets?.[at]?.keys());

@@ -2,6 +2,7 @@
 // connection is translated on the node where it came in and on no other, so it is counted once. Pure.
 
 import { expressions, nftables, nftablesSets, statements } from "../../../native/index.ts";
+import { PROTOCOL_NUMBER } from "../../../proto/model/port.ts";
 import {
   type Message,
   PRIORITY,
@@ -37,16 +38,18 @@ export const RULES: readonly TableRule[] = [
     comment: "what came by a published port",
     expressions: [...TRANSLATED, statements.goto(COUNT)],
   })),
-  ...SETS.map((name) => ({
-    chain: COUNT,
-    comment: name,
-    expressions: [
-      ...PACKETS[name],
-      meta(META.L4PROTO, R.A),
-      expressions.originalPort(R.B),
-      statements.inSet({ name, from: R.A }),
-    ],
-  })),
+  // nft cannot read its own listing of such a rule unless it names the protocol.
+  ...Object.entries(PROTOCOL_NUMBER).flatMap(([protocol, number]) =>
+    SETS.map((name) => ({
+      chain: COUNT,
+      comment: `${name}, ${protocol}`,
+      expressions: [
+        ...[meta(META.L4PROTO, R.A), compare(R.A, Buffer.from([number])), ...PACKETS[name]],
+        ...[meta(META.L4PROTO, R.A), expressions.originalPort(R.B), statements.inSet({ name, from: R.A })],
+        ...(name === "connections" ? [] : [statements.returned()]),
+      ],
+    })),
+  ),
 ];
 
 /** Without ports, made anew whatever there was. */

@@ -15,6 +15,8 @@ export interface Entry {
 
 /** Each list by name, then by time. */
 export interface Gathered extends Readonly<Record<"nodes" | "services" | "tasks", readonly Entry[]>> {
+  /** Services that were named and that nobody knows. */
+  readonly unknown: readonly string[];
   readonly warnings: readonly string[];
   /** Infinity: nothing is recorded. */
   readonly oldestMs: number;
@@ -52,6 +54,9 @@ export async function gather(context: Context, request: Partial<StatsRequest>): 
     nodes: inOrder(nodes),
     services: inOrder(services),
     tasks: inOrder(tasks),
+    unknown: messages
+      .flatMap(({ unknownServices }) => unknownServices)
+      .filter((name) => !services.some(({ usage }) => usage.name === name)),
     warnings: messages.flatMap(({ warning }) => warning || []).sort(collator.compare),
     oldestMs: Math.min(...messages.map(({ oldestMs }) => oldestMs || Infinity)),
   };

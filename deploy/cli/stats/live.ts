@@ -17,7 +17,7 @@ export async function* live(
     await systemClock.sleep(EVERY_MS, context.signal);
     yield await gather(context, request).catch((error: unknown) => {
       if (!isSwarmError(error, "Unavailable") && !isSwarmError(error, "DeadlineExceeded")) throw error;
-      return { nodes: [], services: [], tasks: [], warnings: [error.message], oldestMs: Infinity };
+      return { nodes: [], services: [], tasks: [], unknown: [], warnings: [error.message], oldestMs: Infinity };
     });
   }
 }

@@ -52,8 +52,8 @@ async function showPast(context: Context, found: Gathered, asked: Asked): Promis
   const services = found.services.filter(({ usage }) => !isNamed || usage.name !== OTHERS);
   if (services.length < found.services.length)
     warn(context, `warning: a node had too many services to record each: what it counted as ${OTHERS} is missing`);
-  if (isNamed && services.length === 0)
-    throw new SwarmError("NotFound", `no such service, now or at that time: ${asked.refs.join(", ")}`);
+  if (found.unknown.length > 0)
+    throw new SwarmError("NotFound", `no such service, now or at that time: ${found.unknown.join(", ")}`);
   await writeAll(context.stdout, tableOf({ ...found, services }, asked));
   warn(context, reach);
 }

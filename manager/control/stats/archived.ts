@@ -14,8 +14,8 @@ export async function archivedNodes(
   { archive }: { readonly archive?: Archive | undefined },
   range: FiguresRange | undefined,
   signal: AbortSignal,
-): Promise<{ readonly nodes: readonly Listed[]; readonly warning: string }> {
-  if (range === undefined || archive?.isSet !== true) return { nodes: [], warning: "" };
+): Promise<{ readonly nodes: readonly Listed[]; readonly oldestMs: number; readonly warning: string }> {
+  if (range === undefined || archive?.isSet !== true) return { nodes: [], oldestMs: 0, warning: "" };
   const nodes = new Map<string, Listed>();
   // One entry of a node may have been lost.
   const around = { sinceMs: Math.max(0, range.sinceMs - 2 * LISTED_EVERY_MS), untilMs: range.untilMs };
@@ -24,11 +24,18 @@ export async function archivedNodes(
       for (const node of page.map(listedNode)) nodes.set(node.id, node);
       if (nodes.size >= NODES_MAX) break;
     }
-    return { nodes: [...nodes.values()], warning: "" };
+    return { nodes: [...nodes.values()], oldestMs: await oldestIn(archive, signal), warning: "" };
   } catch (error) {
     if (!isSwarmError(error, "Unavailable")) throw error;
-    return { nodes: [], warning: `figures that only Redis has are missing: ${error.message}` };
+    return { nodes: [], oldestMs: 0, warning: `figures that only Redis has are missing: ${error.message}` };
   }
+}
+
+/** 0: it has none. */
+async function oldestIn(archive: Archive, signal: AbortSignal): Promise<number> {
+  for await (const [first] of archive.read(NODE_LIST, { sinceMs: 0, untilMs: Infinity }, signal))
+    if (first !== undefined) return first.atMs;
+  return 0;
 }
 
 /** Throws Unavailable. */
@@ -37,6 +44,5 @@ export async function* archivedMinutes(
   { nodeId, ...range }: ArchiveRange & { readonly nodeId: string },
   signal: AbortSignal,
 ): AsyncGenerator<Figures, void, undefined> {
-  for await (const page of archive.read(seriesOf(nodeId), range, signal))
-    yield* page.map(figuresOf);
+  for await (const page of archive.read(seriesOf(nodeId), range, signal)) yield* page.map(figuresOf);
 }

@@ -2,7 +2,7 @@
 // two parts.
 
 import { isSwarmError } from "../../../proto/base/errors.ts";
-import type { Figures, FiguresOpen, StatsMessage } from "../../../proto/gen/figures.ts";
+import { type Figures, type FiguresOpen, StatsMessage } from "../../../proto/gen/figures.ts";
 import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import type { StreamFrame } from "../../../proto/gen/streams.ts";
 import type { Archive } from "../../../proto/model/archive.ts";
@@ -65,7 +65,7 @@ export async function statsOf(deps: NodeStatsDeps, asked: Asked, signal: AbortSi
   if (found.rows > ROWS_MAX)
     warning = `node ${name} has more than ${ROWS_MAX} rows, the rest is missing: name services, or choose a longer step`;
   const oldestMs = Number.isFinite(found.oldestMs) ? found.oldestMs : 0;
-  return { nodeId: id, nodeName: name, figures: found.figures, oldestMs, warning, services: [] };
+  return { ...StatsMessage.create({ nodeId: id, nodeName: name, oldestMs, warning }), figures: found.figures };
 }
 
 /** A text says why there are none, and follows the node's name. */
@@ -99,7 +99,6 @@ async function addArchived(
   if (range === undefined || archive?.isSet !== true || !useArchive || found.oldestMs <= range.sinceMs) return 0;
   const older = { nodeId: source.id, sinceMs: range.sinceMs, untilMs: Math.min(range.untilMs, found.oldestMs) - 1 };
   for await (const step of inSteps(archivedMinutes(archive, older, signal), { ...wanted, range })) {
-    found.oldestMs = Math.min(found.oldestMs, step.atMs);
     if (!found.add(step)) break;
   }
   return archive.lostIn(seriesOf(source.id), older, signal);

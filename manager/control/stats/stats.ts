@@ -39,7 +39,7 @@ export async function* stats(
     withServices,
     services: [...new Set(named.map(({ ref, service }) => service?.spec.name ?? ref))],
   };
-  const { nodes: listed, warning } = await archivedNodes(deps, range, signal);
+  const { nodes: listed, oldestMs, warning } = await archivedNodes(deps, range, signal);
   const removed = listed.filter(({ id }) => view.nodes.get(id) === undefined);
   const sourcesOf = (ref: string): readonly Source[] => {
     const node = ifThere(() => findNode(view, ref));
@@ -52,7 +52,11 @@ export async function* stats(
       : request.nodeRefs.flatMap(sourcesOf);
   const isAllNow = withServices && range === undefined && named.length === 0;
   const shown = isAllNow ? view.services.all() : named.flatMap(({ service }) => service ?? []);
-  yield { ...StatsMessage.create({ warning }), services: shown.map(({ spec }) => spec.name) };
+  yield {
+    ...StatsMessage.create({ oldestMs, warning }),
+    services: shown.map(({ spec }) => spec.name),
+    unknownServices: named.flatMap(({ ref, service }) => (service === undefined ? ref : [])),
+  };
   // An archive that has just failed is not waited for once more for each node.
   const useArchive = warning === "";
   const once = [...new Map(sources.map((source) => [source.id, source])).values()];
