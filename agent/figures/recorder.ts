@@ -16,6 +16,8 @@ export interface RecorderOptions {
   readonly node: { readonly id: string; readonly name: string };
   readonly file: Pick<MinuteFile, "read" | "write">;
   readonly sampler: Sampler;
+  /** Whether the sampler sees the containers that an earlier daemon left. */
+  readonly hasAdopted: () => boolean;
   readonly archive: Pick<Archive, "isSet" | "offer">;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -38,7 +40,8 @@ export class Recorder {
   }
 
   async run(signal: AbortSignal): Promise<void> {
-    const { clock, logger } = this.#options;
+    const { clock, hasAdopted, logger } = this.#options;
+    for (let ms = 0; ms < MINUTE_MS && !hasAdopted(); ms += SPAN_MS_MIN) await clock.sleep(SPAN_MS_MIN, signal);
     for (;;) {
       try {
         await this.#record(signal);

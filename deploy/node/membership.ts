@@ -63,6 +63,7 @@ export class Membership {
     this.#figures = new NodeFigures({
       node: { id: identity.facts.nodeId, name: hostname() },
       file: new MinuteFile(dir),
+      hasAdopted: () => machine.executor.hasAdopted,
       sampler: machine.sampler,
       archive: machine.archive,
       clock,

@@ -42,7 +42,7 @@ export class MeasuredNode {
       return Promise.resolve({ ...nodeSample(clock.monotonicMs(), [web]), atMs: clock.now() });
     };
     this.figures = new NodeFigures({
-      ...{ archive, clock, node: { id, name: `host-${id}` }, sampler: { sample } },
+      ...{ archive, clock, node: { id, name: `host-${id}` }, sampler: { sample }, hasAdopted: () => true },
       logger: { ...silentLogger, warn: (text) => this.warnings.push(text) },
       file: {
         write: (minute) => {

@@ -12,41 +12,44 @@ import {
   type TableRule,
   asMessage,
   dropTable,
-  hostU32,
 } from "../rule-parts.ts";
 
-const { META, compare, conntrack, mask, meta } = expressions;
+const { META, compare, conntrack, meta } = expressions;
 const { CT, DIRECTION } = statements;
+const { HOOK } = nftables;
 const { TYPE } = nftablesSets;
 
 export const SETS = ["connections", "received", "sent"] as const;
-/** Every packet passes one of them: it leaves by a device, or is an answer to a client on this node. */
-const HOOKS = { postrouting: nftables.HOOK.POSTROUTING, input: nftables.HOOK.INPUT } as const;
-const COUNT = "count";
-/** A connection has it once its first packet has passed all chains. */
-const STATUS_CONFIRMED = hostU32(8);
+const BASE_CHAINS = {
+  // A chain of this type sees the first packet of a connection and no other.
+  first: { type: "nat", hook: HOOK.POSTROUTING, to: "begun" },
+  // Every packet passes one of these: it leaves by a device, or is an answer to a client on this node.
+  postrouting: { type: "filter", hook: HOOK.POSTROUTING, to: "traffic" },
+  input: { type: "filter", hook: HOOK.INPUT, to: "traffic" },
+} as const;
 
-const PACKETS = {
-  connections: [conntrack(CT.STATUS, R.A), mask(R.A, STATUS_CONFIRMED), compare(R.A, hostU32(0))],
-  received: [conntrack(CT.DIRECTION, R.A), compare(R.A, Buffer.from([DIRECTION.ORIGINAL]))],
-  sent: [conntrack(CT.DIRECTION, R.A), compare(R.A, Buffer.from([DIRECTION.REPLY]))],
+const COUNTED = {
+  connections: { chain: "begun", direction: DIRECTION.ORIGINAL },
+  received: { chain: "traffic", direction: DIRECTION.ORIGINAL },
+  sent: { chain: "traffic", direction: DIRECTION.REPLY },
 } as const;
 
 export const RULES: readonly TableRule[] = [
-  ...Object.keys(HOOKS).map((chain) => ({
+  ...Object.entries(BASE_CHAINS).map(([chain, { to }]) => ({
     chain,
     comment: "what came by a published port",
-    expressions: [...TRANSLATED, statements.goto(COUNT)],
+    expressions: [...TRANSLATED, statements.goto(to)],
   })),
   // nft cannot read its own listing of such a rule unless it names the protocol.
   ...Object.entries(PROTOCOL_NUMBER).flatMap(([protocol, number]) =>
     SETS.map((name) => ({
-      chain: COUNT,
+      chain: COUNTED[name].chain,
       comment: `${name}, ${protocol}`,
       expressions: [
-        ...[meta(META.L4PROTO, R.A), compare(R.A, Buffer.from([number])), ...PACKETS[name]],
+        ...[meta(META.L4PROTO, R.A), compare(R.A, Buffer.from([number]))],
+        ...[conntrack(CT.DIRECTION, R.A), compare(R.A, Buffer.from([COUNTED[name].direction]))],
         ...[meta(META.L4PROTO, R.A), expressions.originalPort(R.B), statements.inSet({ name, from: R.A })],
-        ...(name === "connections" ? [] : [statements.returned()]),
+        statements.returned(),
       ],
     })),
   ),
@@ -59,9 +62,9 @@ export function counterTable(table: TableName): readonly Message[] {
     ...dropTable(table),
     nftables.addTable(table),
     ...SETS.map((set) => nftablesSets.addCountingSet({ ...table, set }, key)),
-    nftablesSets.addChain({ ...table, chain: COUNT }),
-    ...Object.entries(HOOKS).map(([chain, hook]) =>
-      nftables.addBaseChain({ ...table, chain }, { type: "filter", hook, priority: PRIORITY.FILTER }),
+    ...["begun", "traffic"].map((chain) => nftablesSets.addChain({ ...table, chain })),
+    ...Object.entries(BASE_CHAINS).map(([chain, { hook, type }]) =>
+      nftables.addBaseChain({ ...table, chain }, { type, hook, priority: PRIORITY.FILTER }),
     ),
     ...RULES.map(asMessage(table)),
   ];

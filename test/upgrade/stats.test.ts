@@ -1,0 +1,23 @@
+// 74fe8e6 measures nothing: its nodes are named, and the ports that it published are counted after the upgrade.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { eventually } from "../cluster/support/bound.ts";
+import { DEMO } from "../cluster/support/eyes.ts";
+import { MixedLab } from "./support/mixed-lab.ts";
+
+const mixed = await MixedLab.open({ name: "stats", release: "74fe8e6", managers: 1, workers: 1 });
+
+test("an upgraded node counts what comes in for a task on a node of the release", async () => {
+  const { lab } = mixed;
+  const flags = ["--name", "web", "--constraint", "node.hostname==w1", "-p", "8080:80"];
+  await mixed.earlier("m1", "service", "create", "-d", ...flags, DEMO);
+  await lab.untilRunning("web", 1);
+  await mixed.upgrade("m1");
+  const { stderr } = await eventually(async () => {
+    assert.ok(await lab.http("w1", `http://${lab.address("m1")}:8080/`));
+    const ran = await lab.tsswarm("m1", ["service", "stats", "--no-stream", "--format", "{{.Connections}}"]);
+    return Number(ran.stdout) > 0 ? ran : undefined;
+  });
+  assert.equal(stderr, "warning: node w1 runs a tsswarm older than 0.2.0: its figures are missing\n");
+});
