@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { eventually } from "../cluster/support/bound.ts";
 import { DEMO } from "../cluster/support/eyes.ts";
+import { savedTableLeadsTo } from "../cluster/support/saved-table.ts";
 import { MixedLab } from "./support/mixed-lab.ts";
 
 const mixed = await MixedLab.open({ name: "stats", release: "74fe8e6", managers: 1, workers: 1 });
@@ -12,10 +13,12 @@ test("an upgraded node counts what comes in for a task on a node of the release"
   const { lab } = mixed;
   const flags = ["--name", "web", "--constraint", "node.hostname==w1", "-p", "8080:80"];
   await mixed.earlier("m1", "service", "create", "-d", ...flags, DEMO);
-  await lab.untilRunning("web", 1);
+  const call = (): Promise<string | undefined> => lab.http("w1", `http://${lab.address("m1")}:8080/`);
+  const tasks = await lab.untilRunning("web", 1);
+  await eventually(() => savedTableLeadsTo(lab.lab, "m1", tasks) || undefined);
   await mixed.upgrade("m1");
   const { stderr } = await eventually(async () => {
-    assert.ok(await lab.http("w1", `http://${lab.address("m1")}:8080/`));
+    assert.ok(await call());
     const ran = await lab.tsswarm("m1", ["service", "stats", "--no-stream", "--format", "{{.Connections}}"]);
     return Number(ran.stdout) > 0 ? ran : undefined;
   });
