@@ -17,7 +17,7 @@ interface Draft extends Pick<ClusterEvent, "type" | "action" | "id"> {
 export function eventsOf(commit: PastCommit): ClusterEvent[] {
   const { atMs, elected, events: changes, version: index, view } = commit;
   const find: Find = (kind, id) =>
-    (view[`${kind as StoreEvent["kind"]}s`].get(id) ??
+    (view[`${kind}s`].get(id) ??
       changes.find((change) => change.kind === kind && change.object.id === id)?.object) as never;
   const authors = laterAuthors(changes, find);
   const drafts: Draft[] = [];

@@ -70,7 +70,7 @@ test("after a crash and without a quorum a manager tells the same, and then who 
   await lab.start("m1");
   assert.equal(await events("m1", "service=web"), before);
   await lab.start("w1");
-  await until(() => events("w1", "type=leader"), /elected.*name=m1.*\n.*elected/);
+  await until(() => events("w1", "type=leader"), /elected.*\n.*elected.*name=[mw]1/);
 });
 
 test("the command says how far history reaches, and which filters there are", async () => {

@@ -86,16 +86,18 @@ async function* ofManagers(
   const { clock } = sources;
   const { untilMs } = first;
   let { cluster, manager } = first;
-  for (;;) {
+  for (let sinceMs = 0; ;) {
     try {
-      for await (const told of cluster?.later(untilMs, signal) ?? []) yield scoped(told);
+      // A new manager goes through the old entries of the log, which are no news.
+      for await (const told of cluster?.later(untilMs, signal) ?? [])
+        if ("warning" in told || told.atUs >= sinceMs * 1_000) yield scoped(told);
     } catch (error) {
       if (!isSwarmError(error, "Unavailable")) throw error;
       await clock.sleep(ROLE_MS, signal);
       if (sources.manager() === manager) throw error;
       yield { warning: "this node's manager has stopped, and with it the events of the cluster" };
     }
-    const sinceMs = clock.now();
+    sinceMs = clock.now();
     if (sinceMs >= untilMs) return;
     await clock.sleep(Math.min(ROLE_MS, untilMs - sinceMs), signal);
     cluster = sources.manager() === manager ? undefined : sources.manager()?.events();
