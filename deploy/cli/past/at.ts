@@ -7,8 +7,8 @@ import type { AddVerbs } from "../program.ts";
 /** `verbs`: those that get the flag; absent: the command itself. */
 export function withAt(add: AddVerbs, verbs?: readonly string[]): AddVerbs {
   return (command, present) => {
-    // Not a copy, which would open stdin.
-    const context = Object.create(present) as Context;
+    // A spread would open stdin.
+    const context = Object.defineProperties({}, Object.getOwnPropertyDescriptors(present)) as Context;
     add(command, context);
     for (const verb of verbs === undefined ? [command] : command.commands.filter((each) => verbs.includes(each.name())))
       verb.option("--at <string>", `Show it as it was at a time (${MOMENT_EXAMPLES})`).hook("preAction", async () => {
