@@ -77,8 +77,8 @@ test("promtool finds no fault, and the metrics are those of the manual", async (
     const checked = await runProgram([join(PROGRAMS, "promtool"), "check", "metrics"], { input });
     assert.deepEqual(checked, { code: 0, stdout: "", stderr: "" });
   }
-  const withoutSetting = DOCUMENTED.filter((name) => !/^tsswarm_(redis|webhook)_/.test(name));
-  assert.deepEqual(new Set(texts.join("").match(/(?<=^# TYPE )\w+/gm)), new Set(withoutSetting));
+  const withoutRedis = DOCUMENTED.filter((name) => !name.startsWith("tsswarm_redis_"));
+  assert.deepEqual(new Set(texts.join("").match(/(?<=^# TYPE )\w+/gm)), new Set(withoutRedis));
 });
 
 test("the role services finds a service at its virtual address", async () => {

@@ -62,6 +62,7 @@ async function managerFamilies(manager: GroupManager, signal: AbortSignal): Prom
   const { diskBytes, fromMs, gaps } = manager.history.reach();
   return [
     ...(await manager.metrics(signal)),
+    ...(manager.alerts?.metrics() ?? []),
     gauge("tsswarm_history_size_bytes", "Disk space of this manager's history.", diskBytes),
     gauge("tsswarm_history_start_time_seconds", "The earliest moment of its history.", fromMs / 1000),
     gauge("tsswarm_history_gaps", "Stretches of time that its history lacks.", gaps.length),
