@@ -110,6 +110,14 @@ export const PARTS: readonly Part[] = [
   },
   {
     kind: "files",
+    name: "week",
+    patterns: ["test/sim/week/*.test.ts"],
+    flags: oneByOne(1_800_000),
+    quick: NONE,
+    onDemand: true,
+  },
+  {
+    kind: "files",
     name: "faults",
     patterns: ["test/faults/**/*.test.ts"],
     flags: oneByOne(1_800_000),

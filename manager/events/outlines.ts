@@ -147,7 +147,7 @@ export function onNode(nodeId: string, find: Find): Attributes {
   return { node: node && nodeName(node), "node.id": nodeId };
 }
 
-function wordOf(names: Readonly<Record<string, number>>, value: number): string | undefined {
+export function wordOf(names: Readonly<Record<string, number>>, value: number): string | undefined {
   return Object.keys(names)
     .find((name) => names[name] === value)
     ?.toLowerCase();

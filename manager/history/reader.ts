@@ -65,6 +65,10 @@ export class Reader implements History {
   async #stateAt(atMs: UnixMs, signal: AbortSignal): Promise<PastView> {
     const { segments, store } = this.#options;
     const cursor = new Cursor(this.#options, signal);
+    if (atMs === Infinity) {
+      await cursor.toPresent();
+      return { ...cursor.view(), leaderId: segments.leaderAt(cursor.index) };
+    }
     if (!(await cursor.toSegment(() => segments.before(atMs)))) throw this.#unknown(atMs);
     const lastIndex = Math.max(store.version, ...segments.all.map(({ span }) => span.lastIndex));
     for await (const entry of cursor.entries(lastIndex)) {

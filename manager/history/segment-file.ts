@@ -11,6 +11,9 @@ import { BLOCK_BYTES_MAX } from "./blocks.ts";
 
 const LENGTH_BYTES = 4;
 const HEAD_BYTES = LENGTH_BYTES + SALT_BYTES;
+const AHEAD_BYTES = 262_144;
+
+type Readable = Pick<DiskFile, "read">;
 
 export interface SegmentFileOptions {
   readonly disk: Disk;
@@ -83,8 +86,9 @@ export class SegmentFile {
   async *blocks(): AsyncGenerator<SegmentBlock, void> {
     const file = await this.#options.disk.open(this.path, "read");
     try {
+      const ahead = readingAhead(file, () => this.#sizeBytes);
       for (let offset = 0; offset < this.#sizeBytes;) {
-        const found = await this.#read(file, offset);
+        const found = await this.#read(ahead, offset);
         if (found === undefined) throw new Error(`the block at byte ${offset} is damaged`);
         offset = found.end;
         yield found.block;
@@ -117,7 +121,7 @@ export class SegmentFile {
   }
 
   async #read(
-    file: DiskFile,
+    file: Readable,
     offset: number,
   ): Promise<{ readonly block: SegmentBlock; readonly end: number } | undefined> {
     const length = await lengthAt(file, offset);
@@ -133,8 +137,23 @@ export class SegmentFile {
   }
 }
 
+/** For reading forwards: most blocks are small. Nothing beyond the durable end is kept, for that may be written over. */
+function readingAhead(file: Readable, durableBytes: () => number): Readable {
+  let start = 0;
+  let bytes: Uint8Array = new Uint8Array(0);
+  return {
+    read: async ({ offset, length }) => {
+      if (offset + length > start + bytes.length) {
+        start = offset;
+        bytes = await file.read({ offset, length: Math.min(length + AHEAD_BYTES, durableBytes() - offset) });
+      }
+      return bytes.subarray(offset - start, offset - start + length);
+    },
+  };
+}
+
 /** 0 outside the file. */
-async function lengthAt(file: DiskFile, offset: number): Promise<number> {
+async function lengthAt(file: Readable, offset: number): Promise<number> {
   if (offset < 0) return 0;
   const bytes = await file.read({ offset, length: LENGTH_BYTES });
   return bytes.length < LENGTH_BYTES ? 0 : Buffer.from(bytes).readUInt32BE();

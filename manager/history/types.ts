@@ -36,7 +36,7 @@ export interface CommitRange {
 
 export interface History {
   reach(): Reach;
-  /** Throws FailedPrecondition, saying how far history reaches, for a moment before that or in a gap. */
+  /** Infinity: the present. Throws FailedPrecondition, saying how far history reaches, for a moment before that or in a gap. */
   stateAt(atMs: UnixMs, signal: AbortSignal): Promise<PastView>;
   /**
    * In the log's order, each once, at the reader's pace: one that falls behind reads on from the files. What lies before the reach or in a

@@ -1,11 +1,12 @@
 // What `diff` compares of each kind of object: what people set, and of a node also its state and version.
 
-import { NodeStatus_State } from "../../proto/gen/objects.ts";
+import { type Meta, NodeStatus_State } from "../../proto/gen/objects.ts";
 import { NodeRole, NodeSpec_Availability } from "../../proto/gen/specs.ts";
 import type { WholeFile, WholeServiceSpec } from "../../proto/model/objects.ts";
 import { fieldDifferences, specDifferences } from "../../proto/model/spec-diff.ts";
 import { equalValues } from "../control/equal.ts";
 import { nodeName } from "../control/node-name.ts";
+import { wordOf } from "../events/outlines.ts";
 import type { Kind, Objects } from "../store/kinds.ts";
 import type { ReadTx } from "../store/tx.ts";
 
@@ -25,7 +26,8 @@ const ROWS: { readonly [K in Kind]?: (object: Objects[K]) => Compared | undefine
       ...node.spec,
       role: wordOf(NodeRole, node.spec.role),
       availability: wordOf(NodeSpec_Availability, node.spec.availability),
-      state: wordOf(NodeStatus_State, node.status.state),
+      // Not "unknown", which all nodes are for a moment after each election.
+      state: node.status.state === NodeStatus_State.DOWN ? "down" : "up",
       addr: node.status.addr,
       engineVersion: node.description.engineVersion,
     },
@@ -33,10 +35,25 @@ const ROWS: { readonly [K in Kind]?: (object: Objects[K]) => Compared | undefine
   network: ({ spec }) => ({ type: "network", name: spec.name, fields: spec }),
   secret: (file) => ofFile("secret", file),
   config: (file) => ofFile("config", file),
-  registryCredential: ({ spec }) => ({ type: "login", name: spec.registry, fields: { username: spec.username } }),
+  registryCredential: ({ meta, spec }) => ({
+    type: "login",
+    name: spec.registry,
+    fields: { username: spec.username, ...setAt(meta) },
+  }),
+  redisSetting: ({ address, meta, retentionMs }) => ({
+    type: "redis",
+    name: address,
+    fields: { address, retentionMs, ...setAt(meta) },
+  }),
+  webhook: ({ events, origin }) => ({ type: "webhook", name: origin, fields: { events } }),
   service: ({ pendingDelete, spec }) =>
     pendingDelete ? undefined : { type: "service", name: spec.name, fields: spec },
 };
+
+/** All that shows of a new password, which history does not keep. */
+function setAt({ updatedAtMs }: Meta): object {
+  return { setAt: new Date(updatedAtMs).toISOString() };
+}
 
 function ofFile(type: string, { current, spec }: WholeFile): Compared {
   return { type, name: spec.name, fields: { ...spec, version: current } };
@@ -64,10 +81,4 @@ export function changedLines(
     return { ...spec, task: { ...spec.task, networks } };
   };
   return specDifferences(before && named(before), named(after));
-}
-
-function wordOf(names: Readonly<Record<string, number>>, value: number): string | undefined {
-  return Object.keys(names)
-    .find((name) => names[name] === value)
-    ?.toLowerCase();
 }

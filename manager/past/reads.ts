@@ -49,7 +49,7 @@ export async function* readAt(
     yield { response: responseSerialize(message as never) };
 }
 
-/** Whom Raft reached is not in the log: a manager counts as reachable unless its node was down. */
+/** Whom Raft reached is not in the log: a manager counts as reachable where its node was ready. */
 function membersOf(view: PastView): readonly MemberFacts[] {
   return view.nodes.all().flatMap(({ id, managerStatus, status }) =>
     managerStatus === undefined
@@ -58,7 +58,7 @@ function membersOf(view: PastView): readonly MemberFacts[] {
           nodeId: id,
           addr: managerStatus.addr,
           isLeader: id === view.leaderId,
-          isReachable: status.state !== NodeStatus_State.DOWN,
+          isReachable: status.state === NodeStatus_State.READY,
           isLearner: false,
         },
   );

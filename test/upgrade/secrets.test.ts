@@ -15,6 +15,14 @@ test("a manager of the earlier release takes no secret and seals no backup, and 
   await lab.run("system", "backup", "-o", `${lab.scratch}/plain`);
 });
 
+test("it refuses questions about the past, instead of answering with the present", async () => {
+  for (const line of ["node ls --at 1s", "diff --since 1s"]) {
+    const { code, stderr, stdout } = await typed(line);
+    assert.deepEqual([code, stdout], [1, ""]);
+    assert.match(stderr, /upgrade tsswarm there first/);
+  }
+});
+
 test("its nodes get no task that has a secret, and its command takes none away", async () => {
   await mixed.upgrade("m1");
   assert.equal((await typed("secret create db -")).code, 0);

@@ -32,9 +32,11 @@ export function addLogs(command: Command, context: Context): void {
 }
 
 export function addDiff(command: Command, context: Context): void {
-  command.argument("<container>").action(async (ref: string) => {
-    const engine = await context.engine();
-    const changes = await engine.call<{ Kind: number; Path: string }[] | null>(`GET ${containerPath(ref)}/changes`);
-    for (const { Kind, Path } of changes ?? []) print(context, `${"CAD".charAt(Kind)} ${plainLine(Path)}`);
-  });
+  command.argument("<container>").action((ref: string) => showChangedFiles(context, ref));
+}
+
+export async function showChangedFiles(context: Context, ref: string): Promise<void> {
+  const engine = await context.engine();
+  const changes = await engine.call<{ Kind: number; Path: string }[] | null>(`GET ${containerPath(ref)}/changes`);
+  for (const { Kind, Path } of changes ?? []) print(context, `${"CAD".charAt(Kind)} ${plainLine(Path)}`);
 }

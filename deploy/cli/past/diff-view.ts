@@ -24,7 +24,7 @@ function tasksText({ created, failed, runningAfter, runningBefore }: TaskTurnove
 }
 
 export function diffJson(object: ObjectDiff): Record<string, unknown> {
-  const { tasks } = object;
+  const { tasks = { runningBefore: 0, runningAfter: 0, created: 0, failed: 0 } } = object;
   return {
     Type: object.type,
     ID: object.id,
@@ -38,7 +38,7 @@ export function diffJson(object: ObjectDiff): Record<string, unknown> {
       Paths: paths,
     })),
     EarlierEdits: object.earlierEdits,
-    Tasks: tasks && {
+    Tasks: {
       RunningBefore: tasks.runningBefore,
       RunningAfter: tasks.runningAfter,
       Created: tasks.created,

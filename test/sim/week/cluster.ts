@@ -1,0 +1,165 @@
+// A cluster that lives through days in seconds. Real: the store, the passes, the cluster's API, history and the command. Simulated: the
+// wall clock, the log, and agents, which take a second for each step of a task.
+
+import assert from "node:assert/strict";
+import { createControl } from "../../../manager/control/create-control.ts";
+import { signingStore, withAuthors } from "../../../manager/events/authors.ts";
+import type { HistoryKeeper, KeeperOptions } from "../../../manager/history/keeper.ts";
+import { leaderPasses } from "../../../manager/leader.ts";
+import { PassRunner } from "../../../manager/pass-runner.ts";
+import { createPast } from "../../../manager/past/past.ts";
+import { Store } from "../../../manager/store/store.ts";
+import { type Clock, systemClock } from "../../../proto/base/clock.ts";
+import { silentLogger } from "../../../proto/base/log.ts";
+import { type Random, seededRandom } from "../../../proto/base/random.ts";
+import { InfoResponse } from "../../../proto/gen/local.ts";
+import { ContainerStatus, NodeStatus_State } from "../../../proto/gen/objects.ts";
+import { newId } from "../../../proto/model/ids.ts";
+import type { WholeTask } from "../../../proto/model/objects.ts";
+import { TaskState, isEnded, wantsToRun } from "../../../proto/model/task-state.ts";
+import { withStatus } from "../../../proto/model/task-times.ts";
+import { addCluster } from "../../support/cluster-state.ts";
+import { keepHistory } from "../../support/history.ts";
+import { LOCAL } from "../../support/network-control.ts";
+import { type Ran, type Stage, runCommand } from "../../support/run-command.ts";
+
+const STEP_MS = 1_000;
+/** As a manager's writer of history. */
+const FLUSH_MS = 5_000;
+const REPORTS_AT_ONCE = 100;
+
+export type Files = Partial<Pick<KeeperOptions, "disk" | "dir" | "keepBytes">>;
+type Parts = Pick<FastCluster, "clock" | "keeper" | "store"> & { readonly time: { nowMs: number } };
+
+export class FastCluster {
+  readonly random: Random = seededRandom(19);
+  readonly clock: Clock;
+  readonly store: Store;
+  readonly keeper: HistoryKeeper;
+  readonly #time: Parts["time"];
+  readonly #stage: Stage;
+  readonly #runner = new PassRunner({
+    passes: leaderPasses(() => newId(this.random)),
+    logger: silentLogger,
+    strict: true,
+  });
+  /** Ids of tasks that their agents have to look at. */
+  readonly #changed = new Set<string>();
+  #flushedAtMs = 0;
+
+  private constructor({ clock, keeper, store, time }: Parts) {
+    this.clock = clock;
+    this.store = store;
+    this.keeper = keeper;
+    this.#time = time;
+    const control = createControl({
+      store: signingStore(store, "m1"),
+      clock,
+      random: this.random,
+      members: () => [],
+      playOut: () => Promise.resolve([]),
+      rotateTokens: (rootCa) => rootCa,
+      streams: { connect: () => assert.fail("no stream is wanted here") },
+    });
+    const past = createPast({
+      nodeId: "",
+      clock,
+      history: keeper.history,
+      log: { readBarrier: () => Promise.resolve() },
+    });
+    const info = (): Promise<InfoResponse> => Promise.resolve(InfoResponse.create({ isManager: true }));
+    this.#stage = { control: askedLocally(withAuthors(control)), local: { ...askedLocally(past), info } };
+    store.subscribe(({ events }) => {
+      this.#runner.observe(events);
+      for (const { kind, object } of events) {
+        if (kind === "task") this.#changed.add(object.id);
+        if (kind === "node") for (const { id } of store.view().tasks.byNode(object.id)) this.#changed.add(id);
+      }
+    });
+  }
+
+  static async open(files: Files = {}): Promise<FastCluster> {
+    const time = { nowMs: Date.UTC(2026, 0, 5) };
+    const clock = { ...systemClock, now: () => time.nowMs };
+    const store = new Store(clock);
+    store.attach({
+      propose: (_changes, onCommit) => {
+        onCommit(store.version + 1);
+        return Promise.resolve({ kind: "committed", index: store.version });
+      },
+    });
+    const cluster = new FastCluster({ clock, store, time, keeper: await keepHistory({ store, clock, ...files }) });
+    await addCluster(store);
+    return cluster;
+  }
+
+  /** A line of `tsswarm`, with single blanks between its words. */
+  command(line: string, stage: Stage = {}): Promise<Ran> {
+    return runCommand(line.split(" "), { ...this.#stage, now: this.clock.now(), ...stage });
+  }
+
+  /** Nothing is written at the moment at which it ends. */
+  async live(ms: number): Promise<void> {
+    const time = this.#time;
+    for (const endMs = time.nowMs + ms; time.nowMs < endMs;) {
+      await this.#stepTasks();
+      const nextMs = await this.#runPasses();
+      time.nowMs = Math.min(endMs, nextMs, this.#changed.size > 0 ? time.nowMs + STEP_MS : Infinity);
+      if (time.nowMs - this.#flushedAtMs < FLUSH_MS) continue;
+      this.#flushedAtMs = time.nowMs;
+      await this.keeper.flush();
+    }
+  }
+
+  fail(task: WholeTask): Promise<void> {
+    const failed = { ...task.status, state: TaskState.FAILED, error: "task: non-zero exit (1)" };
+    return this.store.update((tx) => tx.tasks.update(withStatus(task, { ...failed, atMs: tx.atMs }, tx.atMs)));
+  }
+
+  setNodeState(id: string, state: NodeStatus_State): Promise<void> {
+    return this.store.update((tx) => {
+      const node = tx.nodes.get(id) ?? assert.fail(`node ${id} is there`);
+      const downAtMs = state === NodeStatus_State.DOWN ? tx.atMs : undefined;
+      tx.nodes.update({ ...node, status: { ...node.status, state, downAtMs } });
+    });
+  }
+
+  /** Answers when they want to run again. */
+  async #runPasses(): Promise<number> {
+    for (;;) {
+      const { changed, next } = await this.store.update((tx) => this.#runner.run(tx, tx.atMs));
+      if (!changed && (next ?? Infinity) > this.clock.now()) return next ?? Infinity;
+    }
+  }
+
+  async #stepTasks(): Promise<void> {
+    const tasks = [...this.#changed].flatMap((id) => this.store.view().tasks.get(id) ?? []);
+    this.#changed.clear();
+    while (tasks.length > 0)
+      await this.store.update((tx) => {
+        for (const task of tasks.splice(0, REPORTS_AT_ONCE)) {
+          const state = nextState(task);
+          if (state === undefined || tx.nodes.get(task.nodeId)?.status.state !== NodeStatus_State.READY) continue;
+          const container = task.status.container ?? this.#newContainer();
+          tx.tasks.update(withStatus(task, { ...task.status, state, container, atMs: tx.atMs }, tx.atMs));
+        }
+      });
+  }
+
+  #newContainer(): ContainerStatus {
+    const containerId = Buffer.from(this.random.bytes(32)).toString("hex");
+    return ContainerStatus.create({ containerId, pid: this.random.int(300, 4_000_000) });
+  }
+}
+
+function nextState({ desiredState, status: { state } }: WholeTask): TaskState | undefined {
+  if (isEnded(state) || state < TaskState.ASSIGNED) return undefined;
+  if (!wantsToRun(desiredState)) return TaskState.SHUTDOWN;
+  return [TaskState.READY, TaskState.STARTING, TaskState.RUNNING].find((next) => next > state && next <= desiredState);
+}
+
+function askedLocally(handlers: Readonly<Record<string, (request: never, context: typeof LOCAL) => unknown>>): object {
+  return Object.fromEntries(
+    Object.entries(handlers).map(([name, handler]) => [name, (request: never) => handler(request, LOCAL)]),
+  );
+}

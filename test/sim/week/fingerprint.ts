@@ -1,0 +1,32 @@
+// One number for a whole state, of every byte of its objects: a sum, so that it can be kept up change by change.
+
+import { crc32 } from "node:zlib";
+import { everything } from "../../../manager/showing.ts";
+import { type StoreEvent, messageOf } from "../../../manager/store/events.ts";
+import type { Kind, Objects } from "../../../manager/store/kinds.ts";
+import type { ReadTx } from "../../../manager/store/tx.ts";
+import { StoreChange } from "../../../proto/gen/control.ts";
+
+export class Fingerprint {
+  readonly #parts = new Map<string, number>();
+  sum = 0;
+
+  constructor(view: ReadTx) {
+    this.add(everything(view));
+  }
+
+  add(events: readonly StoreEvent[]): void {
+    for (const { action, kind, object } of events) {
+      // History keeps the cluster without its keys.
+      if (kind === "cluster") continue;
+      this.sum -= this.#parts.get(object.id) ?? 0;
+      if (action === "remove") this.#parts.delete(object.id);
+      else this.#parts.set(object.id, checksum(kind, object));
+      this.sum += this.#parts.get(object.id) ?? 0;
+    }
+  }
+}
+
+function checksum(kind: Kind, object: Objects[Kind]): number {
+  return crc32(StoreChange.encode({ action: 0, object: messageOf(kind, object) }).finish());
+}
