@@ -143,9 +143,10 @@ class FlagReader {
     try {
       option.parseArg?.(value, undefined);
     } catch (error) {
-      // A flag that is not shown is one of docker's that is not here, and says so itself.
       const isWrongValue = error instanceof InvalidArgumentError || isSwarmError(error, "InvalidArgument");
-      if (!isWrongValue || option.hidden) throw error;
+      if (!isWrongValue) throw error;
+      // A flag that is not shown is one of docker's that is not here, and says so itself.
+      if (option.hidden) throw new UsageError(undefined, error.message, FLAG_EXIT);
       throw this.#refused(
         `invalid argument "${value}" for "${shownName(option)}" flag: ${reasonOf(error.message, value)}`,
       );

@@ -4,13 +4,13 @@
 import type { Argument, Command, Option } from "commander";
 import { SwarmError } from "../../proto/base/errors.ts";
 
-/** What was typed cannot be read. The message ends with the command's usage. */
+/** What was typed cannot be read. The message ends with the usage of the command, where one is given. */
 export class UsageError extends SwarmError {
   readonly exitCode: number;
 
-  constructor(command: Command, reason: string, exitCode: number) {
-    const path = pathOf(command);
-    super("InvalidArgument", `${reason}\n\nUsage:  ${usageOf(command)}\n\nRun '${path} --help' for more information`);
+  constructor(command: Command | undefined, reason: string, exitCode: number) {
+    const usage = command && `\n\nUsage:  ${usageOf(command)}\n\nRun '${pathOf(command)} --help' for more information`;
+    super("InvalidArgument", reason + (usage ?? ""));
     this.exitCode = exitCode;
   }
 }

@@ -111,6 +111,7 @@ test("docker's flags and verbs for what is not here say why, without the usage",
   const run = (...words: readonly string[]): unknown =>
     made.exitOverride().parse(readCommandLine(made, words).argv, { from: "user" });
   assert.throws(() => run("service", "create", "--isolation", "x", "web"), {
+    exitCode: 125,
     message: /^--isolation is not supported: .*[^\n]$/,
   });
   assert.throws(() => run("swarm", "update", "--autolock"), { message: /^--autolock is not supported: / });
