@@ -1,9 +1,11 @@
 // What is secret about a backup: its passphrase, that it really is sealed, and the secrets that one without a seal does not hold.
 
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
+import type { Webhook } from "../../../proto/gen/alerts.ts";
 import { type FileDetails, FileKind } from "../../../proto/gen/files.ts";
 import type { BackupChunk } from "../../../proto/gen/local.ts";
 import { SEALED_BACKUP } from "../../../proto/model/sealed-backup.ts";
+import { URL_LOST } from "../../../proto/model/webhook.ts";
 import { gather } from "../../../proto/rpc/pages.ts";
 import { type Context, warn } from "../context.ts";
 import { readContent } from "../files/content.ts";
@@ -36,6 +38,11 @@ export async function* takeBackup(context: Context, passphrase: string): AsyncGe
       context,
       "WARNING: the swarm's Redis setting is NOT in this backup: only one with --passphrase-file holds it.",
     );
+  if (passphrase === "" && (await webhooksOf(context)).length > 0)
+    warn(
+      context,
+      "WARNING: the URLs of the swarm's webhooks are NOT in this backup: only one with --passphrase-file holds them.",
+    );
   if (passphrase === "" && (await secretsOf(context)).length > 0)
     warn(
       context,
@@ -44,6 +51,8 @@ export async function* takeBackup(context: Context, passphrase: string): AsyncGe
 }
 
 export async function warnOfEmptySecrets(context: Context): Promise<void> {
+  for (const { error, origin } of await webhooksOf(context))
+    if (error === URL_LOST) warn(context, `WARNING: webhook ${origin} gets no alerts; ${error}.`);
   const names = (await secretsOf(context)).filter(({ isEmpty }) => isEmpty).map(({ file }) => file?.spec?.name);
   if (names.length === 0) return;
   warn(context, `WARNING: the backup did not hold the contents of these secrets: ${names.join(", ")}.`);
@@ -52,11 +61,17 @@ export async function warnOfEmptySecrets(context: Context): Promise<void> {
 
 async function secretsOf(context: Context): Promise<readonly FileDetails[]> {
   const request = { kind: FileKind.SECRET, filters: [], withData: false };
-  try {
-    return (await gather((await context.control()).listFiles(request, { signal: context.signal }))).files;
-  } catch (error) {
-    // A leader that does not know the call has none.
-    if (isSwarmError(error, "FailedPrecondition")) return [];
-    throw error;
-  }
+  const pages = (await context.control()).listFiles(request, { signal: context.signal });
+  return gather(pages).then(({ files }) => files, noneIfUnknown);
+}
+
+async function webhooksOf(context: Context): Promise<readonly Webhook[]> {
+  const control = await context.control();
+  return control.listWebhooks({}, { signal: context.signal }).then(({ webhooks }) => webhooks, noneIfUnknown);
+}
+
+/** A leader that does not know the call has none. */
+function noneIfUnknown(error: unknown): readonly never[] {
+  if (isSwarmError(error, "FailedPrecondition")) return [];
+  throw error;
 }

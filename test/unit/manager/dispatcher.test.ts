@@ -17,6 +17,7 @@ import {
 } from "../../../proto/gen/dispatcher.ts";
 import { NodeDescription, NodeStatus_State, RegistryCredential, TaskStatus } from "../../../proto/gen/objects.ts";
 import { DisconnectPolicy_Action, NodeSpec, NodeSpec_Availability, RegistryLogin } from "../../../proto/gen/specs.ts";
+import { REGISTRY_LOGINS } from "../../../proto/model/features.ts";
 import { VERSION } from "../../../proto/model/levels.ts";
 import { wholeRegistryCredential } from "../../../proto/model/objects.ts";
 import { TaskState } from "../../../proto/model/task-state.ts";
@@ -473,4 +474,16 @@ test("a node of the first release is told of no logins", async () => {
   await keepLogin(w, "r1", { registry: "reg.example", username: "u", password: "q" });
   assert.ok(await assignments.idle());
   await w.finish();
+});
+
+test("a full disk that the store had to leave out is written as soon as it may be", async () => {
+  const { clock, dispatcher, finish, store } = await world();
+  const request = { description: { ...DESCRIPTION, diskNearlyFull: true }, sessionId: "" };
+  const session = new Reader(dispatcher.handlers.session(request, as("n1")));
+  assert.equal((await session.next()).node?.description?.diskNearlyFull, false);
+  assert.ok(await session.idle());
+  await store.update((tx) => tx.require(REGISTRY_LOGINS));
+  await clock.advance(200);
+  assert.equal(store.view().nodes.get("n1")?.description.diskNearlyFull, true);
+  await finish();
 });

@@ -1,0 +1,93 @@
+// Alerts of three real managers at a real receiver on the lab's switch, which refuses the first attempt at a crash loop.
+
+import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { createInterface } from "node:readline";
+import { after, test } from "node:test";
+import { labDir, switchNamespace } from "../../deploy/lab/lab.ts";
+import { signedHeaders } from "../../manager/alerts/message.ts";
+import { eventually } from "./support/bound.ts";
+import { runProgram } from "./support/program.ts";
+import { openTestLab } from "./support/test-lab.ts";
+
+const DEMO = "tsswarm/demo:1";
+const RECEIVER = `
+const seen = new Set();
+require("node:http").createServer(async (request, response) => {
+  const { headers } = request;
+  const body = await require("node:stream/consumers").text(request);
+  const status = body.includes("crash-loop") && !seen.has(headers["webhook-id"]) ? 503 : 200;
+  seen.add(headers["webhook-id"]);
+  response.writeHead(status).end();
+  if (status === 200) console.log(JSON.stringify({ headers, body }));
+}).listen(8080, "10.77.0.1", () => console.log("listening"));
+process.stdin.resume().on("end", () => process.exit());
+`;
+
+const lab = await openTestLab({ name: "alerts", managers: 3, workers: 0, heartbeatPeriodMs: 1_000 });
+const receiver = spawn("nsenter", [
+  `--net=/run/netns/${switchNamespace(lab.lab.name)}`,
+  process.execPath,
+  "-e",
+  RECEIVER,
+]);
+after(() => receiver.kill());
+const posts: { readonly headers: Record<string, string>; readonly body: string }[] = [];
+const lines = createInterface(receiver.stdout);
+await once(lines, "line");
+lines.on("line", (line) => posts.push(JSON.parse(line) as (typeof posts)[number]));
+const added = await lab.tsswarm("m2", ["swarm", "update", "--webhook", "-"], {
+  input: "http://10.77.0.1:8080/hushhush\n",
+});
+const secret = /whsec_\S+/.exec(added.stdout)?.[0] ?? assert.fail(added.stderr);
+
+async function arrives(text: RegExp): Promise<void> {
+  const { body, headers } = await eventually(
+    () => posts.find((post) => text.test(post.body)),
+    () => `${String(text)} in ${JSON.stringify(posts)}`,
+  );
+  const id = headers["webhook-id"]?.replace("msg_", "") ?? "";
+  assert.partialDeepStrictEqual(
+    headers,
+    signedHeaders({ id, body }, secret, Number(headers["webhook-timestamp"]) * 1_000),
+  );
+}
+
+test("a test alert says which webhook takes it", async () => {
+  await lab.run("swarm", "update", "--webhook", "http://10.77.0.1:8081/hushhush");
+  const { code, stderr, stdout } = await lab.tsswarm("m3", ["swarm", "webhook", "test"]);
+  assert.match(`${code} ${stdout}${stderr}`, /^1 \w+: delivered\n\w+: connection refused\n$/);
+  await arrives(/\[TEST\]/);
+});
+
+test("an unsealed backup says that it lacks the URLs", async () => {
+  const { stderr } = await lab.tsswarm("m1", ["system", "backup", "-o", `${lab.scratch}/backup`]);
+  assert.match(stderr, /webhooks are NOT in this backup/);
+});
+
+test("a crash loop and a failed update arrive, and are events", async () => {
+  await lab.create("loop", "--restart-delay", "100ms", "--restart-max-attempts", "3", DEMO, "false");
+  await lab.create("web", "--update-failure-action", "rollback", "--stop-grace-period", "1s", DEMO);
+  await lab.untilRunning("web", 1);
+  await lab.run("service", "update", "-d", "--args", "false", "web");
+  await arrives(/service `loop` is in a crash loop: .*exit/);
+  await arrives(/service `web` failed to update: `update rolled back/);
+  assert.match(await lab.run("swarm", "webhook", "ls"), /:8081 +all +0 +[1-9] +0 +connection refused/);
+  const events = await lab.run("events", "--since", "10m", "--until", "0s");
+  assert.match(events, /alert firing .*name=crash-loop/);
+  assert.doesNotMatch(events, /hushhush|whsec/);
+});
+
+test("the leader's death is told by the next, and the loss of the quorum by the last manager", async () => {
+  const nodes = await lab.run("node", "ls", "--format", "{{.Hostname}} {{.ManagerStatus}}");
+  const leader = /(\w+) Leader/.exec(nodes)?.[1] ?? "";
+  const [second = "", last = ""] = ["m1", "m2", "m3"].filter((name) => name !== leader);
+  await lab.powerOff(leader);
+  await arrives(new RegExp(`node .${leader}. is down`));
+  await lab.powerOff(second);
+  await arrives(new RegExp(`node .${last}. finds no quorum.*1 of 3`));
+  const logs = await runProgram(["grep", "-rh", "--include=*.log", "", labDir(lab.lab.name)]);
+  assert.match(logs.stdout, /an alert cannot be delivered.*HTTP 503/);
+  assert.doesNotMatch(logs.stdout, /hushhush|whsec/);
+});
