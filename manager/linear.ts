@@ -43,6 +43,7 @@ export const CONTROL_READS: readonly (keyof ClusterControl)[] = [
   "listTasks",
   "getTask",
   "listRegistryLogins",
+  "listWebhooks",
   "listFiles",
   "getFile",
   "why",
