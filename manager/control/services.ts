@@ -119,7 +119,7 @@ export function warningsOf(view: ReadTx, spec: WholeServiceSpec): string[] {
 }
 
 function logWarnings(view: ReadTx, spec: WholeServiceSpec): string[] {
-  if (spec.task.container.logDriver !== REDIS_DRIVER || view.redisSettings.all().length > 0) return [];
+  if (spec.task.container.logDriver !== REDIS_DRIVER || view.redisSettings.count() > 0) return [];
   return ["the cluster has no Redis: logs stay on the nodes until 'tsswarm swarm update --redis-url-stdin' sets one"];
 }
 

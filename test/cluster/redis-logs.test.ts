@@ -91,7 +91,7 @@ test("logs, capsules and events of a node are read when it is down, and when it 
 test("Docker's command finds the task of each line, though the store has forgotten it", async () => {
   const { text } = await api.call("GET /services/brief/logs?stdout=1&details=1");
   const [, id] = /task\.id=(\w+) bye\n.* oops\n$/s.exec(text) ?? assert.fail(text);
-  assert.match((await api.call(`GET /tasks/${id}`)).text, /"Slot":1/);
+  assert.match((await api.call(`GET /tasks/${id}`)).text, /"CreatedAt":"2.*"Slot":1.*"Timestamp":"2/);
 });
 
 test("no value of a specification is anywhere in Redis", async () => {

@@ -82,7 +82,8 @@ export class LogShipper {
         for (const name of await logFiles(dir)) await link(join(dir, name), join(place, name));
         running ??= this.#start(place, cursor);
         await running.shipment.moveTo(place, signal);
-        return await this.#spool(place, running);
+        await this.#spool(place, running);
+        return;
       }
     } catch (error) {
       this.#failed(dir, error);

@@ -7,16 +7,20 @@ import { TaskState } from "../../../proto/model/task-state.ts";
 
 const TASKS_MAX = 20_000;
 /** The one that was sent longest ago stands first. */
-const tasks = new Map<string, Pick<Task, "serviceId" | "nodeId" | "slot">>();
+const tasks = new Map<string, Pick<Task, "serviceId" | "nodeId" | "slot"> & { readonly atMs: number }>();
 
-export function noteLoggedTask({ nodeId, origin, taskId }: TaskLogLine, serviceId: string): void {
+export function noteLoggedTask({ line, nodeId, origin, taskId }: TaskLogLine, serviceId: string): void {
   if (origin === undefined) return;
   tasks.delete(taskId);
-  tasks.set(taskId, { serviceId, nodeId, slot: origin.slot });
+  tasks.set(taskId, { serviceId, nodeId, slot: origin.slot, atMs: Math.floor((line?.atUs ?? 0) / 1_000) });
   if (tasks.size > TASKS_MAX) tasks.delete(tasks.keys().next().value ?? "");
 }
 
+/** Its times are that of its last line: the command cannot read a task without any. */
 export function loggedTask(id: string): Task | undefined {
   const known = tasks.get(id);
-  return known && Task.create({ ...known, id, desiredState: TaskState.REMOVE, status: { state: TaskState.REMOVE } });
+  if (known === undefined) return undefined;
+  const { atMs, ...place } = known;
+  const meta = { createdAtMs: atMs, updatedAtMs: atMs };
+  return Task.create({ ...place, id, meta, desiredState: TaskState.REMOVE, status: { state: TaskState.REMOVE, atMs } });
 }
