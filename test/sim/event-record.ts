@@ -15,7 +15,6 @@ const VERBS: Readonly<Record<string, number>> = {
   remove: StoreChange_Action.REMOVE,
   prune: StoreChange_Action.REMOVE,
   destroy: StoreChange_Action.REMOVE,
-  "service remove": StoreChange_Action.UPDATE,
 };
 
 export class EventRecord {
@@ -24,6 +23,7 @@ export class EventRecord {
     number,
     { readonly atMs: number; readonly author: string | undefined; readonly lines: string }
   >();
+  readonly #removedServices = new Set<string>();
   readonly #taskStates = new Map<string, string>();
   /** By index: the whole events, of the manager that told them first. */
   readonly #told = new Map<number, string>();
@@ -34,6 +34,11 @@ export class EventRecord {
   add({ atMs, author, changes, elected }: StoreChanges, index: number, leaderOf: (term: number) => string): void {
     const lines = changes.map(({ action, object }) => {
       const id = object?.value.id ?? "";
+      const goes = object?.$case === "service" && (object.value.pendingDelete || action === StoreChange_Action.REMOVE);
+      if (goes && !this.#removedServices.has(id)) {
+        this.#removedServices.add(id);
+        return `${id} is removed`;
+      }
       if (object?.$case !== "task" || object.value.status === undefined) return `${action} ${id}`;
       const [old, state] = [this.#taskStates.get(id), taskStateName(object.value.status.state)];
       this.#taskStates.set(id, state);
@@ -88,6 +93,7 @@ export class EventRecord {
 
 function lineOf({ action, attributes, id, type }: ClusterEvent): string {
   if (type === "leader") return `${id} leads in ${attributes["term"] ?? ""}`;
+  if (type === "service" && action === "remove") return `${id} is removed`;
   const old = attributes["state.old"];
   if (type === "task" && old !== undefined) return `${id} from ${old} to ${action}`;
   return `${VERBS[`${type} ${action}`] ?? VERBS[action] ?? StoreChange_Action.UPDATE} ${id}`;

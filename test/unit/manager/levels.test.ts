@@ -171,6 +171,8 @@ test("what needs no newer program is written as the first release reads it; what
   const changes: StoreChanges = {
     atMs: 5,
     needsLevel: 0,
+    author: "root on m1",
+    elected: { nodeId: "m1", term: 2 },
     changes: [{ action: 0, object: { $case: "service", value: Service.create({ id: "s" }) } }],
   };
   assert.deepEqual(encodeStored(changes), StoreChanges.encode(changes).finish());
