@@ -9,7 +9,6 @@ import type { Logger } from "../../proto/base/log.ts";
 import { Notice } from "../../proto/base/notice.ts";
 import type { Random } from "../../proto/base/random.ts";
 import type { IndexRange, SegmentBlock } from "../../proto/gen/history-segments.ts";
-import type { Store } from "../store/store.ts";
 import { failureText } from "./failure.ts";
 import type { Segments } from "./segments.ts";
 import type { Writer } from "./writer.ts";
@@ -27,7 +26,6 @@ export interface FetcherOptions {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
-  readonly store: Store;
   readonly segments: Segments;
   readonly writer: Writer;
   readonly onProgress: () => void;
@@ -79,7 +77,7 @@ export class Fetcher {
   }
 
   async #fetchAll(source: Source, parent: AbortSignal): Promise<void> {
-    const { clock, onProgress, segments, store, writer } = this.#options;
+    const { clock, onProgress, segments, writer } = this.#options;
     const deadline = { clock, parent, ms: SEGMENT_TIMEOUT_MS, what: "fetching a segment" };
     for (let below = Infinity; ;) {
       const wanted = segments.wanted().findLast(({ after }) => after < below);
@@ -87,7 +85,7 @@ export class Fetcher {
       const range = { after: wanted.after, upTo: Math.min(wanted.upTo, below) };
       const blocks = await withDeadline(deadline, (signal) => gather(source(range, signal)));
       // Never what this manager's log lacks: --force-new-cluster would give those indexes to other entries.
-      const end = blocks.findLastIndex(({ span }) => span !== undefined && span.lastIndex <= store.version);
+      const end = blocks.findLastIndex(({ span }) => span !== undefined && span.lastIndex <= segments.lastIndex);
       const span = blocks[end]?.span;
       below = Math.min(range.upTo - 1, blocks.at(-1)?.span?.baseIndex ?? range.after);
       if (span === undefined || span.lastIndex <= range.after) continue;

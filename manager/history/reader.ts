@@ -63,14 +63,14 @@ export class Reader implements History {
   }
 
   async #stateAt(atMs: UnixMs, signal: AbortSignal): Promise<PastView> {
-    const { segments, store } = this.#options;
+    const { segments } = this.#options;
     const cursor = new Cursor(this.#options, signal);
     if (atMs === Infinity) {
       await cursor.toPresent();
       return { ...cursor.view(), leaderId: segments.leaderAt(cursor.index) };
     }
     if (!(await cursor.toSegment(() => segments.before(atMs)))) throw this.#unknown(atMs);
-    const lastIndex = Math.max(store.version, ...segments.all.map(({ span }) => span.lastIndex));
+    const { lastIndex } = segments;
     for await (const entry of cursor.entries(lastIndex)) {
       if (entry.atMs > atMs) return cursor.view();
       await cursor.apply(entry);

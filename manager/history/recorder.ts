@@ -52,8 +52,15 @@ export class Recorder implements EntryListener {
       this.#begin(keptState(view), { index: logged.index, atMs, isRestored: false });
   }
 
+  /** A new member's snapshot is cut at an entry without changes: without this, nobody might know that none is missing. */
+  reached(index: number): void {
+    if (this.#current === undefined || index <= this.#current.span.lastIndex) return;
+    this.#current.extend(index);
+    this.#options.onRecord(0);
+  }
+
   restored(): void {
-    const { logged, onLoss, onRecord, store } = this.#options;
+    const { logged, onLoss, store } = this.#options;
     const current = this.#current;
     const range = { after: current?.span.lastIndex ?? 0, upTo: store.version };
     if (range.after >= range.upTo) return;
@@ -64,8 +71,7 @@ export class Recorder implements EntryListener {
       return;
     }
     for (const entry of missed) this.#add(current, entry);
-    current.extend(range.upTo);
-    onRecord(0);
+    this.reached(range.upTo);
   }
 
   /** After a loss: goes on in a new segment where the current one takes no more. */

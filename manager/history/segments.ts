@@ -23,6 +23,10 @@ export class Segments {
     return this.#list.filter(({ condition }) => condition !== "lost");
   }
 
+  get lastIndex(): number {
+    return Math.max(0, ...this.all.map(({ span }) => span.lastIndex));
+  }
+
   get diskBytes(): number {
     return this.#list.reduce((sum, { diskBytes }) => sum + diskBytes, 0);
   }

@@ -60,7 +60,10 @@ export class ReplicatedLog implements Proposer {
         onChanges: (entry) => {
           if (!this.#proposals.committed(entry)) options.target.apply(decode(entry), entry.index, entry.data);
         },
-        onApplied: (entry) => this.#changes.applied(entry),
+        onApplied: (entry) => {
+          options.target.reached?.(entry.index);
+          this.#changes.applied(entry);
+        },
         onSnapshot: ({ index, bytes }) => {
           this.#proposals.giveUp("this manager fell behind the others");
           this.#changes.leadershipLost();

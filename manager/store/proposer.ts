@@ -27,6 +27,8 @@ export interface Proposer {
 export interface ReplayTarget {
   restore(snapshot: Uint8Array, index: number): void;
   apply(changes: StoreChanges, index: number, bytes?: Uint8Array): void;
+  /** The log is applied up to here; also told of entries that are no change sets. */
+  reached?(index: number): void;
 }
 
 export interface LoggedEntry {
@@ -38,6 +40,7 @@ export interface LoggedEntry {
 /** Is told as soon as the store holds it, before those who watch. It must be quick and must not throw. */
 export interface EntryListener {
   committed(entry: LoggedEntry): void;
+  reached(index: number): void;
   /** The store has taken a snapshot, and not the entries that led to it. */
   restored(): void;
 }

@@ -189,6 +189,10 @@ export class Store implements ReplayTarget {
     this.#publish(this.#settle(events, { changes, index, bytes }), { index, atMs: changes.atMs }, changes);
   }
 
+  reached(index: number): void {
+    this.#recorder?.reached(index);
+  }
+
   #hasRoom(): boolean {
     return this.#flights.length < IN_FLIGHT_MAX && this.#flightBytes < IN_FLIGHT_BYTES_MAX;
   }

@@ -271,6 +271,7 @@ export class Machine {
     };
     return {
       target: {
+        reached: (index) => store.reached(index),
         restore: (bytes, index) => {
           checks.restored(name, { bytes, index });
           store.restore(bytes, index);

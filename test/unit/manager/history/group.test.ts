@@ -81,3 +81,18 @@ test("a reader on a manager that is sent a snapshot gets the entries in between,
   stop.abort();
   await running;
 });
+
+test("entries without changes before a snapshot leave no gap", async () => {
+  const log = new RecordedStore();
+  const other = await log.open({ store: log.store });
+  await log.change(2);
+  log.store.reached(3);
+  const own = await log.open();
+  own.store.restore(Buffer.concat([...log.store.save()]), 3);
+  const stop = new AbortController();
+  const running = own.keeper.run(() => [(range) => other.keeper.serve(range)], stop.signal);
+  await log.clock.advance(1);
+  stop.abort();
+  await running;
+  await log.assertWhole(own);
+});
