@@ -123,7 +123,8 @@ export class Sender {
   async #persist(write: () => Promise<void>, signal: AbortSignal): Promise<void> {
     for (;;) {
       try {
-        return await write();
+        await write();
+        return;
       } catch (error) {
         if (!isSwarmError(error, "Unavailable", "Internal", "ResourceExhausted")) throw error;
         await this.#options.clock.sleep(RETRY.firstMs, signal);

@@ -84,7 +84,7 @@ async function readText(context: Context, path: string, { what }: { readonly wha
 async function readCa(context: Context, path: string): Promise<string> {
   const pem = await readText(context, path, { what: "CA" });
   try {
-    void new X509Certificate(pem);
+    new X509Certificate(pem);
     return pem;
   } catch (error) {
     throw new SwarmError("InvalidArgument", `--webhook-ca ${path} holds no certificate in PEM format`, {
