@@ -7,7 +7,7 @@ import { INSTEAD } from "./instead.ts";
 import { UsageError, endsInCommand, nameOf, pathOf, visibleCommands } from "./usage.ts";
 
 /** Exit status of a flag that was not understood, as docker's; other mistakes in calling a command are 1. */
-const FLAG_EXIT = 125;
+export const FLAG_EXIT = 125;
 const CALL_EXIT = 1;
 
 export interface CommandLine {
@@ -143,10 +143,9 @@ class FlagReader {
     try {
       option.parseArg?.(value, undefined);
     } catch (error) {
-      const isWrongValue = error instanceof InvalidArgumentError || isSwarmError(error, "InvalidArgument");
-      if (!isWrongValue) throw error;
       // A flag that is not shown is one of docker's that is not here, and says so itself.
-      if (option.hidden) throw new UsageError(undefined, error.message, FLAG_EXIT);
+      const isWrongValue = error instanceof InvalidArgumentError || isSwarmError(error, "InvalidArgument");
+      if (!isWrongValue || option.hidden) throw error;
       throw this.#refused(
         `invalid argument "${value}" for "${shownName(option)}" flag: ${reasonOf(error.message, value)}`,
       );

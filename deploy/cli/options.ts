@@ -4,6 +4,7 @@ import { type Command, Option } from "commander";
 import { SwarmError } from "../../proto/base/errors.ts";
 import type { Filter } from "../../proto/gen/control.ts";
 import { readLines } from "./text.ts";
+import { UsageError } from "./usage.ts";
 
 /** For commander: gathers a flag that may be given many times. */
 export function collect(value: string, previous: readonly string[] | undefined): readonly string[] {
@@ -111,11 +112,11 @@ export function addSwitch(command: Command, option: { readonly flag: string; rea
 }
 
 /** Flags of Docker's for what is not here, "--isolation <value>", with the reason that who gives one is told. */
-export function addAbsentFlags(command: Command, reasons: Readonly<Record<string, string>>): Command {
+export function addAbsentFlags(command: Command, reasons: Readonly<Record<string, string>>, exitCode = 1): Command {
   for (const [form, why] of Object.entries(reasons)) {
     const name = new Option(form).long ?? form;
     const refuse = (): never => {
-      throw new SwarmError("InvalidArgument", `${name} is not supported: ${why}`);
+      throw new UsageError(undefined, `${name} is not supported: ${why}`, exitCode);
     };
     command.addOption(new Option(form).argParser(refuse).hideHelp());
   }

@@ -9,6 +9,7 @@ import { readCommandLine } from "../../../deploy/cli/command-line.ts";
 import type { Context } from "../../../deploy/cli/context.ts";
 import { helpText } from "../../../deploy/cli/help.ts";
 import { addService } from "../../../deploy/cli/service/service.ts";
+import { addCreateFlags } from "../../../deploy/cli/container/flags/request.ts";
 import { addSwarm } from "../../../deploy/cli/swarm/swarm.ts";
 import { UsageError } from "../../../deploy/cli/usage.ts";
 
@@ -111,9 +112,11 @@ test("docker's flags and verbs for what is not here say why, without the usage",
   const run = (...words: readonly string[]): unknown =>
     made.exitOverride().parse(readCommandLine(made, words).argv, { from: "user" });
   assert.throws(() => run("service", "create", "--isolation", "x", "web"), {
-    exitCode: 125,
+    exitCode: 1,
     message: /^--isolation is not supported: .*[^\n]$/,
   });
+  addCreateFlags(made.command("run"));
+  assert.throws(() => run("run", "--gpus", "all"), { exitCode: 125, message: /^--gpus is not supported: / });
   assert.throws(() => run("swarm", "update", "--autolock"), { message: /^--autolock is not supported: / });
   assert.throws(() => run("swarm", "ca", "--rotate", "-q"), { message: /^`swarm ca` is not supported: / });
   assert.doesNotMatch(helpText(readCommandLine(made, ["swarm"]).command, 80), /unlock/);

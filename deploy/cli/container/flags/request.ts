@@ -4,6 +4,7 @@ import { type Command, Option } from "commander";
 import type { Context } from "../../context.ts";
 import { checkPlatform } from "../../image/platform.ts";
 import { type TransferOptions, addContentTrust } from "../../image/transfer.ts";
+import { FLAG_EXIT } from "../../command-line.ts";
 import { addAbsentFlags, collect, labelsOf, readableBy, variablesOf } from "../../options.ts";
 import { consoleSize } from "../../terminal.ts";
 import { readLines } from "../../text.ts";
@@ -39,7 +40,7 @@ export interface Wanted {
 export type Streams = Readonly<Record<"stdin" | "stdout" | "stderr", boolean>>;
 
 export function addCreateFlags(command: Command): Command {
-  addContentTrust(addAbsentFlags(command, ABSENT_FLAGS));
+  addContentTrust(addAbsentFlags(command, ABSENT_FLAGS, FLAG_EXIT));
   return addFieldFlags(command, [...CONFIG_FLAGS, ...HEALTH_FLAGS, ...LOG_FLAGS, ...HOST_FLAGS])
     .argument("<image>")
     .argument("[command...]")
