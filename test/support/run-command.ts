@@ -33,7 +33,8 @@ export interface Stage {
 
 /** `words`: the line without the program's name. */
 export async function runCommand(words: readonly string[], stage: Stage = {}): Promise<Ran> {
-  const [stdout, stderr] = [new PassThrough(), new PassThrough()];
+  // Nobody reads before the end: a verb that waited for its reader would never get there.
+  const [stdout, stderr] = [new PassThrough({ highWaterMark: 2 ** 30 }), new PassThrough()];
   let code = 0;
   const api = stage.engine && (await serveScript(stage.engine));
   const context: Context = {
