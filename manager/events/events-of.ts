@@ -66,8 +66,8 @@ function draftOf(change: StoreEvent, find: Find): Draft {
   const told: Record<string, Attributes[string]> = {};
   for (const [key, now] of Object.entries(facts)) {
     if (now === before[key] || now === undefined) continue;
-    told[`${key}.old`] = before[key];
     told[`${key}.new`] = now;
+    told[`${key}.old`] = before[key];
   }
   const isTold = Object.keys(told).length > 0 || (kind === "service" && old.revision !== object.revision);
   if (kind !== "task" || !isTold) told["changed"] = changedFields(change, isTold ? "spec" : "all").join(" ");
