@@ -4,7 +4,7 @@ import type { Command } from "commander";
 import { parseBytes, parseDuration } from "../../../proto/base/units.ts";
 import { ClusterSpec } from "../../../proto/gen/specs.ts";
 import { ABSENT_SETTINGS } from "./absent.ts";
-import { type Context, print } from "../context.ts";
+import { type Context, print, warn } from "../context.ts";
 import { onNewest } from "../on-newest.ts";
 import { addAbsentFlags, readableBy, wholeNumber } from "../options.ts";
 import { type WebhookOptions, addWebhookFlags, changeWebhooks, readWebhooks } from "./webhook-flags.ts";
@@ -55,19 +55,34 @@ export async function updateSwarm(context: Context, options: SwarmUpdateOptions)
   const webhooks = await readWebhooks(context, options);
   const control = await context.control();
   const redis = await redisRequest(context, options);
-  if (redis !== undefined) await control.setRedis(redis, { signal });
-  if (Object.keys(options).some((flag) => !/^(redis|webhook)/.test(flag)))
-    await onNewest(async () => {
-      const { meta, spec } = await control.getCluster({}, { signal });
-      const changed = changedCluster(spec ?? ClusterSpec.create(), options);
-      const version = meta?.version ?? 0;
-      await control.updateCluster(
-        { version, spec: changed, rotateWorkerToken: false, rotateManagerToken: false },
-        { signal },
-      );
-    });
-  await changeWebhooks(context, webhooks);
+  const flags = Object.keys(options).map((key) => `--${key.replaceAll(/[A-Z]/g, "-$&").toLowerCase()}`);
+  const applied: string[] = [];
+  try {
+    if (redis !== undefined) {
+      await control.setRedis(redis, { signal });
+      applied.push(...flags.filter((flag) => flag.startsWith("--redis")));
+    }
+    const settings = flags.filter((flag) => !/^--(redis|webhook)/.test(flag));
+    if (settings.length > 0) await onNewest(() => changeSettings(context, options));
+    applied.push(...settings);
+    // These say by themselves what is done.
+    await changeWebhooks(context, webhooks);
+  } catch (error) {
+    if (applied.length > 0) warn(context, `Swarm updated in part: ${applied.join(", ")} took effect.`);
+    throw error;
+  }
   print(context, "Swarm updated.");
+}
+
+async function changeSettings(context: Context, options: SwarmUpdateOptions): Promise<void> {
+  const { signal } = context;
+  const control = await context.control();
+  const { meta, spec } = await control.getCluster({}, { signal });
+  const changed = changedCluster(spec ?? ClusterSpec.create(), options);
+  await control.updateCluster(
+    { version: meta?.version ?? 0, spec: changed, rotateWorkerToken: false, rotateManagerToken: false },
+    { signal },
+  );
 }
 
 function historyLimit(text: string): number {

@@ -11,6 +11,7 @@ import { readContent } from "../files/content.ts";
 import { collect } from "../options.ts";
 import { typedLine } from "../registry/prompt.ts";
 import { linesOf } from "../text.ts";
+import type { RedisOptions } from "./redis.ts";
 
 export interface WebhookOptions {
   readonly webhook?: readonly string[];
@@ -38,15 +39,16 @@ export function addWebhookFlags(command: Command): Command {
 }
 
 /** Throws InvalidArgument. */
-export async function readWebhooks(context: Context, options: WebhookOptions): Promise<WebhookChanges> {
+export async function readWebhooks(context: Context, options: WebhookOptions & RedisOptions): Promise<WebhookChanges> {
   const { webhook: urls = [], webhookCa: caFile, webhookEvents, webhookSecretFile: secretFile } = options;
   if (urls.length === 0 && (caFile ?? webhookEvents ?? secretFile) !== undefined)
     throw new SwarmError(
       "InvalidArgument",
       "--webhook-events, --webhook-secret-file and --webhook-ca need --webhook URL",
     );
-  if ([...urls, caFile, secretFile].filter((each) => each === "-").length > 1)
-    throw new SwarmError("InvalidArgument", "only one of the --webhook flags can read from STDIN");
+  const readers = [...urls, caFile, secretFile].filter((each) => each === "-").length;
+  if (readers + Number(options.redisUrlStdin === true) > 1)
+    throw new SwarmError("InvalidArgument", "only one flag can read from STDIN: use a command for each");
   const events = (webhookEvents ?? []).flatMap((list) => list.split(",")).map((event) => event.trim());
   const given = secretFile === undefined ? undefined : await readText(context, secretFile, { what: "secret" });
   const caPem = caFile === undefined ? "" : await readCa(context, caFile);

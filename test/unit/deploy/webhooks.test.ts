@@ -9,6 +9,7 @@ import { type Duplex, Readable } from "node:stream";
 import { type TestContext, test } from "node:test";
 import { webhookPoster } from "../../../deploy/node/post-webhook.ts";
 import { systemClock } from "../../../proto/base/clock.ts";
+import { addCluster } from "../../support/cluster-state.ts";
 import { LOCAL } from "../../support/network-control.ts";
 import { makeCertificates } from "../../support/registry/certificates.ts";
 import { type Ran, runCommand } from "../../support/run-command.ts";
@@ -21,6 +22,9 @@ async function swarm({ control }: StackCluster, line: string, input = ""): Promi
   const ran = await runCommand(["swarm", ...line.split(" ")], {
     stdin: Readable.from([Buffer.from(`\uFEFF${input}\r\n`, "utf16le")]),
     control: {
+      getCluster: (request) => control.getCluster(request, LOCAL),
+      updateCluster: (request) => control.updateCluster(request, LOCAL),
+      setRedis: (request) => control.setRedis(request, LOCAL),
       setWebhook: (request) => control.setWebhook(request, LOCAL),
       listWebhooks: (request) => control.listWebhooks(request, LOCAL),
       removeWebhook: (request) => control.removeWebhook(request, LOCAL),
@@ -52,11 +56,22 @@ test("wrong webhook flags are refused without the URL, and before a swarm is mad
     [`init --webhook ${HOOK} --webhook-secret-file -`, /invalid webhook secret/],
     [`init --webhook ${HOOK} --webhook-ca -`, /holds no certificate/],
     ["init --webhook - --webhook-secret-file -", /only one/],
+    ["update --webhook - --redis-url-stdin", /only one/],
     ["update --webhook-events disk", /need --webhook URL/],
     [`update --webhook-rm ${HOOK}`, /webhook with this URL not found/],
     ["webhook test", /has no webhook/],
   ] as const;
   for (const [line, reason] of cases) assert.match((await swarm(new StackCluster(), line, "hush")).err, reason);
+});
+
+test("an update that is refused half way says which flags took effect", async () => {
+  const cluster = new StackCluster();
+  await addCluster(cluster.fake.store);
+  const late = await swarm(cluster, "update --task-history-limit 7 --webhook-rm none");
+  assert.match(late.err, /^Swarm updated in part: --task-history-limit took effect.\n.*none not found/);
+  const early = await swarm(cluster, `update --redis-rm --cert-expiry 1s --webhook ${HOOK}`);
+  assert.match(early.err, /in part: --redis-rm took effect/);
+  assert.equal(cluster.fake.view.webhooks.count(), 0);
 });
 
 async function listen(t: TestContext, server: Server): Promise<string> {
