@@ -314,7 +314,7 @@ export class Manager implements GroupManager {
       lead({ ...parts, alerts: this.alerts, advertiseAddr, archive, clock, logger, random, strict }, stop),
     );
     group.spawn((stop) => announce(this.#options, self, stop));
-    group.spawn(async (stop) => this.alerts?.watch(this.#log, stop));
+    group.spawn(async (stop) => this.alerts?.watch(this.#log, storageOptions(this.#options), stop));
     await group.join();
   }
 

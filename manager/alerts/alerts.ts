@@ -1,5 +1,6 @@
 // What one manager posts to webhooks: the stored messages while it leads, its own about the quorum at any time, and tests.
 
+import { Group } from "../../proto/base/group.ts";
 import type { TestWebhookResponse, Webhook } from "../../proto/gen/alerts.ts";
 import { Meta } from "../../proto/gen/objects.ts";
 import { newId } from "../../proto/model/ids.ts";
@@ -8,6 +9,7 @@ import { wants } from "../../proto/model/webhook.ts";
 import { messageBody } from "./message.ts";
 import { memoryOutbox, storedOutbox } from "./outbox.ts";
 import { type QuorumOptions, derivedId, watchQuorum } from "./quorum.ts";
+import { type MarkerOptions, QuorumMarker } from "./quorum-marker.ts";
 import { Sender, type SenderOptions } from "./sender.ts";
 
 export class Alerts {
@@ -30,17 +32,28 @@ export class Alerts {
     ];
   }
 
-  async watch(log: QuorumOptions["log"], signal: AbortSignal): Promise<void> {
-    const { clock, store } = this.#options;
-    const outbox = memoryOutbox();
-    const end = watchQuorum({ clock, log, store }, (alert, status) => {
+  async watch(log: QuorumOptions["log"], folder: Omit<MarkerOptions, "logger">, signal: AbortSignal): Promise<void> {
+    const { clock, logger, store } = this.#options;
+    const marker = new QuorumMarker({ ...folder, logger });
+    let isResolved = false;
+    const forgetWhenSent = (): void => {
+      if (isResolved && outbox.waiting().length === 0) marker.set(undefined);
+    };
+    const outbox = memoryOutbox(forgetWhenSent);
+    const end = watchQuorum({ clock, log, store, unresolved: await marker.read() }, ({ alert, outage, status }) => {
       const [view, atMs] = [store.view(), clock.now()];
       const body = messageBody(view, { event: alert.event, status, alerts: [alert], atMs });
       const meta = Meta.create({ createdAtMs: atMs });
       for (const { id } of view.webhooks.all().filter((webhook) => wants(webhook, alert.event)))
         outbox.add({ id: derivedId([alert.id, status, id]), meta, webhookId: id, body });
+      isResolved = status === "resolved";
+      marker.set(outage);
+      forgetWhenSent();
     });
-    await this.#sender.run(outbox, signal).finally(end);
+    const group = new Group(signal);
+    group.spawn((stop) => marker.run(stop));
+    group.spawn((stop) => this.#sender.run(outbox, stop));
+    await group.join().finally(end);
   }
 
   async lead(signal: AbortSignal): Promise<void> {
@@ -57,6 +70,7 @@ export class Alerts {
     const { clock, random, store } = this.#options;
     const body = messageBody(store.view(), { event: "test", status: "firing", alerts: [], atMs: clock.now() });
     const { error } = await this.#sender.attempt(webhook, { id: newId(random), body }, signal);
+    if (error === "") this.#sender.retryNow(webhook.id);
     return { error };
   }
 }

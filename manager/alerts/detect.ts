@@ -5,12 +5,14 @@ import type { UnixMs } from "../../proto/base/clock.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import type { WholeTask } from "../../proto/model/objects.ts";
 import { DeploymentState } from "../../proto/model/stack.ts";
-import { TaskState, wantsToRun } from "../../proto/model/task-state.ts";
-import { isUnderWay } from "../../proto/model/update-plan.ts";
+import { TaskState, isFailed, wantsToRun } from "../../proto/model/task-state.ts";
+import { isPaused, isUnderWay } from "../../proto/model/update-plan.ts";
 import type { AlertEvent } from "../../proto/model/webhook.ts";
 import { nodeName } from "../control/node-name.ts";
-import { deploymentOf } from "../control/stack/deployments.ts";
+import { CANCELLED_BY, IS_REMOVING, deploymentOf } from "../control/stack/deployments.ts";
 import { LEFT_MESSAGE } from "../dispatcher/node-life.ts";
+import { exitedEarly } from "../orchestrator/restart-policy.ts";
+import { stoppedByFailures } from "../orchestrator/update-status.ts";
 import type { StoreEvent } from "../store/events.ts";
 import { slotKey } from "../store/slot-name.ts";
 import type { ReadTx } from "../store/tx.ts";
@@ -49,7 +51,7 @@ const STEADY_MS = 300_000;
 export function concerned({ kind, object }: StoreEvent): { readonly type: string; readonly id: string } | undefined {
   if (kind === "node" || kind === "service") return { type: kind, id: object.id };
   if (kind === "deployment") return { type: "stack", id: object.stack };
-  if (kind === "task" && (hasFailed(object) || object.quickFailures >= FAILURES))
+  if (kind === "task" && (hasCrashed(object) || object.quickFailures >= FAILURES))
     return { type: "service", id: object.serviceId };
   return undefined;
 }
@@ -77,32 +79,37 @@ function crashLoop(view: ReadTx, id: string, now: UnixMs): Finding {
       newest.jobIteration !== (service.jobStatus?.iteration ?? 0)
     )
       continue;
-    const failed = slot.filter((task) => hasFailed(task) && task.specVersion === newest.specVersion);
+    const failed = slot.filter((task) => hasCrashed(task) && task.specVersion === newest.specVersion);
     const recent = failed.filter((task) => task.endedAtMs > newest.meta.createdAtMs - WINDOW_MS);
     if (Math.max(newest.quickFailures, recent.length) >= FAILURES)
-      return { objectName: service.spec.name, reason: failed[0]?.status.error ?? "" };
+      return { objectName: service.spec.name, reason: howItEnded(failed[0]) };
   }
   return "well";
 }
 
 /** It has failed, perhaps as the last that its restart policy allows, or it has yet to prove itself. */
 function isUnsettled(task: WholeTask, now: UnixMs): boolean {
-  if (hasFailed(task)) return task.desiredState !== TaskState.REMOVE;
+  if (hasCrashed(task)) return task.desiredState !== TaskState.REMOVE;
   if (!wantsToRun(task.desiredState) || task.status.state > TaskState.RUNNING) return false;
   return task.status.state < TaskState.RUNNING || now - task.runningAtMs < STEADY_MS;
 }
 
-function hasFailed({ status }: WholeTask): boolean {
-  return status.state === TaskState.FAILED || status.state === TaskState.REJECTED;
+function hasCrashed(task: WholeTask): boolean {
+  return isFailed(task.status.state) || (task.jobIteration === 0 && exitedEarly(task));
+}
+
+function howItEnded(task: WholeTask | undefined): string {
+  return task?.status.state === TaskState.COMPLETE
+    ? "it exits with 0 right after its start"
+    : (task?.status.error ?? "");
 }
 
 function updateFailed(view: ReadTx, id: string): Finding {
   const service = view.services.get(id);
   if (service?.updateStatus === undefined || service.pendingDelete) return "well";
-  const { reason } = service.updateStatus;
-  if (reason !== "" && !reason.startsWith("update paused after its canary"))
-    return { objectName: service.spec.name, reason, occurrence: reason };
-  return isUnderWay(service.updateStatus) ? "undecided" : "well";
+  const { spec, updateStatus: status } = service;
+  if (stoppedByFailures(status)) return { objectName: spec.name, reason: status.reason, occurrence: status.reason };
+  return isUnderWay(status) || isPaused(status) ? "undecided" : "well";
 }
 
 function deployFailed(view: ReadTx, stack: string): Finding {
@@ -110,7 +117,7 @@ function deployFailed(view: ReadTx, stack: string): Finding {
   if (deployment === undefined || deployment.state === DeploymentState.COMPLETE) return "well";
   const { id, isRemoval, reason, state } = deployment;
   const isStuck = state === DeploymentState.FAILED;
-  const isAskedFor = isStuck ? reason.endsWith(" is removing the stack") : reason.startsWith("cancelled by ");
+  const isAskedFor = isStuck ? reason.endsWith(IS_REMOVING) : reason.startsWith(CANCELLED_BY);
   if (reason === "" || isRemoval || isAskedFor) return "undecided";
   // A rollback that fails in its turn is news.
   return { objectName: stack, reason, occurrence: isStuck ? `${id} stuck` : id };

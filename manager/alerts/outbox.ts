@@ -37,7 +37,7 @@ export function storedOutbox(store: Store): Outbox {
   };
 }
 
-export function memoryOutbox(): Outbox & { add(message: WholeWebhookMessage): void } {
+export function memoryOutbox(onRemove: () => void): Outbox & { add(message: WholeWebhookMessage): void } {
   const messages = new Set<WholeWebhookMessage>();
   const changed = new Notice();
   return {
@@ -48,7 +48,7 @@ export function memoryOutbox(): Outbox & { add(message: WholeWebhookMessage): vo
     },
     waiting: () => [...messages],
     record: (message, { result }) => {
-      if (result !== "failed") messages.delete(message);
+      if (result !== "failed" && messages.delete(message)) onRemove();
       return Promise.resolve();
     },
   };

@@ -1,7 +1,7 @@
 // The alert that no leader can raise: each manager says by itself that it has been without one for longer than elections take.
 
 import { createHash } from "node:crypto";
-import type { Clock } from "../../proto/base/clock.ts";
+import type { Clock, UnixMs } from "../../proto/base/clock.ts";
 import { Alert } from "../../proto/gen/alerts.ts";
 import { nodeName } from "../control/node-name.ts";
 import type { GroupLog } from "../group-log.ts";
@@ -9,33 +9,45 @@ import { noLeader } from "../no-leader.ts";
 import type { Store } from "../store/store.ts";
 import type { News } from "./message.ts";
 
+export interface Outage {
+  readonly id: string;
+  readonly sinceMs: UnixMs;
+}
+
 export interface QuorumOptions {
   readonly log: GroupLog;
   readonly store: Store;
   readonly clock: Clock;
+  /** What an earlier run left unresolved. It is resolved, or fires again: its message may never have left. */
+  readonly unresolved: Outage | undefined;
 }
 
 /** For so long there is no leader, or one again, before it is said. */
 const STEADY_MS = 15_000;
 
 /** The answer ends it. */
-export function watchQuorum(options: QuorumOptions, tell: (alert: Alert, status: News["status"]) => void): () => void {
+export function watchQuorum(
+  options: QuorumOptions,
+  tell: (news: Pick<News, "status"> & { readonly alert: Alert; readonly outage: Outage }) => void,
+): () => void {
   const { clock, log, store } = options;
-  let firing: Alert | undefined;
+  let open = options.unresolved;
+  let told: News["status"] | undefined = open === undefined ? "resolved" : undefined;
+  let seen: News["status"] | undefined = told;
   let cancel: (() => void) | undefined;
-  const turn = (): void => {
-    cancel = undefined;
-    const alert = firing ?? noQuorum(options);
-    firing = firing === undefined ? alert : undefined;
-    tell(alert, firing === undefined ? "resolved" : "firing");
+  const turn = (status: News["status"]): void => {
+    const outage = open ?? newOutage(options);
+    open = status === "firing" ? outage : undefined;
+    told = status;
+    tell({ alert: noQuorum(options, outage, status), outage, status });
   };
   const look = (): void => {
     const isLost = store.view().webhooks.count() > 0 && !log.isRemoved && log.status().leader === undefined;
-    if (isLost !== (firing !== undefined)) cancel ??= clock.after(STEADY_MS, turn);
-    else {
-      cancel?.();
-      cancel = undefined;
-    }
+    const status = isLost ? "firing" : "resolved";
+    if (status === seen) return;
+    seen = status;
+    cancel?.();
+    cancel = status === told ? undefined : clock.after(STEADY_MS, () => turn(status));
   };
   const ends = [
     log.subscribe(look),
@@ -55,20 +67,25 @@ export function derivedId(parts: readonly unknown[]): string {
   return createHash("sha256").update(JSON.stringify(parts)).digest("hex").slice(0, 25);
 }
 
-function noQuorum({ clock, log, store }: QuorumOptions): Alert {
+function newOutage({ clock, log, store }: QuorumOptions): Outage {
+  const { clusters, version } = store.view();
+  // Neither term nor version changes without a quorum, so managers that stopped at the same entry agree on the id.
+  return { id: derivedId([clusters.all()[0]?.id, log.status().term, version]), sinceMs: clock.now() - STEADY_MS };
+}
+
+function noQuorum({ log, store }: QuorumOptions, outage: Outage, status: News["status"]): Alert {
   const view = store.view();
   const nameOf = (id: string): string => {
     const node = view.nodes.get(id);
     return node === undefined ? id : nodeName(node);
   };
   return Alert.create({
-    // Neither changes without a quorum, so managers that stopped at the same entry agree on it.
-    id: derivedId([view.clusters.all()[0]?.id, log.status().term, view.version]),
-    meta: { createdAtMs: clock.now() - STEADY_MS },
+    id: outage.id,
+    meta: { createdAtMs: outage.sinceMs },
     event: "no-quorum",
     objectType: "node",
     objectId: log.self.nodeId,
     objectName: nameOf(log.self.nodeId),
-    reason: noLeader(log.members(), nameOf).message,
+    reason: status === "firing" ? noLeader(log.members(), nameOf).message : "",
   });
 }

@@ -7,6 +7,7 @@ import type { Clock } from "../../proto/base/clock.ts";
 import { isSwarmError } from "../../proto/base/errors.ts";
 import { Group } from "../../proto/base/group.ts";
 import type { Logger } from "../../proto/base/log.ts";
+import { Notice } from "../../proto/base/notice.ts";
 import type { Random } from "../../proto/base/random.ts";
 import type { Webhook } from "../../proto/gen/alerts.ts";
 import { URL_LOST } from "../../proto/model/webhook.ts";
@@ -47,6 +48,7 @@ export class Sender {
   /** Since this manager started. */
   readonly counts: Record<Outcome["result"], number> = { delivered: 0, failed: 0, dropped: 0 };
   readonly #options: SenderOptions;
+  readonly #pauses = new Set<{ readonly webhookId: string; readonly end: () => void }>();
 
   constructor(options: SenderOptions) {
     this.#options = options;
@@ -69,7 +71,17 @@ export class Sender {
         await outbox.changed.wait(stop);
       }
     });
-    await group.join();
+    const end = this.#options.store.subscribe(({ events }) => {
+      for (const { kind, object, old } of events)
+        if (kind === "webhook" && (old?.secret !== object.secret || old.caPem !== object.caPem))
+          this.retryNow(object.id);
+    });
+    await group.join().finally(end);
+  }
+
+  /** Ends the waiting for the next attempt at this webhook. */
+  retryNow(webhookId: string): void {
+    for (const pause of this.#pauses) if (pause.webhookId === webhookId) pause.end();
   }
 
   async attempt({ caPem, secret, url }: Webhook, message: Message, signal: AbortSignal): Promise<Attempt> {
@@ -102,8 +114,7 @@ export class Sender {
       if (webhook === undefined) outcome = { result: "dropped", error: "the webhook was removed" };
       else if (behind.length >= WAITING_MAX) outcome = { result: "dropped", error: "too many messages wait" };
       else if (waitMs > 0) {
-        await clock.sleep(Math.min(waitMs, COUNT_EVERY_MS), signal);
-        waitMs -= COUNT_EVERY_MS;
+        waitMs = await this.#pause(webhookId, waitMs, signal);
         continue;
       } else outcome = await this.attempt(webhook, message, signal);
       const { error, retryAfterMs = 0 } = outcome;
@@ -119,6 +130,26 @@ export class Sender {
     }
   }
 
+  /** Waits for a part of the time, and answers what is left of it. */
+  async #pause(webhookId: string, waitMs: number, signal: AbortSignal): Promise<number> {
+    const over = new Notice();
+    let leftMs = waitMs - COUNT_EVERY_MS;
+    const end = (): void => {
+      leftMs = 0;
+      over.raise();
+    };
+    const pause = { webhookId, end };
+    const cancel = this.#options.clock.after(Math.min(waitMs, COUNT_EVERY_MS), () => over.raise());
+    this.#pauses.add(pause);
+    try {
+      await over.wait(signal);
+      return leftMs;
+    } finally {
+      cancel();
+      this.#pauses.delete(pause);
+    }
+  }
+
   /** While the log takes nothing, a message that has arrived is not sent again and again. */
   async #persist(write: () => Promise<void>, signal: AbortSignal): Promise<void> {
     for (;;) {
@@ -126,7 +157,7 @@ export class Sender {
         await write();
         return;
       } catch (error) {
-        if (!isSwarmError(error, "Unavailable", "Internal", "ResourceExhausted")) throw error;
+        if (!isSwarmError(error)) throw error;
         await this.#options.clock.sleep(RETRY.firstMs, signal);
       }
     }

@@ -5,7 +5,7 @@ import type { Clock } from "../../proto/base/clock.ts";
 import { isSwarmError } from "../../proto/base/errors.ts";
 import type { RefRequest, WhyResponse, WhyTask } from "../../proto/gen/control.ts";
 import type { WholeService, WholeTask } from "../../proto/model/objects.ts";
-import { TaskState, wantsToRun } from "../../proto/model/task-state.ts";
+import { TaskState, isFailed, wantsToRun } from "../../proto/model/task-state.ts";
 import { isPaused } from "../../proto/model/update-plan.ts";
 import type { CallContext } from "../../proto/rpc/caller.ts";
 import { LoadBook } from "../placement/load-book.ts";
@@ -115,7 +115,7 @@ function failuresBefore(view: ReadTx, task: WholeTask): readonly WholeTask[] {
 }
 
 function isFailure(state: TaskState): boolean {
-  return state === TaskState.FAILED || state === TaskState.REJECTED || state === TaskState.ORPHANED;
+  return isFailed(state) || state === TaskState.ORPHANED;
 }
 
 function reasonOf({ updateStatus }: WholeService): string {

@@ -15,6 +15,23 @@ const RAN_WELL_MIN_MS = 10_000;
 const DOUBLINGS_MAX = 40;
 /** Part of a grown delay that the draw may take away. */
 const JITTER = 0.25;
+/** A program that exits with 0 and is started again no sooner than this is meant to. */
+const PERIODIC_MIN_MS = 60_000;
+
+export function isPeriodic(policy: RestartPolicy): boolean {
+  return firstDelayMs(policy) >= PERIODIC_MIN_MS;
+}
+
+/** It exited with 0 right after its start, though its policy is that of a program that keeps running. */
+export function exitedEarly(task: WholeTask): boolean {
+  const { restart } = task.spec;
+  if (task.status.state !== TaskState.COMPLETE || restart.condition !== RestartPolicy_Condition.ANY) return false;
+  return !isPeriodic(restart) && ranMs(task) < RAN_WELL_MIN_MS;
+}
+
+function ranMs({ endedAtMs, runningAtMs }: WholeTask): number {
+  return runningAtMs === 0 ? 0 : Math.max(0, endedAtMs - runningAtMs);
+}
 
 /** May a task that ended as this one did be followed by another? Looks at the time it ended, so the answer does not change later. */
 export function mayRestart(task: WholeTask, policy: RestartPolicy): boolean {
@@ -80,11 +97,10 @@ export function withoutGrowth(
 /** The quick failures in a row, this task's end included: 0 when it did what it was asked. */
 function quickFailuresWith(task: WholeTask, policy: RestartPolicy): number {
   if (task.status.state === TaskState.COMPLETE) return 0;
-  const ranMs = task.runningAtMs === 0 ? 0 : Math.max(0, task.endedAtMs - task.runningAtMs);
   const waitedMs =
     task.quickFailures === 0 ? 0 : restartDelayMs(policy, { quickFailures: task.quickFailures, draw: 0 });
   // One that ran well makes the count begin anew, itself the first.
-  return ranMs >= Math.max(RAN_WELL_MIN_MS, waitedMs) ? 1 : task.quickFailures + 1;
+  return ranMs(task) >= Math.max(RAN_WELL_MIN_MS, waitedMs) ? 1 : task.quickFailures + 1;
 }
 
 /** What the next task remembers of restarts, itself included. */

@@ -14,6 +14,13 @@ export type Verdict =
   /** To the spec before, which is the service's already. */
   | { readonly kind: "rollBack"; readonly service: WholeService };
 
+const AFTER_CANARY = "after its canary";
+
+/** Did failures pause it or roll it back? What a person does leaves no reason. */
+export function stoppedByFailures({ reason }: UpdateStatus): boolean {
+  return reason !== "" && !reason.startsWith(pausedMessage("update", AFTER_CANARY));
+}
+
 /** What failed before is neither counted nor tried again. A canary was said with the spec. */
 export function started(service: WholeService, now: UnixMs): WholeService {
   const { canary, failedSlots, forgivenSlots } = service.updateStatus ?? UpdateStatus.create();
@@ -57,7 +64,7 @@ export function afterFailures(service: WholeService, view: UpdateView, now: Unix
 export function held(service: WholeService): WholeService {
   const { canary = 0 } = service.updateStatus ?? {};
   const { name } = service.spec;
-  const reason = `after its canary of ${canary} task${canary === 1 ? "" : "s"}: go on with "service promote ${name}", or back with "service rollback ${name}"`;
+  const reason = `${AFTER_CANARY} of ${canary} task${canary === 1 ? "" : "s"}: go on with "service promote ${name}", or back with "service rollback ${name}"`;
   return paused(service, reason);
 }
 
@@ -85,9 +92,13 @@ export function progressing(service: WholeService, trouble: string): WholeServic
 function paused(service: WholeService, reason: string): WholeService {
   const status = service.updateStatus ?? UpdateStatus.create();
   const back = isRollback(status);
-  const message = `${back ? "rollback" : "update"} paused ${reason}`;
+  const message = pausedMessage(back ? "rollback" : "update", reason);
   const state = back ? UpdateStatus_State.ROLLBACK_PAUSED : UpdateStatus_State.PAUSED;
   return withStatus(service, { ...status, state, message, reason: message });
+}
+
+function pausedMessage(what: "update" | "rollback", reason: string): string {
+  return `${what} paused ${reason}`;
 }
 
 /** There is no way back from here but to a revision that somebody names. */

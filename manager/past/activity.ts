@@ -1,8 +1,7 @@
 // The sum of a run of commits: who edited which object and when, and how many tasks of each service came and failed.
 
 import type { ObjectEdit } from "../../proto/gen/past.ts";
-import type { WholeTask } from "../../proto/model/objects.ts";
-import { TaskState } from "../../proto/model/task-state.ts";
+import { isFailed } from "../../proto/model/task-state.ts";
 import { eventsOf } from "../events/events-of.ts";
 import type { PastCommit } from "../history/types.ts";
 import type { StoreEvent } from "../store/events.ts";
@@ -48,7 +47,7 @@ export class Activity {
     const { created, failed } = this.tasksOf(object.serviceId);
     this.#tasks.set(object.serviceId, {
       created: created + Number(old === undefined),
-      failed: failed + Number(hasFailed(object) && !hasFailed(old)),
+      failed: failed + Number(isFailed(object.status.state) && !isFailed(old?.status.state)),
     });
   }
 
@@ -72,8 +71,4 @@ export class Activity {
     });
     this.#edited.set(kind, ofKind);
   }
-}
-
-function hasFailed(task: WholeTask | undefined): boolean {
-  return task?.status.state === TaskState.FAILED || task?.status.state === TaskState.REJECTED;
 }

@@ -6,7 +6,7 @@ import type { GenericResource, PortConfig } from "../../proto/gen/specs.ts";
 import { PortConfig_PublishMode } from "../../proto/gen/specs.ts";
 import { type Affinity, concerns, parseAffinity } from "../../proto/model/affinity.ts";
 import type { WholeNode, WholeTask } from "../../proto/model/objects.ts";
-import { TaskState, isEnded, wantsToRun } from "../../proto/model/task-state.ts";
+import { TaskState, isEnded, isFailed, wantsToRun } from "../../proto/model/task-state.ts";
 import { GenericLoad } from "./generic-load.ts";
 
 /** A node where tasks of a service failed this often within this time is the last choice for it (SwarmKit). */
@@ -155,7 +155,7 @@ export class NodeLoad {
     const service = this.#service(task);
     if (isEnded(state)) {
       if (by < 0) service.failedAtMs.delete(task.id);
-      else if (state === TaskState.FAILED || state === TaskState.REJECTED) service.failedAtMs.set(task.id, atMs);
+      else if (isFailed(state)) service.failedAtMs.set(task.id, atMs);
     } else {
       this.#nanoCpus += by * task.spec.reservations.nanoCpus;
       this.#memoryBytes += by * task.spec.reservations.memoryBytes;

@@ -12,6 +12,7 @@ import { taskName } from "../../proto/model/task-name.ts";
 import { TaskState, wantsToRun } from "../../proto/model/task-state.ts";
 import { currentPlan } from "../../proto/model/update-plan.ts";
 import { isOutdated } from "../orchestrator/outdated.ts";
+import { isPeriodic } from "../orchestrator/restart-policy.ts";
 import { type Slot, hasHadItsRun, slotsOf } from "../orchestrator/slots.ts";
 import { meetsPlacement } from "../placement/filters.ts";
 import type { ReadTx } from "../store/tx.ts";
@@ -20,8 +21,6 @@ import type { ReadTx } from "../store/tx.ts";
 const FAILURES_MAX = 3;
 /** The same for a server that exits: many do so until their database is up. */
 const EXITS_MAX = 5;
-/** A program that exits with 0 and is started again no sooner than this is meant to. */
-const PERIODIC_MIN_MS = 60_000;
 const OWN_ENDS: readonly TaskState[] = [TaskState.COMPLETE, TaskState.FAILED, TaskState.REJECTED];
 
 export interface Failure {
@@ -108,8 +107,7 @@ function stageOf(tx: ReadTx, slot: Slot, service: WholeService): "running" | "co
   const { current } = slot;
   if (current.status.state === TaskState.COMPLETE && hasHadItsRun(current, service)) return "completed";
   if (isJob(service.spec)) return "waiting";
-  const isPeriodic = (service.spec.task.restart.delayMs ?? 0) >= PERIODIC_MIN_MS;
-  if (isPeriodic && followsSuccess(current)) return "completed";
+  if (isPeriodic(service.spec.task.restart) && followsSuccess(current)) return "completed";
   const isUp = current.status.state === TaskState.RUNNING && wantsToRun(current.desiredState);
   return isUp && tx.nodes.get(current.nodeId)?.status.state !== NodeStatus_State.DOWN ? "running" : "waiting";
 }

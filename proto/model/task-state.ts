@@ -32,6 +32,11 @@ export function isEnded(state: TaskState): boolean {
   return state > TaskState.RUNNING;
 }
 
+/** Its program failed, or could not be started. */
+export function isFailed(state: TaskState | undefined): boolean {
+  return state === TaskState.FAILED || state === TaskState.REJECTED;
+}
+
 /** True while the manager wants the task to run, or to be ready to. */
 export function wantsToRun(desired: TaskState): boolean {
   return desired <= TaskState.RUNNING;

@@ -7,6 +7,9 @@ import type { ReadTx } from "../../store/tx.ts";
 
 /** Of a deploy without rolling updates; and the least that a rollback or a removal has, however short the deploy's time was. */
 export const TIMEOUT_MS = 600_000;
+/** In a deployment's reason, before and after the name of who ended it. */
+export const CANCELLED_BY = "cancelled by ";
+export const IS_REMOVING = " is removing the stack";
 
 export function newestDeployment(view: ReadTx, stack: string): WholeDeployment | undefined {
   return view.deployments.byStack(stack).toSorted((a, b) => b.number - a.number)[0];

@@ -23,7 +23,7 @@ import { authorOf } from "../author.ts";
 import type { ServiceDeps } from "../services.ts";
 import { checkName } from "../validate-names.ts";
 import { checkNumber, checkText } from "../validate.ts";
-import { TIMEOUT_MS, deploymentOf, failing, newStep } from "./deployments.ts";
+import { CANCELLED_BY, IS_REMOVING, TIMEOUT_MS, deploymentOf, failing, newStep } from "./deployments.ts";
 import { Draft } from "./draft.ts";
 import { membersOf } from "./members.ts";
 import { planStack } from "./plan.ts";
@@ -77,7 +77,7 @@ export async function removeStack(deps: StackDeps, request: StackRequest, contex
       const members = membersOf(tx, stack);
       const other = deploymentOf(tx, { stack, requestId: "" });
       if (other !== undefined && !hasEnded(other))
-        tx.deployments.update({ ...other, state: DeploymentState.FAILED, reason: `${author} is removing the stack` });
+        tx.deployments.update({ ...other, state: DeploymentState.FAILED, reason: author + IS_REMOVING });
       else if (members.length === 0) throw new SwarmError("NotFound", `nothing found in stack: ${stack}`);
       const steps = members.map((member, at) => ({ step: newStep(id, at, { ...member, action: Action.REMOVE }) }));
       return { deployment: nextDeployment(tx, { ...facts, isRemoval: true }), steps };
@@ -93,7 +93,7 @@ export async function cancelDeployment(
 ): Promise<Deployment> {
   await deps.store.update((tx) => {
     const deployment = deploymentOf(tx, request);
-    const reason = `cancelled by ${authorOf(tx, context, deps.members())}`;
+    const reason = CANCELLED_BY + authorOf(tx, context, deps.members());
     if (deployment?.state === DeploymentState.DEPLOYING)
       tx.deployments.update(failing({ ...deployment, noRollback: false }, reason, tx.atMs));
     else if (deployment?.state === DeploymentState.ROLLING_BACK)

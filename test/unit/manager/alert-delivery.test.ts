@@ -6,7 +6,8 @@ import { type TestContext, test } from "node:test";
 import { Alerts } from "../../../manager/alerts/alerts.ts";
 import { signedHeaders } from "../../../manager/alerts/message.ts";
 import type { PostWebhook } from "../../../manager/alerts/sender.ts";
-import { listWebhooks, setWebhook } from "../../../manager/control/webhooks.ts";
+import { type WebhookDeps, listWebhooks, setWebhook, testWebhook } from "../../../manager/control/webhooks.ts";
+import { Manager } from "../../../manager/manager.ts";
 import { silentLogger } from "../../../proto/base/log.ts";
 import { seededRandom } from "../../../proto/base/random.ts";
 import { WebhookMessage } from "../../../proto/gen/alerts.ts";
@@ -23,6 +24,7 @@ interface World {
   /** Ids of messages. */
   readonly tried: readonly string[];
   readonly queue: (host: string, ids: readonly string[]) => Promise<void>;
+  readonly deps: WebhookDeps;
   readonly state: () => unknown;
 }
 
@@ -47,6 +49,7 @@ async function world(t: TestContext, answer: (id: string) => Answer): Promise<Wo
   return {
     clock,
     tried,
+    deps: { alerts, random, store },
     queue: async (host, ids) => {
       const webhookId = (await setWebhook({ store, random }, hookAt(host), LOCAL)).webhook?.id ?? "";
       for (const id of ids)
@@ -91,6 +94,23 @@ test("messages go in order, not before Retry-After, and past one that is refused
   await clock.advance(6_000);
   assert.deepEqual(tried, ["1", "1", "1", "2", "3"]);
   assert.partialDeepStrictEqual(state(), { waiting: 0, delivered: 2, dropped: 1, counted: 1, error: "" });
+});
+
+test("an hour's wait ends with a new secret, a test that is delivered, or the manager", async (t) => {
+  const { clock, deps, queue, tried } = await world(t, (id) => ({
+    status: id === "1" ? 503 : 200,
+    retryAfterMs: 3_600_000,
+  }));
+  const attempts = async (): Promise<number> => {
+    await clock.advance(1_000);
+    return tried.filter((id) => id === "1").length;
+  };
+  await queue("a", ["1"]);
+  assert.equal(await attempts(), 1);
+  await setWebhook(deps, { ...hookAt("a"), secret: `${SECRET}AAAA` }, LOCAL);
+  assert.equal(await attempts(), 2);
+  await testWebhook(deps, "https://a.example", LOCAL.signal);
+  assert.equal(await attempts(), 3);
 });
 
 test("a silent webhook delays no other, and keeps the newest 100 messages", async (t) => {
@@ -161,4 +181,31 @@ test("a new leader sends what waited under its id; a lost quorum is told, after 
   );
   assert.match(quorum()[0]?.text ?? "", /1 of 3 managers is reachable/);
   assert.equal(quorum()[0]?.id, quorum()[1]?.id);
+});
+
+test("a lost quorum is resolved after --force-new-cluster, over restarts until that is delivered", async (t) => {
+  const posts: Body[] = [];
+  const group = new ManagerGroup({ seed: 2 });
+  t.after(() => group.close());
+  const answers = [200, 503];
+  group.postWebhook = ({ body }) => {
+    posts.push(JSON.parse(body) as Body);
+    return Promise.resolve({ status: answers.shift() ?? 200, retryAfterMs: 60_000 });
+  };
+  const [m1, m2] = [await group.init(), await group.addManager()];
+  await group.settle(group.leader().control.setWebhook({ ...hookAt("a"), events: ["no-quorum"] }, LOCAL));
+  group.kill(m2);
+  await group.clock.advance(25_000);
+  group.kill(m1);
+  group.run(m1, await group.settle(Manager.forceNewCluster(group.options(m1), LOCAL.signal)));
+  for (let run = 0; run < 3; run += 1) {
+    await group.clock.advance(20_000);
+    group.kill(m1);
+    await group.restart(m1);
+  }
+  assert.deepEqual(
+    posts.map(({ status }) => status),
+    ["firing", "resolved", "resolved"],
+  );
+  assert.equal(new Set(posts.map(({ alerts }) => alerts[0]?.id)).size, 1);
 });

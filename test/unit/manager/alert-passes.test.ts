@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { LEFT_MESSAGE } from "../../../manager/dispatcher/node-life.ts";
+import { SteerUpdateRequest_Action, UpdateServiceRequest } from "../../../proto/gen/control.ts";
 import { NodeStatus_State, UpdateStatus_State } from "../../../proto/gen/objects.ts";
 import { UpdateConfig, UpdateConfig_FailureAction } from "../../../proto/gen/specs.ts";
 import { TaskState } from "../../../proto/model/task-state.ts";
@@ -112,6 +113,41 @@ test("three failures in ten minutes are a crash loop until tasks keep running; r
     ["[FIRING] service `web` is in a crash loop: `out of memory`"],
   );
   assert.deepEqual(told(cluster, 120), ["crash-loop resolved 1"]);
+});
+
+for (const [delayMs, wanted] of [
+  [5_000, ["[FIRING] service `web` is in a crash loop: `it exits with 0 right after its start`"]],
+  [60_000, []],
+] as const)
+  test(`a program that exits with 0 at once, every ${delayMs} ms, makes ${wanted.length} alerts`, async () => {
+    const cluster = await hooked();
+    const spec = webSpec({ image: "once:1" });
+    cluster.fake.createService("s", { ...spec, task: { ...spec.task, restart: { ...spec.task.restart, delayMs } } });
+    assert.deepEqual(
+      bodies(cluster, (5 * delayMs) / 1_000).map(({ text }) => text),
+      wanted,
+    );
+  });
+
+test("a pause by hand neither raises an alert nor ends one, and a rollback by hand ends it", async () => {
+  const cluster = await hooked("update-failed");
+  const { control, fake } = cluster;
+  const steer = (action: keyof typeof SteerUpdateRequest_Action): Promise<unknown> =>
+    control.steerUpdate({ ref: "s", action: SteerUpdateRequest_Action[action] }, LOCAL);
+  fake.createService("s", webSpec());
+  fake.settle();
+  fake.updateService("s", () => webSpec({ image: "sick:2" }));
+  fake.run();
+  await steer("PAUSE");
+  assert.deepEqual(told(cluster, 40), []);
+  await steer("RESUME");
+  assert.deepEqual(told(cluster, 100), ["update-failed firing 1"]);
+  await steer("RESUME");
+  await steer("PAUSE");
+  assert.deepEqual(told(cluster, 100), []);
+  const { version } = fake.service("s").meta;
+  await control.updateService(UpdateServiceRequest.create({ id: "s", version, rollbackTo: 0 }), LOCAL);
+  assert.deepEqual(told(cluster, 200), ["update-failed resolved 1"]);
 });
 
 for (const action of ["PAUSE", "ROLLBACK"] as const)

@@ -1,0 +1,64 @@
+// Keeps a manager's no-quorum alert over a restart, so that it is resolved then. It is an empty file whose name says all: that is
+// never half written, and takes no block of a full disk. A disk that fails holds up no alert.
+
+import { type Disk, diskErrorCode } from "../../proto/base/disk.ts";
+import type { Logger } from "../../proto/base/log.ts";
+import { Notice } from "../../proto/base/notice.ts";
+import type { Outage } from "./quorum.ts";
+
+export interface MarkerOptions {
+  readonly disk: Disk;
+  readonly dir: string;
+  readonly logger: Logger;
+}
+
+const NAME = /^no-quorum-v1-(\d{1,15})-(\w+)$/;
+
+export class QuorumMarker {
+  readonly #options: MarkerOptions;
+  readonly #changed = new Notice();
+  #outage: Outage | undefined;
+
+  constructor(options: MarkerOptions) {
+    this.#options = options;
+  }
+
+  async read(): Promise<Outage | undefined> {
+    const names = await this.#names().catch((error: unknown) => this.#warn(error));
+    const [, since, id] = NAME.exec(names?.at(-1) ?? "") ?? [];
+    return id === undefined ? undefined : { id, sinceMs: Number(since) };
+  }
+
+  /** `run` writes it. */
+  set(outage: Outage | undefined): void {
+    this.#outage = outage;
+    this.#changed.raise();
+  }
+
+  async run(signal: AbortSignal): Promise<void> {
+    for (;;) {
+      await this.#changed.wait(signal);
+      await this.#write(this.#outage).catch((error: unknown) => this.#warn(error));
+    }
+  }
+
+  async #write(outage: Outage | undefined): Promise<void> {
+    const { dir, disk } = this.#options;
+    const wanted = outage && `no-quorum-v1-${Math.floor(outage.sinceMs)}-${outage.id}`;
+    const names = await this.#names();
+    if (wanted !== undefined && !names.includes(wanted)) await (await disk.open(`${dir}/${wanted}`, "create")).close();
+    for (const name of names) if (name !== wanted) await disk.remove(`${dir}/${name}`);
+    await disk.syncDir(dir);
+  }
+
+  async #names(): Promise<readonly string[]> {
+    const { dir, disk } = this.#options;
+    return (await disk.list(dir)).filter((name) => NAME.test(name)).sort();
+  }
+
+  #warn(error: unknown): undefined {
+    const code = diskErrorCode(error);
+    if (code === "") throw error;
+    this.#options.logger.warn("the no-quorum alert cannot be kept over a restart", { error: code });
+  }
+}
