@@ -8,9 +8,12 @@ import type { ClusterEvents, EventPeriod, EventWarning } from "../../proto/model
 import type { Gap, History } from "../history/types.ts";
 import { ArchivedEvents } from "./archived.ts";
 import { eventsOf } from "./events-of.ts";
+import { type LiveEvents, entryEvents } from "./live.ts";
 
 export interface EventReaderOptions {
   readonly history: History;
+  /** Absent: it follows history by itself, as one does that ends at a time. */
+  readonly live?: LiveEvents;
   /** Of the last entry that is committed now. */
   readonly index: number;
   readonly changedAtMs: UnixMs;
@@ -40,20 +43,22 @@ export class EventReader implements ClusterEvents {
   }
 
   async *later(untilMs: UnixMs, signal: AbortSignal): AsyncGenerator<ClusterEvent | EventWarning> {
-    const { changedAtMs, history, index } = this.#options;
+    const { changedAtMs, history, index, live } = this.#options;
     const until = untilMs === Infinity ? "never" : untilMs;
     let last = { version: index, atMs: changedAtMs };
-    for await (const commit of history.commits({ from: { afterIndex: index }, until }, signal)) {
+    const shared = until === "never" ? live?.after(index, signal) : undefined;
+    const commits = shared ?? entryEvents(history, { from: { afterIndex: index }, until, mayStall: true }, signal);
+    for await (const commit of commits) {
       const gaps = commit.version === last.version + 1 ? [] : history.reach().gaps;
       for (const gap of gaps) if (gap.toMs > last.atMs && gap.fromMs <= commit.atMs) yield gapWarning(gap);
       last = commit;
-      yield* eventsOf(commit);
+      yield* commit.events;
     }
   }
 
   async *#recorded({ sinceMs, untilMs }: EventPeriod, signal: AbortSignal): AsyncGenerator<ClusterEvent> {
     const { history, index } = this.#options;
-    for await (const commit of history.commits({ from: { sinceMs }, until: "now" }, signal)) {
+    for await (const commit of history.commits({ from: { sinceMs }, until: "now", mayStall: true }, signal)) {
       if (commit.version > index || commit.atMs > untilMs) return;
       yield* eventsOf(commit);
     }

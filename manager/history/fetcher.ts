@@ -81,7 +81,7 @@ export class Fetcher {
     const deadline = { clock, parent, ms: SEGMENT_TIMEOUT_MS, what: "fetching a segment" };
     for (let below = Infinity; ;) {
       const wanted = segments.wanted().findLast(({ after }) => after < below);
-      if (wanted === undefined) return;
+      if (wanted === undefined || !(await writer.hasRoomToAdopt())) return;
       const range = { after: wanted.after, upTo: Math.min(wanted.upTo, below) };
       const blocks = await withDeadline(deadline, (signal) => gather(source(range, signal)));
       // Never what this manager's log lacks: --force-new-cluster would give those indexes to other entries.

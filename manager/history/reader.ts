@@ -8,9 +8,9 @@ import { Cursor, type CursorOptions } from "./cursor.ts";
 import type { Segment } from "./segment.ts";
 import type { CommitRange, History, PastCommit, PastView, Reach } from "./types.ts";
 
-const READERS_MAX = 128;
-/** Of them, those that began in the past and have not reached the present. */
-const PAST_READERS_MAX = 16;
+const READERS_MAX = 32;
+/** Readers that may stall leave so many places to `--at`, `diff`, Redis and the one that listeners share. */
+const PLACES_KEPT = 8;
 const LOADING_MAX = 2;
 /** A reader waits so long at a gap that is being fetched. */
 const GAP_WAIT_MS = 5_000;
@@ -25,7 +25,6 @@ export class Reader implements History {
   readonly #options: ReaderOptions;
   readonly #loading = new Slots(LOADING_MAX);
   readonly #readers = new Set<Notice>();
-  readonly #inPast = new Set<Notice>();
   #isClosed = false;
 
   constructor(options: ReaderOptions) {
@@ -49,7 +48,7 @@ export class Reader implements History {
   }
 
   async stateAt(atMs: UnixMs, signal: AbortSignal): Promise<PastView> {
-    const reader = this.#admit({ isPast: false });
+    const reader = this.#admit(READERS_MAX);
     try {
       return await this.#loading.run(() => this.#stateAt(atMs, signal), signal);
     } finally {
@@ -57,9 +56,12 @@ export class Reader implements History {
     }
   }
 
-  commits({ from, until }: CommitRange, signal: AbortSignal): AsyncIterable<PastCommit> {
+  commits({ from, ...rest }: CommitRange, signal: AbortSignal): AsyncIterable<PastCommit> {
     // "now" is the moment of the call, however late the first commit is asked for.
-    return this.#commits({ from: from === "now" ? { afterIndex: this.#options.store.version } : from, until }, signal);
+    return this.#commits(
+      { from: from === "now" ? { afterIndex: this.#options.store.version } : from, ...rest },
+      signal,
+    );
   }
 
   async #stateAt(atMs: UnixMs, signal: AbortSignal): Promise<PastView> {
@@ -91,7 +93,7 @@ export class Reader implements History {
     const first = (): Segment | undefined => this.#first({ afterIndex, sinceMs });
     const isPast = afterIndex < store.version;
     const cursor = new Cursor(this.#options, signal);
-    const reader = this.#admit({ isPast });
+    const reader = this.#admit(range.mayStall === true ? READERS_MAX - PLACES_KEPT : READERS_MAX);
     try {
       if (!isPast || !(await this.#loading.run(() => cursor.toSegment(first), signal))) await cursor.toPresent();
       for (let hasBegun = false; ;) {
@@ -105,14 +107,10 @@ export class Reader implements History {
         }
         if (cursor.index < lastIndex) await this.#crossGap(cursor, reader, signal);
         else if (isLast) return;
-        else {
-          this.#inPast.delete(reader);
-          if (cursor.index >= store.version) await this.#wait(reader, untilMs - clock.now(), signal);
-        }
+        else if (cursor.index >= store.version) await this.#wait(reader, untilMs - clock.now(), signal);
       }
     } finally {
       this.#readers.delete(reader);
-      this.#inPast.delete(reader);
     }
   }
 
@@ -146,15 +144,14 @@ export class Reader implements History {
     await reader.wait(signal).finally(cancel);
   }
 
-  #admit({ isPast }: { readonly isPast: boolean }): Notice {
-    if (this.#readers.size >= READERS_MAX || (isPast && this.#inPast.size >= PAST_READERS_MAX))
+  #admit(readersMax: number): Notice {
+    if (this.#readers.size >= readersMax)
       throw new SwarmError(
         "ResourceExhausted",
         "too many clients read this manager's events and history at once; try again later, or ask another manager",
       );
     const reader = new Notice();
     this.#readers.add(reader);
-    if (isPast) this.#inPast.add(reader);
     return reader;
   }
 

@@ -3,11 +3,9 @@
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import type { IndexRange } from "../../proto/gen/history-segments.ts";
+import { KEEP_BYTES, KEEP_MS } from "./retention.ts";
 import type { Segment } from "./segment.ts";
 import type { Gap } from "./types.ts";
-
-const KEEP_MS = 7 * 24 * 3_600_000;
-const KEEP_BYTES = 512 * 1_048_576;
 
 export class Segments {
   readonly #keepBytes: number;
@@ -97,6 +95,12 @@ export class Segments {
       this.#hasExpired = true;
       await this.remove(segment);
     }
+  }
+
+  /** Removes the oldest before its time, so that it is wanted again. */
+  giveUp(segment: Segment): Promise<void> {
+    this.#hasExpired = false;
+    return this.remove(segment);
   }
 
   async remove(segment: Segment): Promise<void> {

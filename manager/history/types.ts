@@ -32,6 +32,8 @@ export interface CommitRange {
   readonly from: "now" | { readonly sinceMs: UnixMs } | { readonly afterIndex: number };
   /** "now": ends with what is committed. A time that has not come is waited for. */
   readonly until: "now" | "never" | UnixMs;
+  /** A client sets the pace. Such readers never take the last places. */
+  readonly mayStall?: boolean;
 }
 
 export interface History {

@@ -1,13 +1,15 @@
 // Everything that changes the history's files, one thing at a time: what was recorded, in batches; what was fetched; what expires.
-// While the disk takes nothing, entries wait in memory up to a bound, and then become a gap.
+// While the disk takes nothing or is nearly full, entries wait in memory up to a bound, and then become a gap.
 
-import type { Clock } from "../../proto/base/clock.ts";
+import type { Clock, UnixMs } from "../../proto/base/clock.ts";
+import { SwarmError } from "../../proto/base/errors.ts";
 import { Notice } from "../../proto/base/notice.ts";
 import { Slots } from "../../proto/base/slots.ts";
 import type { SegmentBlock, SegmentSpan } from "../../proto/gen/history-segments.ts";
 import { BLOCK_BYTES } from "./blocks.ts";
 import { failureText } from "./failure.ts";
 import { createFile } from "./folder.ts";
+import { RESERVE_BYTES, agingClock } from "./retention.ts";
 import { Segment, type SegmentOptions } from "./segment.ts";
 import type { Segments } from "./segments.ts";
 
@@ -28,11 +30,18 @@ export class Writer {
   readonly #turn = new Slots(1);
   readonly #begun = new Notice();
   readonly #due = new Notice();
+  readonly #agingNow: () => UnixMs;
   #batchBytes = 0;
   #isFailing = false;
 
   constructor(options: WriterOptions) {
     this.#options = options;
+    this.#agingNow = agingClock(options.clock, options.segments.all[0]?.span.toMs ?? Infinity);
+  }
+
+  /** With a margin, or what was removed for room would be fetched and removed again and again. */
+  async hasRoomToAdopt(): Promise<boolean> {
+    return (await this.#freeBytes()) >= 2 * RESERVE_BYTES;
   }
 
   recorded(sizeBytes: number): void {
@@ -61,6 +70,7 @@ export class Writer {
       this.#batchBytes = 0;
       try {
         try {
+          await this.#makeRoom();
           for (const segment of segments.all) await segment.write();
         } finally {
           await this.#expire();
@@ -91,9 +101,29 @@ export class Writer {
     }, NEVER);
   }
 
+  /** The oldest files give way to the log. Throws when that is not enough. */
+  async #makeRoom(): Promise<void> {
+    const { isCurrent, logger, segments } = this.#options;
+    let freeBytes = await this.#freeBytes();
+    for (const segment of segments.all) {
+      if (freeBytes >= RESERVE_BYTES || isCurrent(segment) || segment.diskBytes === 0) break;
+      logger.warn("the disk is nearly full: the oldest history is removed", { freeBytes });
+      await segments.giveUp(segment);
+      freeBytes += segment.diskBytes;
+    }
+    if (freeBytes < RESERVE_BYTES)
+      throw new SwarmError("ResourceExhausted", `less than ${RESERVE_BYTES >> 20} MiB of the disk are free`);
+  }
+
+  async #freeBytes(): Promise<number> {
+    const { dir, disk } = this.#options;
+    await disk.makeDir(dir);
+    return disk.freeBytes(dir);
+  }
+
   #expire(): Promise<void> {
-    const { clock, isCurrent, segments } = this.#options;
-    return segments.expire(clock.now(), isCurrent);
+    const { isCurrent, segments } = this.#options;
+    return segments.expire(this.#agingNow(), isCurrent);
   }
 
   #bound(): void {

@@ -1,7 +1,7 @@
 // The machine's disk behind proto/base/disk.ts. Nothing here retries: what a failure means is for the log to say.
 
 import { constants } from "node:fs";
-import { type FileHandle, mkdir, open, readdir, rename, rm } from "node:fs/promises";
+import { type FileHandle, mkdir, open, readdir, rename, rm, statfs } from "node:fs/promises";
 import { dirname } from "node:path";
 import type { Disk, DiskFile, OpenMode } from "../../proto/base/disk.ts";
 
@@ -22,6 +22,10 @@ export const nodeDisk: Disk = {
   rename: ({ from, to }) => rename(from, to),
   remove: (path) => rm(path, { force: true }),
   syncDir,
+  freeBytes: async (path) => {
+    const { bavail, bsize } = await statfs(path);
+    return bavail * bsize;
+  },
 };
 
 async function syncDir(path: string): Promise<void> {

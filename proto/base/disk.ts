@@ -30,6 +30,8 @@ export interface Disk {
   /** Takes a file away; none is fine. Durable only after syncDir() of the folder. */
   remove(path: string): Promise<void>;
   syncDir(path: string): Promise<void>;
+  /** The room that is left where the folder is. */
+  freeBytes(path: string): Promise<number>;
 }
 
 /** The system's code of a failed call ("ENOSPC"), or "" when it has none. */

@@ -76,6 +76,11 @@ export class SlowDisk implements Disk {
     return this.#call("syncDir", () => this.#options.disk.syncDir(path));
   }
 
+  /** It is full without warning. */
+  freeBytes(): Promise<number> {
+    return this.#call("freeBytes", () => this.#options.disk.freeBytes());
+  }
+
   async #write(file: DiskFile, write: { readonly bytes: Uint8Array; readonly offset: number }): Promise<void> {
     if (this.#options.state.isFull && write.offset + write.bytes.length > (await file.size()))
       throw Object.assign(new Error("ENOSPC: the simulated disk is full"), { code: "ENOSPC" });

@@ -37,7 +37,7 @@ export class RecordedStore {
   /** A manager whose store is empty, unless it is given one. */
   async open(options: Partial<KeeperOptions> & { readonly disk?: SimDisk } = {}): Promise<Replica> {
     const { disk = new SimDisk(), store = new Store({ now: () => this.clock.now() }) } = options;
-    const keeper = await keepHistory({ ...options, clock: this.clock, disk, store });
+    const keeper = await keepHistory({ clock: this.clock, ...options, disk, store });
     return { store, disk, keeper, history: keeper.history };
   }
 

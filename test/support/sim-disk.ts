@@ -45,6 +45,8 @@ export class SimDisk implements Disk {
   #crashed = false;
   /** Names of the calls, for tests that aim at one. */
   readonly history: string[] = [];
+  /** Only for `freeBytes`: no write fails by it. */
+  sizeBytes: number = Number.MAX_SAFE_INTEGER;
 
   /** Calls so far. */
   get calls(): number {
@@ -126,6 +128,11 @@ export class SimDisk implements Disk {
   async remove(path: string): Promise<void> {
     await this.#call("remove");
     if (this.#names.has(path)) this.#change({ kind: "delete", path });
+  }
+
+  async freeBytes(): Promise<number> {
+    await this.#call("freeBytes");
+    return [...this.#names.values()].reduce((left, { cached }) => left - cached.length, this.sizeBytes);
   }
 
   async syncDir(path: string): Promise<void> {

@@ -147,5 +147,6 @@ function watchNonces(disk: Disk): Disk {
     rename: (move) => disk.rename(move),
     remove: (path) => disk.remove(path),
     syncDir: (path) => disk.syncDir(path),
+    freeBytes: (path) => disk.freeBytes(path),
   };
 }

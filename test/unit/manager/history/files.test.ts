@@ -2,6 +2,8 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { RESERVE_BYTES } from "../../../../manager/history/retention.ts";
+import type { Clock } from "../../../../proto/base/clock.ts";
 import { seededRandom } from "../../../../proto/base/random.ts";
 import { RecordedStore, indexesIn, segmentPaths } from "../../../support/recorded-store.ts";
 import { LOSSES } from "../../../support/sim-disk.ts";
@@ -143,4 +145,52 @@ test("the oldest segments and their keys go after seven days, or for room", asyn
   const sizeBytes = Buffer.concat(segmentPaths(small.disk).map((path) => small.disk.peek(path))).length;
   assert.ok(sizeBytes > 1_000 && sizeBytes <= 2_000);
   assert.equal(small.history.reach().diskBytes, sizeBytes);
+});
+
+test("history gives way to the log on a disk that is nearly full, and is fetched again when there is room", async () => {
+  const log = new RecordedStore();
+  const other = await log.open({ store: log.store });
+  const own = await log.open();
+  const { disk, history, keeper } = own;
+  const stop = new AbortController();
+  const running = keeper.run(() => [(range) => other.keeper.serve(range)], stop.signal);
+  await log.change(10);
+  log.replay(own);
+  await keeper.flush();
+  const paths = segmentPaths(disk);
+  disk.sizeBytes = RESERVE_BYTES + Buffer.concat(disk.paths.map((path) => disk.peek(path))).length - 1;
+  await log.clock.advance(2 * 3_600_000);
+  assert.deepEqual(segmentPaths(disk), paths.slice(1));
+  await log.change(3);
+  disk.sizeBytes = RESERVE_BYTES;
+  log.replay(own);
+  await keeper.flush();
+  assert.deepEqual(segmentPaths(disk), []);
+  assert.deepEqual(await indexesIn(history), [12, 13]);
+  disk.sizeBytes = Infinity;
+  await log.clock.advance(2 * 3_600_000);
+  stop.abort();
+  await running;
+  await log.assertWhole(own);
+});
+
+test("a clock that is a year ahead erases nothing, also over a restart, until it has stayed so for a day", async () => {
+  const log = new RecordedStore();
+  const clock: Clock = {
+    now: () => log.clock.now() + log.wrongByMs,
+    monotonicMs: () => log.clock.monotonicMs(),
+    after: (ms, action) => log.clock.after(ms, action),
+    sleep: (ms, signal) => log.clock.sleep(ms, signal),
+  };
+  const first = await log.open({ store: log.store, clock });
+  await log.change(10);
+  log.wrongByMs = 365 * 86_400_000;
+  await log.change(1);
+  await first.keeper.close();
+  const { history, keeper } = await log.open({ store: log.store, clock, disk: first.disk });
+  await keeper.flush();
+  assert.equal(history.reach().fromMs, log.timeOf(1));
+  await log.clock.advance(86_400_000);
+  await keeper.flush();
+  assert.equal(history.reach().fromMs, log.timeOf(10));
 });

@@ -91,16 +91,16 @@ test("a secret's content is in no entry, state or answer, and no block is on the
   }
 });
 
-test("readers that stall in the past are bounded, and keep out nobody who follows the present", async () => {
+test("readers that stall are bounded, and keep out only their like", async () => {
   const log = new RecordedStore();
-  const { history } = await log.open({ store: log.store });
+  const own = await log.open({ store: log.store });
+  const { history } = own;
   await log.change(2);
-  const stalled = Array.from({ length: 16 }, () =>
-    history.commits({ from: { sinceMs: 0 }, until: "never" }, never)[Symbol.asyncIterator](),
-  );
+  const range = { from: { sinceMs: 0 }, until: "now", mayStall: true } as const;
+  const stalled = Array.from({ length: 24 }, () => history.commits(range, never)[Symbol.asyncIterator]());
   for (const reader of stalled) await reader.next();
-  await assert.rejects(indexesIn(history), { code: "ResourceExhausted" });
-  assert.deepEqual(await indexesIn(history, { from: "now" }), []);
+  await assert.rejects(indexesIn(history, range), { code: "ResourceExhausted" });
+  await log.assertWhole(own);
   await stalled[0]?.return?.();
-  assert.deepEqual(await indexesIn(history), [1, 2]);
+  assert.deepEqual(await indexesIn(history, range), [1, 2]);
 });

@@ -1,0 +1,121 @@
+// The events of new entries for all who listen, made once: a reader of history holds a whole state, and decodes every entry. A listener
+// that falls far behind holds nothing here, and reads what it missed by itself.
+
+import type { UnixMs } from "../../proto/base/clock.ts";
+import { SwarmError } from "../../proto/base/errors.ts";
+import { Notice } from "../../proto/base/notice.ts";
+import type { ClusterEvent } from "../../proto/gen/events.ts";
+import type { CommitRange, History } from "../history/types.ts";
+import type { Store } from "../store/store.ts";
+import { eventsOf } from "./events-of.ts";
+
+const LISTENERS_MAX = 128;
+const WAITING_EVENTS_MAX = 20_000;
+
+export interface EntryEvents {
+  readonly version: number;
+  readonly atMs: UnixMs;
+  readonly events: readonly ClusterEvent[];
+}
+
+interface Listener {
+  readonly waiting: EntryEvents[];
+  readonly changed: Notice;
+  waitingEvents: number;
+  failure?: { readonly error: unknown };
+}
+
+export async function* entryEvents(
+  history: History,
+  range: CommitRange,
+  signal: AbortSignal,
+): AsyncGenerator<EntryEvents> {
+  for await (const commit of history.commits(range, signal))
+    yield { version: commit.version, atMs: commit.atMs, events: eventsOf(commit) };
+}
+
+export class LiveEvents {
+  readonly #history: History;
+  readonly #store: Pick<Store, "version">;
+  readonly #listeners = new Set<Listener>();
+  /** Aborted while there is no listener. */
+  #reading: AbortController | undefined;
+
+  constructor(history: History, store: Pick<Store, "version">) {
+    this.#history = history;
+    this.#store = store;
+  }
+
+  /** Each entry once, in order, without end. Throws as `History.commits` does. */
+  async *after(index: number, signal: AbortSignal): AsyncGenerator<EntryEvents> {
+    for (let last = index; ;) {
+      const listener = this.#add();
+      try {
+        const range = { from: { afterIndex: last }, until: "now", mayStall: true } as const;
+        const missed = last < this.#store.version ? entryEvents(this.#history, range, signal) : [];
+        for (const source of [missed, this.#take(listener, signal)]) {
+          for await (const entry of source) {
+            if (entry.version > last) yield entry;
+            last = Math.max(last, entry.version);
+          }
+        }
+      } finally {
+        this.#remove(listener);
+      }
+    }
+  }
+
+  async *#take(listener: Listener, signal: AbortSignal): AsyncGenerator<EntryEvents> {
+    while (this.#listeners.has(listener) || listener.waiting.length > 0) {
+      const entry = listener.waiting.shift();
+      listener.waitingEvents -= entry?.events.length ?? 0;
+      if (entry === undefined) await listener.changed.wait(signal);
+      else yield entry;
+    }
+    if (listener.failure !== undefined) throw listener.failure.error;
+  }
+
+  #add(): Listener {
+    if (this.#listeners.size >= LISTENERS_MAX)
+      throw new SwarmError(
+        "ResourceExhausted",
+        `${LISTENERS_MAX} clients listen to this manager's events; ask another`,
+      );
+    if (this.#listeners.size === 0) {
+      this.#reading = new AbortController();
+      void this.#read(this.#reading.signal);
+    }
+    const listener: Listener = { waiting: [], waitingEvents: 0, changed: new Notice() };
+    this.#listeners.add(listener);
+    return listener;
+  }
+
+  #remove(listener: Listener): void {
+    this.#listeners.delete(listener);
+    listener.changed.raise();
+    if (this.#listeners.size === 0) this.#reading?.abort();
+  }
+
+  /** Never rejects: its listeners throw. */
+  async #read(signal: AbortSignal): Promise<void> {
+    try {
+      for await (const entry of entryEvents(this.#history, { from: "now", until: "never" }, signal))
+        for (const listener of this.#listeners) this.#give(listener, entry);
+    } catch (error) {
+      if (signal.aborted) return;
+      for (const listener of this.#listeners) {
+        listener.failure = { error };
+        this.#remove(listener);
+      }
+    }
+  }
+
+  #give(listener: Listener, entry: EntryEvents): void {
+    listener.waiting.push(entry);
+    listener.waitingEvents += entry.events.length;
+    listener.changed.raise();
+    if (listener.waitingEvents <= WAITING_EVENTS_MAX) return;
+    listener.waiting.length = 0;
+    this.#remove(listener);
+  }
+}
