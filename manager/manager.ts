@@ -26,6 +26,7 @@ import { certifySelf } from "./ca/certify-self.ts";
 import { rootCertificate } from "./ca/serve.ts";
 import type { ClusterControl } from "./control/cluster-control.ts";
 import { dispatcherDoor, imageSourcesDoor, networksDoor } from "./dispatcher-door.ts";
+import { LiveEvents } from "./events/live.ts";
 import { EventReader } from "./events/reader.ts";
 import { draftStore } from "./found.ts";
 import { grpcNetwork } from "./grpc-network.ts";
@@ -74,6 +75,7 @@ export class Manager implements GroupManager {
   readonly #store: Store;
   readonly #log: ReplicatedLog;
   readonly #keeper: HistoryKeeper;
+  readonly #live: LiveEvents;
   readonly #raft: RaftTransport;
   readonly #peers: Peers;
   readonly #leadership: Leadership;
@@ -92,6 +94,7 @@ export class Manager implements GroupManager {
     this.#log = log;
     this.#keeper = parts.keeper;
     this.history = parts.keeper.history;
+    this.#live = new LiveEvents(this.history, store);
     this.#raft = parts.raft;
     this.nodeId = log.self.nodeId;
     this.clusterId = parts.clusterId;
@@ -279,7 +282,7 @@ export class Manager implements GroupManager {
   events(): EventReader {
     const { changedAtMs, version: index } = this.#store;
     const { archive, clock } = this.#options;
-    return new EventReader({ history: this.history, index, changedAtMs, archive, nowMs: clock.now() });
+    return new EventReader({ history: this.history, live: this.#live, index, changedAtMs, archive, nowMs: clock.now() });
   }
 
   subscribe(listener: () => void): () => void {
