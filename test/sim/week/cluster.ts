@@ -80,7 +80,7 @@ export class FastCluster {
 
   static async open(files: Files = {}): Promise<FastCluster> {
     const time = { nowMs: Date.UTC(2026, 0, 5) };
-    const clock = { ...systemClock, now: () => time.nowMs };
+    const clock = { ...systemClock, now: () => time.nowMs, monotonicMs: () => time.nowMs + systemClock.monotonicMs() };
     const store = new Store(clock);
     store.attach({
       propose: (_changes, onCommit) => {
