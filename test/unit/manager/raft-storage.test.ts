@@ -309,3 +309,15 @@ test("lost keys are refused", async () => {
   await disk.remove(`${DIR}/keys.json`);
   assert.match(await refusal(reopen(disk)), /it is sealed with key 1, and \/state\/manager\/keys.json is missing/);
 });
+
+test("a log that a full or failing disk does not open is refused with what to do", async () => {
+  const disk = new SimDisk();
+  await (await begin(disk)).close();
+  for (const [kind, message] of [
+    ["ENOSPC", /free some space/],
+    ["EIO", /check the disk/],
+  ] as const) {
+    disk.arm({ call: 1, kind });
+    await assert.rejects(reopen(disk), { code: "Unavailable", message });
+  }
+});

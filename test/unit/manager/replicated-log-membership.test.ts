@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { isSwarmError } from "../../../proto/base/errors.ts";
+import { silentLogger } from "../../../proto/base/log.ts";
 import { Service } from "../../../proto/gen/objects.ts";
 import { wholeService } from "../../../proto/model/objects.ts";
 import { forceNewCluster } from "../../../manager/replication/replicated-log-offline.ts";
@@ -42,6 +43,21 @@ test("a follower that was away for long catches up by a snapshot", () =>
     assert.equal(away.store.view().services.all().length, group.lead().store.view().services.all().length);
     assert.equal(away.log.members().length, 3);
   }));
+
+test("a snapshot that a full disk cannot take is refused with what to do, and sent again", async (t) => {
+  const info = t.mock.fn();
+  const group = await LogGroup.of(3, { seed: 11, logger: { ...silentLogger, info } });
+  t.after(() => group.close());
+  const [away] = group.followers;
+  assert.ok(away !== undefined);
+  group.network.isolate(away.self.raftId, group.others(away.self.raftId));
+  await writeMany(group, 150);
+  const full = Object.assign(new Error("full"), { code: "ENOSPC" });
+  t.mock.method(away.storage, "receiveSnapshot", () => Promise.reject(full), { times: 1 });
+  group.network.heal();
+  await group.until("all agree", () => converged(group));
+  assert.match(JSON.stringify(info.mock.calls.map((call) => call.arguments)), /cannot be stored: full; make room/);
+});
 
 test("a new member gets a snapshot that was cut after it was added, and becomes a voter", () =>
   withGroup({ members: 1, seed: 12 }, async (group) => {

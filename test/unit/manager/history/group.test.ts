@@ -1,10 +1,12 @@
 // The histories of whole managers that join, fall behind, crash and go on alone.
 
 import assert from "node:assert/strict";
+import { Readable } from "node:stream";
 import { test } from "node:test";
 import { Manager } from "../../../../manager/index.ts";
 import { HistorySegmentsService } from "../../../../proto/gen/history-segments.ts";
-import { ServiceSpec } from "../../../../proto/gen/specs.ts";
+import { NodeSpec_Availability, ServiceSpec } from "../../../../proto/gen/specs.ts";
+import { newKeyAndRequest } from "../../../../agent/identity-request.ts";
 import { webSpec } from "../../../support/cluster-state.ts";
 import { LOCAL, ManagerGroup, never } from "../../../support/manager-group.ts";
 import { RecordedStore, indexesIn } from "../../../support/recorded-store.ts";
@@ -95,4 +97,21 @@ test("entries without changes before a snapshot leave no gap", async () => {
   stop.abort();
   await running;
   await log.assertWhole(own);
+});
+
+test("history begins with a restore, also where files of the cluster before are left", async () => {
+  const group = await ManagerGroup.of(1, { seed: 3 });
+  const machine = group.machine("m1");
+  await createServices(group, 1);
+  const backup = Readable.from(await group.settle(Array.fromAsync(group.leader().backup(never))));
+  await group.close();
+  for (const path of machine.disk.paths) if (!path.includes("/history/")) await machine.disk.remove(path);
+  await group.clock.advance(60_000);
+  const restoredMs = group.clock.now();
+  const { csrPem } = await newKeyAndRequest();
+  const request = { backup, csrPem, nodeId: "fresh".padEnd(25, "0"), availability: NodeSpec_Availability.ACTIVE };
+  const { manager } = await Manager.restore(group.options(machine), request, never);
+  assert.equal(manager.history.reach().fromMs, restoredMs);
+  assert.equal((await manager.history.stateAt(restoredMs, never)).services.count(), 1);
+  await manager.close();
 });
