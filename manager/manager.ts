@@ -94,7 +94,7 @@ export class Manager implements GroupManager {
     this.#log = log;
     this.#keeper = parts.keeper;
     this.history = parts.keeper.history;
-    this.#live = new LiveEvents(this.history, store);
+    this.#live = new LiveEvents(this.history, store, options.clock);
     this.#raft = parts.raft;
     this.nodeId = log.self.nodeId;
     this.clusterId = parts.clusterId;

@@ -1,7 +1,7 @@
 // The events of new entries for all who listen, made once: a reader of history holds a whole state, and decodes every entry. A listener
 // that falls far behind holds nothing here, and reads what it missed by itself.
 
-import type { UnixMs } from "../../proto/base/clock.ts";
+import type { Clock, UnixMs } from "../../proto/base/clock.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
 import { Notice } from "../../proto/base/notice.ts";
 import type { ClusterEvent } from "../../proto/gen/events.ts";
@@ -11,6 +11,9 @@ import { eventsOf } from "./events-of.ts";
 
 const LISTENERS_MAX = 128;
 const WAITING_EVENTS_MAX = 20_000;
+/** With more listeners, each gathers events for a moment: a write to every socket for every entry costs more than the entry. */
+const PROMPT_LISTENERS_MAX = 4;
+const GATHER_MS = 50;
 
 export interface EntryEvents {
   readonly version: number;
@@ -37,13 +40,15 @@ export async function* entryEvents(
 export class LiveEvents {
   readonly #history: History;
   readonly #store: Pick<Store, "version">;
+  readonly #clock: Clock;
   readonly #listeners = new Set<Listener>();
   /** Aborted while there is no listener. */
   #reading: AbortController | undefined;
 
-  constructor(history: History, store: Pick<Store, "version">) {
+  constructor(history: History, store: Pick<Store, "version">, clock: Clock) {
     this.#history = history;
     this.#store = store;
+    this.#clock = clock;
   }
 
   /** Each entry once, in order, without end. Throws as `History.commits` does. */
@@ -69,8 +74,10 @@ export class LiveEvents {
     while (this.#listeners.has(listener) || listener.waiting.length > 0) {
       const entry = listener.waiting.shift();
       listener.waitingEvents -= entry?.events.length ?? 0;
-      if (entry === undefined) await listener.changed.wait(signal);
-      else yield entry;
+      if (entry === undefined) {
+        await listener.changed.wait(signal);
+        if (this.#listeners.size > PROMPT_LISTENERS_MAX) await this.#clock.sleep(GATHER_MS, signal);
+      } else yield entry;
     }
     if (listener.failure !== undefined) throw listener.failure.error;
   }

@@ -5,7 +5,6 @@ import { test } from "node:test";
 import { LiveEvents } from "../../../manager/events/live.ts";
 import { Network } from "../../../proto/gen/objects.ts";
 import { wholeNetwork } from "../../../proto/model/objects.ts";
-import { settled } from "../../support/manual-clock.ts";
 import { RecordedStore } from "../../support/recorded-store.ts";
 
 const never = new AbortController().signal;
@@ -14,7 +13,7 @@ test("listeners share one reader, and one that is late or falls far behind misse
   const log = new RecordedStore();
   const { history, keeper } = await log.open({ store: log.store });
   const commits = t.mock.method(history, "commits").mock;
-  const live = new LiveEvents(history, log.store);
+  const live = new LiveEvents(history, log.store, log.clock);
   const listen = async (stall?: Promise<unknown>): Promise<number[]> => {
     const seen: number[] = [];
     const reading = Array.fromAsync(live.after(0, never), ({ version }) => {
@@ -25,7 +24,7 @@ test("listeners share one reader, and one that is late or falls far behind misse
     return seen;
   };
   const goOn = Promise.withResolvers<undefined>();
-  const listeners = [listen(goOn.promise), listen(), listen()];
+  const listeners = [listen(goOn.promise), ...Array.from({ length: 50 }, () => listen())];
   await log.change(2);
   assert.equal(commits.callCount(), 1);
   listeners.push(listen());
@@ -34,11 +33,11 @@ test("listeners share one reader, and one that is late or falls far behind misse
     await log.store.update(({ networks }) => {
       for (let place = 0; place < 200; place++) networks.create({ ...network, id: `${entry}.${place}` });
     });
-    await settled();
+    await log.clock.advance(100);
   }
   goOn.resolve(undefined);
   await log.change(2);
-  await settled();
+  await log.clock.advance(100);
   assert.equal(commits.callCount(), 3);
   await keeper.close();
   const all = log.record.map(({ commit }) => commit.version);
@@ -49,7 +48,7 @@ test("nothing is read once the last listener has gone, and the next one begins a
   const log = new RecordedStore();
   const { history } = await log.open({ store: log.store });
   const commits = t.mock.method(history, "commits").mock;
-  const live = new LiveEvents(history, log.store);
+  const live = new LiveEvents(history, log.store, log.clock);
   for (const index of [0, 1]) {
     const entries = live.after(index, never);
     const [first] = await Promise.all([entries.next(), log.change(1)]);
