@@ -23,6 +23,8 @@ export interface ContainerParts {
   readonly cgroupParent: string;
   /** Writes the container's files (hosts, resolv.conf, hostname) and says how it is to run. */
   readonly compose: (request: ComposeRequest) => Promise<RuntimeSpec>;
+  /** For a last look at its control group. */
+  readonly onExit?: (id: string) => void;
   /** What this machine is called. */
   readonly hostname: string;
   readonly clock: Clock;

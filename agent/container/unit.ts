@@ -128,6 +128,12 @@ export class ContainerUnit {
       await this.release({ kind: "lost" });
       throw new SwarmError("Unavailable", LOST, { cause: error });
     }
+    const { parts, title } = this.#options;
+    try {
+      parts.onExit?.(this.id);
+    } catch (error) {
+      parts.logger.debug("what a container used last is not known", { container: title, error: errorText(error) });
+    }
     await this.release({ kind: "ended", exit });
   }
 

@@ -45,13 +45,14 @@ export class NodeFigures {
   }
 
   async #now(wanted: FiguresOpen, signal: AbortSignal): Promise<Figures> {
-    const { clock, sampler } = this.#options;
+    const { clock, endedRuns, sampler } = this.#options;
     const ageMs = (sample: NodeSample): number => clock.monotonicMs() - sample.monotonicMs;
-    const before =
-      this.#last !== undefined && ageMs(this.#last) < NOW_MS.max ? this.#last : await sampler.sample(signal);
+    if (this.#last === undefined || ageMs(this.#last) >= NOW_MS.max) this.#last = await sampler.sample(signal);
+    const before = this.#last;
     await clock.sleep(Math.max(0, NOW_MS.min - ageMs(before)), signal);
     this.#last = await sampler.sample(signal);
-    const figures = figuresBetween({ before, after: this.#last }, wanted.services);
+    const span = { before, after: this.#last };
+    const figures = figuresBetween(span, endedRuns.within(span), wanted.services);
     return { ...figures, services: busiest(wantedServices(figures.services, wanted), SERVICES_MAX) };
   }
 }

@@ -5,34 +5,47 @@ import { sumOf, sumsByName } from "../../proto/model/figures.ts";
 import type { ContainerSample, NodeSample, PortSample } from "../measure/types.ts";
 
 export type Span = Readonly<Record<"before" | "after", NodeSample>>;
+export type Run = Pick<ContainerSample, "id" | "startedAtMs" | "task" | "cpuUs" | "readBytes" | "writtenBytes">;
 
 const US_A_SECOND = 1_000_000;
 
 /** `tasksOf`: names of the services whose tasks are listed. */
-export function figuresBetween({ before, after }: Span, tasksOf: readonly string[] = []): Figures {
+export function figuresBetween(
+  { before, after }: Span,
+  ended: readonly Run[],
+  tasksOf: readonly string[] = [],
+): Figures {
   const seconds = (after.monotonicMs - before.monotonicMs) / 1_000;
   // A counter that fell has begun again.
   const rate = (now: number, was = 0): number => (now < was ? now : now - was) / seconds;
   const earlier = new Map(before.containers.map((container) => [runKey(container), container]));
+  // One that ran before it was first seen has not used it all in this span.
+  const baseOf = <T extends Run>(now: T): T | ContainerSample | undefined =>
+    earlier.get(runKey(now)) ?? (now.startedAtMs < before.atMs ? now : undefined);
+  const usedBy = (now: Run): Usage => {
+    const was = baseOf(now);
+    return Usage.create({
+      name: now.task?.serviceName ?? "",
+      cpus: rate(now.cpuUs, was?.cpuUs) / US_A_SECOND,
+      read: rate(now.readBytes, was?.readBytes),
+      written: rate(now.writtenBytes, was?.writtenBytes),
+    });
+  };
   const containers = after.containers.map((now) => {
-    // One that ran before it was first seen has not used it all in this span.
-    const was = earlier.get(runKey(now)) ?? (now.startedAtMs < before.atMs ? now : undefined);
+    const was = baseOf(now);
     const traffic = (way: "receivedBytes" | "sentBytes"): number =>
       now.devices.reduce(
         (sum, each) => sum + rate(each[way], was?.devices.find(({ name }) => name === each.name)?.[way]),
         0,
       );
-    const usage = Usage.create({
-      name: now.task?.serviceName ?? "",
+    const usage = {
+      ...usedBy(now),
       tasks: now.task === undefined ? 0 : 1,
-      cpus: rate(now.cpuUs, was?.cpuUs) / US_A_SECOND,
       memoryBytes: now.workingSetBytes,
       memoryLimitBytes: now.memoryLimitBytes,
       received: traffic("receivedBytes"),
       sent: traffic("sentBytes"),
-      read: rate(now.readBytes, was?.readBytes),
-      written: rate(now.writtenBytes, was?.writtenBytes),
-    });
+    };
     return { usage, name: now.task?.name ?? "" };
   });
   const counted = new Map(before.ports.map((port) => [portKey(port), port.connections]));
@@ -41,7 +54,7 @@ export function figuresBetween({ before, after }: Span, tasksOf: readonly string
       Usage.create({ name: port.serviceName, connections: rate(port.connections, counted.get(portKey(port))) }),
     )
     .filter(({ connections }) => connections > 0);
-  const all = [...containers.map(({ usage }) => usage), ...ports];
+  const all = [...containers.map(({ usage }) => usage), ...ended.map(usedBy), ...ports];
   const { machine } = after;
   return {
     atMs: before.atMs,
@@ -62,7 +75,7 @@ export function figuresBetween({ before, after }: Span, tasksOf: readonly string
   };
 }
 
-function runKey({ id, startedAtMs }: ContainerSample): string {
+export function runKey({ id, startedAtMs }: Pick<Run, "id" | "startedAtMs">): string {
   return `${id} ${startedAtMs}`;
 }
 

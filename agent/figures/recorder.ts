@@ -6,9 +6,10 @@ import { errorText } from "../../proto/base/errors.ts";
 import type { Logger } from "../../proto/base/log.ts";
 import type { Figures } from "../../proto/gen/figures.ts";
 import type { Archive } from "../../proto/model/archive.ts";
-import { LISTED_EVERY_MS, NODE_LIST, recordOf, seriesOf } from "../../proto/model/figures-record.ts";
-import { MINUTE_MS, SERVICES_MAX, busiest, startOf } from "../../proto/model/figures.ts";
+import { LISTED_EVERY_MS, NODE_LIST, hoursOf, recordOf, seriesOf } from "../../proto/model/figures-record.ts";
+import { HOUR_MS, MINUTE_MS, SERVICES_MAX, busiest, inSteps, startOf } from "../../proto/model/figures.ts";
 import type { NodeSample, Sampler } from "../measure/types.ts";
+import type { EndedRuns } from "./ended-runs.ts";
 import type { MinuteFile } from "./minute-file.ts";
 import { figuresBetween } from "./rates.ts";
 
@@ -16,6 +17,7 @@ export interface RecorderOptions {
   readonly node: { readonly id: string; readonly name: string };
   readonly file: Pick<MinuteFile, "read" | "write">;
   readonly sampler: Sampler;
+  readonly endedRuns: Pick<EndedRuns, "within">;
   /** Whether the sampler sees the containers that an earlier daemon left. */
   readonly hasAdopted: () => boolean;
   readonly archive: Pick<Archive, "isSet" | "offer">;
@@ -69,13 +71,23 @@ export class Recorder {
     const [before, after] = [this.#before, await this.#options.sampler.sample(signal)];
     this.#before = after;
     if (before === undefined) return;
-    const minute = { ...figuresBetween({ before, after }), atMs: startOf(after.atMs - MINUTE_MS / 2) };
+    const ended = this.#options.endedRuns.within({ before, after });
+    const minute = { ...figuresBetween({ before, after }, ended), atMs: startOf(after.atMs - MINUTE_MS / 2) };
     this.#offer(minute);
     this.#unwritten = [...this.#unwritten, minute].slice(-UNWRITTEN_MAX);
     for (const each of this.#unwritten) {
       await this.#options.file.write(each);
       this.#unwritten = this.#unwritten.slice(1);
     }
+    await this.#offerHour(minute.atMs + MINUTE_MS, signal);
+  }
+
+  async #offerHour(untilMs: number, signal: AbortSignal): Promise<void> {
+    const { archive, node } = this.#options;
+    if (!archive.isSet || untilMs % HOUR_MS !== 0) return;
+    const range = { sinceMs: untilMs - HOUR_MS, untilMs, stepMs: HOUR_MS };
+    for await (const hour of inSteps(this.minutes(range, signal), { range, withServices: true, services: [] }))
+      if (hour.count * MINUTE_MS === HOUR_MS) archive.offer(hoursOf(node.id), recordOf(hour));
   }
 
   #offer(minute: Figures): void {

@@ -1,6 +1,6 @@
 // What one container uses, from its control group (v1 or v2) and its network namespace.
 
-import type { Container, ControlReader } from "../../native/index.ts";
+import type { CgroupUsage, Container, ControlReader } from "../../native/index.ts";
 import { isSwarmError } from "../../proto/base/errors.ts";
 import { PERIOD_US, specResources } from "../container/spec-limits.ts";
 import type { ContainerView } from "../engine/types.ts";
@@ -28,11 +28,9 @@ export function sampleContainer(
       image: view.config.container.image,
       task: taskOf(view),
       startedAtMs: view.state.startedAtMs,
-      cpuUs: Math.round(usage.cpu.totalNs / 1000),
+      ...totalsOf(usage),
       workingSetBytes: Math.max(0, usedBytes - (details["total_inactive_file"] ?? details["inactive_file"] ?? 0)),
       memoryLimitBytes: view.config.limits.memoryBytes,
-      readBytes: usage.disks.reduce((sum, disk) => sum + disk.readBytes, 0),
-      writtenBytes: usage.disks.reduce((sum, disk) => sum + disk.writtenBytes, 0),
       processes: usage.pids.current,
       devices: interfaces.map(({ name, received, sent }) => {
         return { name, receivedBytes: received.bytes, sentBytes: sent.bytes };
@@ -46,6 +44,14 @@ export function sampleContainer(
     if (isSwarmError(error, "NotFound")) return undefined;
     throw error;
   }
+}
+
+export function totalsOf(usage: CgroupUsage): Pick<DetailedSample, "cpuUs" | "readBytes" | "writtenBytes"> {
+  return {
+    cpuUs: Math.round(usage.cpu.totalNs / 1000),
+    readBytes: usage.disks.reduce((sum, disk) => sum + disk.readBytes, 0),
+    writtenBytes: usage.disks.reduce((sum, disk) => sum + disk.writtenBytes, 0),
+  };
 }
 
 export function taskOf({ config, name, owner }: ContainerView): TaskIdentity | undefined {

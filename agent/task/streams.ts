@@ -46,6 +46,7 @@ export async function* serveStream(
       yield { frame: { $case: "exit", value: { code: 0 } } };
       return;
     case "capsules":
+    case "figures":
     case "probe":
     case "image":
     case undefined:

@@ -12,6 +12,7 @@ import {
   ContainerFiles,
   type DetailedSample,
   Direct,
+  EndedRuns,
   EventBus,
   EventFiles,
   ImagePeers,
@@ -27,7 +28,6 @@ import {
   NodeNetwork,
   NodeNetworks,
   RedisArchive,
-  PortCounters,
   RegistryClient,
   type Sampler,
   Transfers,
@@ -86,6 +86,7 @@ export interface Machine {
   /** Of people's containers. */
   readonly networks: MachineNetworks;
   readonly engine: ContainerEngine;
+  readonly endedRuns: EndedRuns;
   readonly sampler: Sampler<DetailedSample>;
   readonly files: ContainerFiles;
   readonly builder: () => Promise<Builder>;
@@ -123,7 +124,6 @@ export async function openMachine(surroundings: Surroundings, signal: AbortSigna
     apiPorts.push({ port: options.metricsAddr.port, protocol: "tcp", use: "metrics are served there" });
   const networkOptions = { dir: join(stateDir, "network"), clock, logger: logger.child("network") };
   const bridge = new NodeNetwork(networkOptions);
-  const ingressCounters = new PortCounters("ingress", { ...networkOptions, worker: bridge.worker });
   const network: NodeNetworks = new NodeNetworks({
     ...networkOptions,
     bridge,
@@ -140,7 +140,7 @@ export async function openMachine(surroundings: Surroundings, signal: AbortSigna
         new NamesPart({ ...networkOptions, nodeId: id, worker, random, machineServers, lead }),
         new Mesh({
           ...{ ...networkOptions, dir: join(runDir, "netns"), worker, nodeId: id, dataPath },
-          counters: ingressCounters,
+          counters: bridge.counters,
           ownPorts: [...network.ownPorts(options.imagePort), ...apiPorts],
         }),
       ];
@@ -152,7 +152,6 @@ export async function openMachine(surroundings: Surroundings, signal: AbortSigna
     runDir: join(runDir, "endpoints"),
     ownPorts: () => [...network.ownPorts(options.imagePort), ...apiPorts],
   });
-  const counters = [networks.counters, bridge.counters, ingressCounters];
   const buildOptions = { dir: join(stateDir, "build"), clock, random, logger: logger.child("build") };
   const records = new CacheRecords(buildOptions);
   // The store asks the executor which images are in use, and the executor asks the store for images.
@@ -194,7 +193,9 @@ export async function openMachine(surroundings: Surroundings, signal: AbortSigna
     onChange: ({ action, name }) =>
       events.publish({ type: "volume", action, id: name, attributes: { driver: "local" } }),
   });
+  const endedRuns = new EndedRuns(clock);
   const parts = {
+    onExit: (id: string): void => endedRuns.note(engine.find(id)),
     runtime: openContainerRuntime({ clock }),
     images: new ImageProvider({ images, registries, peers, loginsFor }),
     volumes,
@@ -246,11 +247,12 @@ export async function openMachine(surroundings: Surroundings, signal: AbortSigna
   return {
     ...builds,
     hasBuildCache: () => records.all().length > 0,
+    endedRuns,
     sampler: createSampler({
       keepsFilesOpen: options.metricsAddr !== undefined,
       engine,
       stateDir,
-      ports: (until) => samplePorts({ counters, engine }, until),
+      ports: (until) => samplePorts({ counters: bridge.counters, engine }, until),
       clock,
     }),
     files,

@@ -65,6 +65,7 @@ export class Membership {
       file: new MinuteFile(dir),
       hasAdopted: () => machine.executor.hasAdopted,
       sampler: machine.sampler,
+      endedRuns: machine.endedRuns,
       archive: machine.archive,
       clock,
       logger: logger.child("figures"),

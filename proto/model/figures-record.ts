@@ -1,8 +1,9 @@
 // Figures in the archive: a series for each node with a record a minute, and one in which nodes say hourly that they are there, by which
 // those that were removed are found.
 
-import { type Figures, Usage } from "../gen/figures.ts";
+import { type Figures, type FiguresOpen, Usage } from "../gen/figures.ts";
 import type { ArchiveRecord, FoundRecord, Series } from "./archive.ts";
+import { OTHERS } from "./figures.ts";
 
 /** Its records have the fields `id` and `name`. */
 export const NODE_LIST: Series = { topic: "figures", part: "nodes" };
@@ -30,14 +31,21 @@ export function seriesOf(nodeId: string): Series {
   return { topic: "figures", part: nodeId };
 }
 
+/** The means of the hours that lack no minute. */
+export function hoursOf(nodeId: string): Series {
+  return { topic: "figures", part: `hours:${nodeId}` };
+}
+
 export function recordOf({ atMs, node = Usage.create(), services }: Figures): ArchiveRecord {
   const fields = Object.fromEntries(services.map((usage) => [SERVICE + usage.name, printUsage(usage)]));
   return { atMs, fields: { node: printUsage(node), ...fields } };
 }
 
-export function figuresOf({ atMs, fields }: FoundRecord): Figures {
+export function figuresOf({ atMs, fields }: FoundRecord, wanted: FiguresOpen): Figures {
+  const isWanted = (name: string): boolean =>
+    wanted.services.length === 0 || name === OTHERS || wanted.services.includes(name);
   const services = Object.keys(fields)
-    .filter((key) => key.startsWith(SERVICE))
+    .filter((key) => wanted.withServices && key.startsWith(SERVICE) && isWanted(key.slice(SERVICE.length)))
     .map((key) => parseUsage(key.slice(SERVICE.length), fields[key]));
   return { atMs, count: 1, node: parseUsage("", fields["node"]), services, tasks: [] };
 }

@@ -3,6 +3,7 @@
 import { type Figures, type FiguresOpen, type FiguresRange, Usage } from "../gen/figures.ts";
 
 export const MINUTE_MS = 60_000;
+export const HOUR_MS = 3_600_000;
 export const STEPS_MAX = 1_500;
 /** Stands for the services that there was no room for. No service can have this name. */
 export const OTHERS = "(others)";
@@ -73,7 +74,7 @@ export function wantedServices(services: readonly Usage[], wanted: FiguresOpen):
 
 export type PastWanted = FiguresOpen & { readonly range: FiguresRange };
 
-/** The mean of each step in which something was measured, from minutes in their order. */
+/** The mean of each step in which something was measured, from minutes, or means of several in a row, in their order. */
 export async function* inSteps(
   minutes: AsyncIterable<Figures>,
   wanted: PastWanted,
@@ -88,15 +89,15 @@ export async function* inSteps(
   for await (const minute of minutes) {
     // An archive has a minute twice when a clock was set back.
     if (minute.atMs < nextMs || minute.atMs >= untilMs) continue;
-    nextMs = minute.atMs + MINUTE_MS;
+    nextMs = minute.atMs + minute.count * MINUTE_MS;
     const atMs = sinceMs + startOf(minute.atMs - sinceMs, wanted.range);
     if (atMs !== step.atMs) {
       if (step.count > 0) yield mean();
       step = { atMs, count: 0, sums: new UsageSums() };
     }
-    step.count += 1;
-    step.sums.add(minute.node ?? Usage.create());
-    for (const usage of wantedServices(minute.services, wanted)) step.sums.add(usage);
+    step.count += minute.count;
+    step.sums.add(minute.node ?? Usage.create(), minute.count);
+    for (const usage of wantedServices(minute.services, wanted)) step.sums.add(usage, minute.count);
   }
   if (step.count > 0) yield mean();
 }

@@ -1,6 +1,7 @@
 // The counters of published ports with real packets, and `top` and `stats` on real daemons.
 
 import assert from "node:assert/strict";
+import { writeFile } from "node:fs/promises";
 import { test } from "node:test";
 import { MinuteFile } from "../../agent/index.ts";
 import { placesOf } from "../../deploy/lab/lab.ts";
@@ -34,10 +35,14 @@ async function call(from: string, address: string): Promise<void> {
   assert.equal((await lab.http(from, `http://${address}/`))?.trimEnd().length, BYTES - 1, address);
 }
 
-test("connections and bytes of each kind of port are counted once, where they came in", async () => {
+async function serveEachKind(): Promise<void> {
   assert.equal((await lab.tsswarm("w1", ["run", "-d", "--name", "own", "-p", "8082:80", ...SERVER])).code, 0);
   await lab.create("web", ...ON_W1, ...HEALTH, "-p", "8080:80", "-p", "mode=host,published=8081,target=80", ...SERVER);
   await lab.untilRunning("web", 1);
+}
+
+test("connections and bytes of each kind of port are counted once, where they came in", async () => {
+  await serveEachKind();
   await call("w1", `${lab.address("m1")}:8080`);
   for (const port of [8080, 8081, 8082]) {
     await call("m1", `${lab.address("w1")}:${port}`);
@@ -57,7 +62,7 @@ test("connections and bytes of each kind of port are counted once, where they ca
 });
 
 test("a firewall that is saved with their table can be loaded again", async () => {
-  const ran = await lab.on("w1", ["sh", "-c", "nft list table inet tsswarm-count-machine | nft -c -f -"]);
+  const ran = await lab.on("w1", ["sh", "-c", "nft list table inet tsswarm-count | nft -c -f -"]);
   assert.deepEqual([ran.code, ran.stderr], [0, ""]);
 });
 
@@ -98,8 +103,15 @@ test("top and stats show what runs now, and what a node has recorded", async () 
   );
 });
 
+test("a task that has ended before the next sample counts", async () => {
+  await lab.create("brief", "--restart-delay", "200ms", DEMO, "true");
+  const stats = ["service", "stats", "--no-stream", "--format", "{{.Tasks}} {{.CPUPerc}}", "brief"];
+  await eventually(async () => /^0 .*[1-9]/.exec(await lab.run(...stats)) ?? undefined);
+  await lab.remove("brief");
+});
+
 test("counters that were taken away begin again, and go with their ports", async () => {
-  await lab.on("m1", ["nft", "delete table inet tsswarm-count-ingress"]);
+  await lab.on("m1", ["nft", "delete table inet tsswarm-count"]);
   assert.deepEqual(await counters("m1"), { 8080: 0, 8083: 0 });
   await call("m1", "127.0.0.1:8080");
   await lab.remove("spin");
@@ -110,4 +122,21 @@ test("counters that were taken away begin again, and go with their ports", async
   await eventually(async () =>
     (await lab.on("w1", ["nft", "list tables"])).stdout.includes("count") ? undefined : true,
   );
+});
+
+test("ports of each kind serve when the kernel refuses their counters", async (t) => {
+  // Only the process that owns a table may change it.
+  const owner = lab.on("w1", [
+    "sh",
+    "-c",
+    `(echo 'add table inet tsswarm-count { flags owner; }'; until [ -e ${lab.scratch}/done ]; do sleep 0.1; done) | nft -i`,
+  ]);
+  t.after(() => Promise.all([writeFile(`${lab.scratch}/done`, ""), owner]));
+  await eventually(async () => /count/.exec((await lab.on("w1", ["nft", "list tables"])).stdout) ?? undefined);
+  await serveEachKind();
+  for (const port of [8080, 8081, 8082]) await call("m1", `${lab.address("w1")}:${port}`);
+  assert.deepEqual(await counters("w1"), {});
+  await writeFile(`${lab.scratch}/done`, "");
+  await owner;
+  assert.deepEqual(await counters("w1"), { 8080: 0, 8081: 0, 8082: 0 });
 });

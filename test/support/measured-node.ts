@@ -43,6 +43,7 @@ export class MeasuredNode {
     };
     this.figures = new NodeFigures({
       ...{ archive, clock, node: { id, name: `host-${id}` }, sampler: { sample }, hasAdopted: () => true },
+      endedRuns: { within: () => [] },
       logger: { ...silentLogger, warn: (text) => this.warnings.push(text) },
       file: {
         write: (minute) => {

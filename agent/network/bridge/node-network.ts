@@ -86,7 +86,7 @@ export class NodeNetwork {
     this.#file = new ReservationFile(options);
     const onClosed = (table: string): void => options.logger.warn(closedFirewall(table));
     this.#kernel = new KernelNetwork({ worker: this.worker, bridge: this.#bridge, onClosed });
-    this.counters = new PortCounters("host", { worker: this.worker, logger: options.logger });
+    this.counters = new PortCounters({ worker: this.worker, logger: options.logger });
     this.#relay = new LoopbackRelay(options);
   }
 
@@ -337,7 +337,7 @@ export class NodeNetwork {
     const ports = [...this.#attached].flatMap((containerId) =>
       (this.#reserved.get(containerId)?.ports ?? []).map((port) => countedPort(port, { containerId })),
     );
-    await Promise.all([this.counters.count(ports), this.#relay.serve(ports)]);
+    await Promise.all([this.counters.count("host", ports), this.#relay.serve(ports)]);
   }
 
   #started(): Subnet {

@@ -1,5 +1,5 @@
-// The kernel's counters of one kind of published ports. They have a table of their own, which is there while there are ports: the tables
-// that lead packets are made anew at times, and counters would go with them.
+// The kernel's counters of published ports. They have a table of their own, which is there while there are ports: the tables that lead
+// packets are made anew at times, and counters would go with them. What the kernel refuses is logged: a port serves without its counters.
 
 import { isDeepStrictEqual } from "node:util";
 import { type NetworkWorker, nftables, nftablesSets } from "../../../native/index.ts";
@@ -7,10 +7,10 @@ import { isSwarmError } from "../../../proto/base/errors.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import { Slots } from "../../../proto/base/slots.ts";
 import type { PortConfig } from "../../../proto/gen/specs.ts";
-import { type ProtocolName, protocolName } from "../../../proto/model/port.ts";
+import { PROTOCOL_NUMBER, type ProtocolName, protocolName } from "../../../proto/model/port.ts";
 import { MeshSpace } from "../mesh/mesh-space.ts";
-import { type TableName, dropTable, elementKey } from "../rule-parts.ts";
-import { RULES, SETS, counterTable } from "./rules.ts";
+import { dropTable, elementKey } from "../rule-parts.ts";
+import { KINDS, type PortKind, RULES, SETS, TABLE, counterTable } from "./rules.ts";
 
 export type PortOwner = { readonly containerId: string } | { readonly serviceId: string; readonly serviceName: string };
 
@@ -20,96 +20,114 @@ export interface CountedPort {
   readonly owner: PortOwner;
 }
 
-export type PortCount = CountedPort & Readonly<Record<"connections" | "receivedBytes" | "sentBytes", number>>;
+/** Without an owner until the port that an earlier daemon left is adopted. */
+export type PortCount = Omit<CountedPort, "owner"> & { readonly owner: PortOwner | undefined } & Readonly<
+    Record<"connections" | "receivedBytes" | "sentBytes", number>
+  >;
 
 export function countedPort({ protocol, publishedPort }: PortConfig, owner: PortOwner): CountedPort {
   return { port: publishedPort, protocol: protocolName(protocol), owner };
 }
 
 const NEVER = new AbortController().signal;
+const PROTOCOLS = new Map<number, ProtocolName>(
+  Object.entries(PROTOCOL_NUMBER).map(([name, number]) => [number, name as ProtocolName]),
+);
 
 export class PortCounters {
-  readonly #table: TableName;
   readonly #space: MeshSpace;
   readonly #logger: Logger;
   readonly #turn = new Slots(1);
-  /** By their keys in hex. Undefined: what an earlier daemon left is not looked at yet. */
-  #ports: ReadonlyMap<string, CountedPort> | undefined;
+  /** By their keys in hex. A kind that is absent keeps what an earlier daemon left. */
+  readonly #wanted = new Map<PortKind, ReadonlyMap<string, PortOwner>>();
+  /** How many ports the table should have. */
+  #size = 0;
+  #last: readonly PortCount[] = [];
   #isFailing = false;
 
-  constructor(
-    kind: "ingress" | "host" | "machine",
-    options: { readonly worker: NetworkWorker; readonly logger: Logger },
-  ) {
-    this.#table = { family: nftables.FAMILY.INET, table: `tsswarm-count-${kind}` };
+  constructor(options: { readonly worker: NetworkWorker; readonly logger: Logger }) {
     this.#space = new MeshSpace({ worker: options.worker, path: "" });
     this.#logger = options.logger;
   }
 
-  /** From now on these and no others. What the kernel refuses is logged: a port serves without its counters. */
-  async count(list: readonly CountedPort[]): Promise<void> {
-    const ports = new Map(list.map((port) => [elementKey(port).toString("hex"), port]));
-    if (isDeepStrictEqual(this.#ports, ports)) return;
-    this.#ports = ports;
+  /** From now on these and no others of their kind. */
+  async count(kind: PortKind, list: readonly CountedPort[]): Promise<void> {
+    const ports = new Map(list.map((port) => [elementKey(port).toString("hex"), port.owner]));
+    if (isDeepStrictEqual(this.#wanted.get(kind), ports)) return;
+    this.#wanted.set(kind, ports);
     await this.mend();
   }
 
   /** Puts back what somebody else took away. */
-  async mend(): Promise<void> {
-    const ports = this.#ports;
-    if (ports !== undefined) await this.#turn.run(() => this.#write(ports), NEVER);
+  mend(): Promise<void> {
+    return this.#attempt(() => this.#write(), NEVER);
   }
 
-  /** Mends what it finds missing. */
-  read(signal: AbortSignal): Promise<readonly PortCount[]> {
-    const ports = this.#ports;
-    if (ports === undefined || ports.size === 0) return Promise.resolve([]);
+  /** Mends what it finds missing. When the kernel does not answer, the counts stand still. */
+  async read(signal: AbortSignal): Promise<readonly PortCount[]> {
+    if (this.#size === 0 && !this.#isFailing) return [];
+    await this.#attempt(async () => {
+      this.#last = await this.#counts();
+      if (!this.#isFailing && this.#last.length === this.#size && (await this.#rules()) === RULES.length) return;
+      await this.#write();
+      this.#last = await this.#counts();
+    }, signal);
+    return this.#last;
+  }
+
+  #attempt(action: () => Promise<void>, signal: AbortSignal): Promise<void> {
     return this.#turn.run(async () => {
-      const sets = await this.#counters();
-      if (sets.some(({ size }) => size !== ports.size) || (await this.#rules()) !== RULES.length)
-        await this.#write(ports);
-      const [connections, received, sent] = sets;
-      return [...ports].map(([key, port]) => ({
-        ...port,
-        connections: connections?.get(key)?.packets ?? 0,
-        receivedBytes: received?.get(key)?.bytes ?? 0,
-        sentBytes: sent?.get(key)?.bytes ?? 0,
-      }));
+      try {
+        await action();
+        this.#isFailing = false;
+      } catch (error) {
+        if (!isSwarmError(error)) throw error;
+        if (!this.#isFailing) this.#logger.warn("published ports cannot be counted", { error: error.message });
+        this.#isFailing = true;
+      }
     }, signal);
   }
 
-  async #write(ports: ReadonlyMap<string, CountedPort>): Promise<void> {
-    const table = this.#table;
+  async #write(): Promise<void> {
+    const rules = await this.#rules();
+    const isWhole = rules === RULES.length;
+    const messages = isWhole ? [] : [...counterTable()];
     const keys = (hex: readonly string[]): Buffer[] => hex.map((each) => Buffer.from(each, "hex"));
-    try {
-      const rules = await this.#rules();
-      if (ports.size === 0) {
-        if (rules > 0) await this.#space.nft("host", dropTable(table));
-        return;
-      }
-      const sets = rules === RULES.length ? await this.#counters() : undefined;
-      const changes = SETS.flatMap((set, at) => {
-        const there = new Set(sets?.[at]?.keys());
-        return [
-          ...nftablesSets.deleteKeys({ ...table, set }, keys([...there].filter((key) => !ports.has(key)))),
-          ...nftablesSets.addKeys({ ...table, set }, keys([...ports.keys()].filter((key) => !there.has(key)))),
-        ];
-      });
-      await this.#space.nft("host", [...(sets === undefined ? counterTable(table) : []), ...changes]);
-      this.#isFailing = false;
-    } catch (error) {
-      if (!isSwarmError(error)) throw error;
-      if (!this.#isFailing) this.#logger.warn("published ports cannot be counted", { error: error.message });
-      this.#isFailing = true;
-    }
+    const fill = async (set: string, wanted: Iterable<string> | undefined): Promise<ReadonlySet<string>> => {
+      const there = new Set(isWhole ? (await this.#elements(set)).keys() : []);
+      const next = new Set(wanted ?? there);
+      messages.push(
+        ...nftablesSets.deleteKeys({ ...TABLE, set }, keys([...there].filter((key) => !next.has(key)))),
+        ...nftablesSets.addKeys({ ...TABLE, set }, keys([...next].filter((key) => !there.has(key)))),
+      );
+      return next;
+    };
+    const all = new Set<string>();
+    for (const kind of KINDS)
+      for (const key of await fill(`${kind}_ports`, this.#wanted.get(kind)?.keys())) all.add(key);
+    for (const set of SETS) await fill(set, all);
+    this.#size = all.size;
+    if (all.size > 0) await this.#space.nft("host", messages);
+    else if (rules > 0) await this.#space.nft("host", dropTable(TABLE));
+  }
+
+  async #counts(): Promise<readonly PortCount[]> {
+    const [begun = [], received, sent] = await Promise.all(SETS.map((set) => this.#elements(set)));
+    return [...begun].flatMap(([hex, { packets: connections }]) => {
+      const key = Buffer.from(hex, "hex");
+      const protocol = PROTOCOLS.get(key.readUInt8());
+      const [receivedBytes, sentBytes] = [received?.get(hex)?.bytes, sent?.get(hex)?.bytes];
+      if (protocol === undefined || receivedBytes === undefined || sentBytes === undefined) return [];
+      const [owner] = KINDS.flatMap((kind) => this.#wanted.get(kind)?.get(hex) ?? []);
+      return { port: key.readUInt16BE(4), protocol, owner, connections, receivedBytes, sentBytes };
+    });
   }
 
   async #rules(): Promise<number> {
-    return nftables.rulesOf(await this.#space.nftList("host", nftables.dumpRules(this.#table))).length;
+    return nftables.rulesOf(await this.#space.nftList("host", nftables.dumpRules(TABLE))).length;
   }
 
-  #counters(): Promise<readonly ReturnType<typeof nftablesSets.countersOf>[]> {
-    const dumps = SETS.map((map) => this.#space.nftList("host", nftables.dumpElements({ ...this.#table, map })));
-    return Promise.all(dumps.map(async (dump) => nftablesSets.countersOf(await dump)));
+  async #elements(map: string): Promise<ReturnType<typeof nftablesSets.countersOf>> {
+    return nftablesSets.countersOf(await this.#space.nftList("host", nftables.dumpElements({ ...TABLE, map })));
   }
 }

@@ -19,6 +19,10 @@ const { CT, DIRECTION } = statements;
 const { HOOK } = nftables;
 const { TYPE } = nftablesSets;
 
+export const TABLE: TableName = { family: nftables.FAMILY.INET, table: "tsswarm-count" };
+/** Each lists its ports in a set that no rule reads, for the next daemon. A port that several have belongs to the first. */
+export const KINDS = ["ingress", "host", "machine"] as const;
+export type PortKind = (typeof KINDS)[number];
 export const SETS = ["connections", "received", "sent"] as const;
 const BASE_CHAINS = {
   // A chain of this type sees the first packet of a connection and no other.
@@ -56,16 +60,17 @@ export const RULES: readonly TableRule[] = [
 ];
 
 /** Without ports, made anew whatever there was. */
-export function counterTable(table: TableName): readonly Message[] {
+export function counterTable(): readonly Message[] {
   const key = { type: (TYPE.PROTOCOL << 6) | TYPE.SERVICE, length: 8 };
   return [
-    ...dropTable(table),
-    nftables.addTable(table),
-    ...SETS.map((set) => nftablesSets.addCountingSet({ ...table, set }, key)),
-    ...["begun", "traffic"].map((chain) => nftablesSets.addChain({ ...table, chain })),
+    ...dropTable(TABLE),
+    nftables.addTable(TABLE),
+    ...SETS.map((set) => nftablesSets.addCountingSet({ ...TABLE, set }, key)),
+    ...KINDS.map((kind) => nftablesSets.addSet({ ...TABLE, set: `${kind}_ports` }, key)),
+    ...["begun", "traffic"].map((chain) => nftablesSets.addChain({ ...TABLE, chain })),
     ...Object.entries(BASE_CHAINS).map(([chain, { hook, type }]) =>
-      nftables.addBaseChain({ ...table, chain }, { type, hook, priority: PRIORITY.FILTER }),
+      nftables.addBaseChain({ ...TABLE, chain }, { type, hook, priority: PRIORITY.FILTER }),
     ),
-    ...RULES.map(asMessage(table)),
+    ...RULES.map(asMessage(TABLE)),
   ];
 }

@@ -97,6 +97,7 @@ export class Firewall {
 
   #count(): Promise<void> {
     return this.#counters.count(
+      "machine",
       [...this.#published].flatMap(([containerId, { ports }]) =>
         ports.map(({ port }) => countedPort(port, { containerId })),
       ),

@@ -7,7 +7,6 @@ import { NetworkPlace } from "../../../proto/gen/containers.ts";
 import type { OwnPort } from "../../../proto/model/own-ports.ts";
 import type { NodeNetwork } from "../bridge/node-network.ts";
 import { TABLES } from "../bridge/rules.ts";
-import { PortCounters } from "../counters/port-counters.ts";
 import { MeshSpace } from "../mesh/mesh-space.ts";
 import { bare } from "../names/dns-names.ts";
 import { Resolvers, type ResolversOptions } from "../names/resolvers.ts";
@@ -45,7 +44,6 @@ export type NetworkCatalog = Pick<Catalog, "list" | "get" | "create" | "remove">
 const CHECK_MS = 10_000;
 
 export class MachineNetworks implements EngineNetworks {
-  readonly counters: PortCounters;
   readonly #options: MachineNetworksOptions;
   readonly #members = new Members();
   readonly #firewall: Firewall;
@@ -61,10 +59,9 @@ export class MachineNetworks implements EngineNetworks {
 
   constructor(options: MachineNetworksOptions) {
     this.#options = options;
-    const { claims, worker } = options.bridge;
+    const { claims, counters, worker } = options.bridge;
     const space = new MeshSpace({ worker, path: "" });
-    this.counters = new PortCounters("machine", { worker, logger: options.logger });
-    this.#firewall = new Firewall(space, this.counters);
+    this.#firewall = new Firewall(space, counters);
     const parts = { ...options, members: this.#members, firewall: this.#firewall, veths: new Veths(space) };
     this.#catalog = new Catalog({ ...parts, others: () => options.node.networks.values() });
     this.#cluster = new ClusterPlaces(options);

@@ -164,7 +164,7 @@ export class Mesh implements NetworkPart {
     this.#taken.clear();
     this.#tasks.clear();
     if (!remove) return;
-    await this.#options.counters?.count([]);
+    await this.#options.counters?.count("ingress", []);
     await this.#firewall.withdraw();
     await this.#kernel.remove();
   }
@@ -193,6 +193,7 @@ export class Mesh implements NetworkPart {
 
   async #follow(plan: MeshPlan | undefined, table: NetworkTable): Promise<void> {
     await this.#options.counters?.count(
+      "ingress",
       [...(plan === undefined ? [] : table.services.values())].flatMap(({ id, name, ports }) =>
         ports.filter(isMeshPort).map((port) => countedPort(port, { serviceId: id, serviceName: name })),
       ),

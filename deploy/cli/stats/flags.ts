@@ -18,7 +18,7 @@ export function addStats(noun: Command, context: Context, kind: "service" | "nod
     .option("--since <string>", "Show rows over time, from this moment on")
     .option(
       "--step <duration>",
-      "Time that a row stands for (default: what makes 30 rows at most)",
+      "Time that a row stands for (default: what makes up to some 30 rows)",
       readableBy(parseDuration),
     )
     .option("--until <string>", "End the rows at this moment")

@@ -12,9 +12,11 @@ export async function* live(
   context: Context,
   request: Partial<StatsRequest>,
 ): AsyncGenerator<Gathered, never, undefined> {
+  let askedMs = systemClock.monotonicMs();
   yield await gather(context, request);
   for (;;) {
-    await systemClock.sleep(EVERY_MS, context.signal);
+    await systemClock.sleep(Math.max(0, askedMs + EVERY_MS - systemClock.monotonicMs()), context.signal);
+    askedMs = systemClock.monotonicMs();
     yield await gather(context, request).catch((error: unknown) => {
       if (!isSwarmError(error, "Unavailable") && !isSwarmError(error, "DeadlineExceeded")) throw error;
       return { nodes: [], services: [], tasks: [], unknown: [], warnings: [error.message], oldestMs: Infinity };

@@ -4,11 +4,11 @@ import { SwarmError } from "../../../proto/base/errors.ts";
 import { parseMoment, printMoment } from "../../../proto/base/moment.ts";
 import { parseDuration } from "../../../proto/base/units.ts";
 import type { FiguresRange } from "../../../proto/gen/figures.ts";
-import { MINUTE_MS, startOf } from "../../../proto/model/figures.ts";
+import { HOUR_MS, MINUTE_MS, startOf } from "../../../proto/model/figures.ts";
 
 export type RangeFlags = Readonly<Partial<Record<"at" | "since" | "until" | "step", string>>>;
 
-const DAY_MS = 1_440 * MINUTE_MS;
+const DAY_MS = 24 * HOUR_MS;
 /** The shortest that makes no more than ROWS rows is taken. */
 const STEPS_MS = [1, 2, 5, 10, 15, 30, 60, 120, 180, 360, 720].map((minutes) => minutes * MINUTE_MS);
 const ROWS = 30;
@@ -40,7 +40,8 @@ export function rangeOf({ at, since, step, until }: RangeFlags, nowMs: number): 
   const fitting = STEPS_MS.find((ms) => ms >= leastMs) ?? Math.ceil(leastMs / DAY_MS) * DAY_MS;
   const stepMs = step === undefined ? fitting : parseDuration(step);
   if (stepMs <= 0 || stepMs % MINUTE_MS !== 0) throw invalid("--step must be whole minutes: 1m, 15m, 24h");
-  return { sinceMs, untilMs, stepMs };
+  // Redis has the means of full hours ready.
+  return { sinceMs: stepMs % HOUR_MS === 0 ? startOf(sinceMs, { stepMs: HOUR_MS }) : sinceMs, untilMs, stepMs };
 }
 
 function invalid(sentence: string): SwarmError {

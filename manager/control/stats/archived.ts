@@ -1,13 +1,24 @@
 // What the archive has of figures: which nodes there were, and the minutes of one.
 
-import { isSwarmError } from "../../../proto/base/errors.ts";
+import { type SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
+import { Slots } from "../../../proto/base/slots.ts";
 import type { Figures, FiguresRange } from "../../../proto/gen/figures.ts";
-import type { Archive, ArchiveRange } from "../../../proto/model/archive.ts";
-import { LISTED_EVERY_MS, NODE_LIST, figuresOf, listedNode, seriesOf } from "../../../proto/model/figures-record.ts";
+import type { Archive, Series } from "../../../proto/model/archive.ts";
+import {
+  LISTED_EVERY_MS,
+  NODE_LIST,
+  figuresOf,
+  hoursOf,
+  listedNode,
+  seriesOf,
+} from "../../../proto/model/figures-record.ts";
+import { HOUR_MS, MINUTE_MS, type PastWanted } from "../../../proto/model/figures.ts";
 
 type Listed = ReturnType<typeof listedNode>;
 
 const NODES_MAX = 10_000;
+/** Pages that arrive together are decoded in one turn of the leader's event loop. */
+const READERS_MAX = 3;
 
 /** Those that recorded figures in or shortly before the range. `warning`: the archive does not answer. */
 export async function archivedNodes(
@@ -38,11 +49,43 @@ async function oldestIn(archive: Archive, signal: AbortSignal): Promise<number> 
   return 0;
 }
 
-/** Throws Unavailable. */
+/** Where steps are whole hours, the mean of an hour stands for its minutes. Throws Unavailable. */
 export async function* archivedMinutes(
   archive: Archive,
-  { nodeId, ...range }: ArchiveRange & { readonly nodeId: string },
+  { nodeId, wanted }: { readonly nodeId: string; readonly wanted: PastWanted },
   signal: AbortSignal,
 ): AsyncGenerator<Figures, void, undefined> {
-  for await (const page of archive.read(seriesOf(nodeId), range, signal)) yield* page.map(figuresOf);
+  const { sinceMs, stepMs, untilMs } = wanted.range;
+  let nextMs = sinceMs;
+  async function* upTo(series: Series, lastMs: number): AsyncGenerator<Figures, void, undefined> {
+    if (lastMs < nextMs) return;
+    for await (const page of archive.read(series, { sinceMs: nextMs, untilMs: lastMs }, signal))
+      for (const record of page) yield figuresOf(record, wanted);
+  }
+  if (sinceMs % HOUR_MS === 0 && stepMs % HOUR_MS === 0) {
+    for await (const hour of upTo(hoursOf(nodeId), untilMs - HOUR_MS)) {
+      yield* upTo(seriesOf(nodeId), hour.atMs - MINUTE_MS);
+      yield { ...hour, count: HOUR_MS / MINUTE_MS };
+      nextMs = hour.atMs + HOUR_MS;
+    }
+  }
+  yield* upTo(seriesOf(nodeId), untilMs - MINUTE_MS);
+}
+
+/** The reads of one answer. After one that failed, the archive is not waited for once more for each node. */
+export class ArchiveTurns {
+  readonly #slots = new Slots(READERS_MAX);
+  #failure: SwarmError | undefined;
+
+  run<T>(read: () => Promise<T>, signal: AbortSignal): Promise<T> {
+    return this.#slots.run(async () => {
+      if (this.#failure !== undefined) throw this.#failure;
+      try {
+        return await read();
+      } catch (error) {
+        if (isSwarmError(error, "Unavailable")) this.#failure = error;
+        throw error;
+      }
+    }, signal);
+  }
 }

@@ -7,11 +7,11 @@ import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import type { StreamFrame } from "../../../proto/gen/streams.ts";
 import type { Archive } from "../../../proto/model/archive.ts";
 import { seriesOf } from "../../../proto/model/figures-record.ts";
-import { inSteps } from "../../../proto/model/figures.ts";
+import { HOUR_MS, inSteps } from "../../../proto/model/figures.ts";
 import { levelOfVersion, releaseOf } from "../../../proto/model/levels.ts";
 import type { WholeNode } from "../../../proto/model/objects.ts";
 import { type AskDeps, askNode } from "../ask-nodes.ts";
-import { archivedMinutes } from "./archived.ts";
+import { type ArchiveTurns, archivedMinutes } from "./archived.ts";
 
 export interface NodeStatsDeps extends AskDeps {
   readonly archive?: Archive | undefined;
@@ -27,11 +27,13 @@ export interface Source {
 interface Asked {
   readonly source: Source;
   readonly wanted: FiguresOpen;
-  readonly useArchive: boolean;
+  /** Undefined: the archive has just failed. */
+  readonly turns: ArchiveTurns | undefined;
 }
 
 const FIGURES_LEVEL = 2;
-const ANSWER_MS_MAX = { now: 5_000, past: 15_000 } as const;
+/** A dead node that is not marked down yet holds the answer up so long. Short: now, which takes a second to measure, or up to an hour. */
+const ANSWER_MS_MAX = { short: 2_500, long: 15_000 } as const;
 /** Of one node: some 2 MB. */
 const ROWS_MAX = 20_000;
 
@@ -84,7 +86,8 @@ async function fromNode(
     if (frame?.$case === "figuresOldestMs") found.oldestMs = frame.value;
     return frame?.$case !== "figures" || found.add(frame.value);
   };
-  const ms = ANSWER_MS_MAX[wanted.range === undefined ? "now" : "past"];
+  const { sinceMs = 0, untilMs = 0 } = wanted.range ?? {};
+  const ms = ANSWER_MS_MAX[untilMs - sinceMs <= HOUR_MS ? "short" : "long"];
   const failure = await askNode(deps, { node, kind: { $case: "figures", value: wanted }, ms, take }, signal);
   return failure === undefined ? found : `did not answer (${failure})`;
 }
@@ -92,14 +95,17 @@ async function fromNode(
 /** Returns how many minutes the archive lacks. */
 async function addArchived(
   { archive }: NodeStatsDeps,
-  { found, source, useArchive, wanted }: Asked & { readonly found: Gathered },
+  { found, source, turns, wanted }: Asked & { readonly found: Gathered },
   signal: AbortSignal,
 ): Promise<number> {
   const { range } = wanted;
-  if (range === undefined || archive?.isSet !== true || !useArchive || found.oldestMs <= range.sinceMs) return 0;
-  const older = { nodeId: source.id, sinceMs: range.sinceMs, untilMs: Math.min(range.untilMs, found.oldestMs) - 1 };
-  for await (const step of inSteps(archivedMinutes(archive, older, signal), { ...wanted, range })) {
-    if (!found.add(step)) break;
-  }
-  return archive.lostIn(seriesOf(source.id), older, signal);
+  if (range === undefined || archive?.isSet !== true || turns === undefined || found.oldestMs <= range.sinceMs)
+    return 0;
+  const untilMs = Math.min(range.untilMs, found.oldestMs);
+  const older = { ...wanted, range: { ...range, untilMs } };
+  return turns.run(async () => {
+    for await (const step of inSteps(archivedMinutes(archive, { nodeId: source.id, wanted: older }, signal), older))
+      if (!found.add(step)) break;
+    return archive.lostIn(seriesOf(source.id), { sinceMs: range.sinceMs, untilMs: untilMs - 1 }, signal);
+  }, signal);
 }

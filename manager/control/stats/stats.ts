@@ -11,7 +11,7 @@ import { nodeName } from "../node-name.ts";
 import { findNode } from "../nodes.ts";
 import { findService } from "../services.ts";
 import { refused } from "../validate.ts";
-import { archivedNodes } from "./archived.ts";
+import { ArchiveTurns, archivedNodes } from "./archived.ts";
 import { type NodeStatsDeps, type Source, statsOf } from "./of-node.ts";
 
 export interface StatsDeps extends NodeStatsDeps {
@@ -57,10 +57,9 @@ export async function* stats(
     services: shown.map(({ spec }) => spec.name),
     unknownServices: named.flatMap(({ ref, service }) => (service === undefined ? ref : [])),
   };
-  // An archive that has just failed is not waited for once more for each node.
-  const useArchive = warning === "";
+  const turns = warning === "" ? new ArchiveTurns() : undefined;
   const once = [...new Map(sources.map((source) => [source.id, source])).values()];
-  yield* askEach(once, (source) => statsOf(deps, { source, wanted, useArchive }, signal));
+  yield* askEach(once, (source) => statsOf(deps, { source, wanted, turns }, signal));
 }
 
 function sourceOf(node: WholeNode): Source {

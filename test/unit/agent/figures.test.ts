@@ -78,7 +78,7 @@ test("a torn write costs its own minute", async (t) => {
   assert.deepEqual(await read(file, [0, 3]), [minuteOf(1, 3)]);
 });
 
-test("counters that begin again, and containers that are seen late, make no peak", () => {
+test("counters that begin again, and containers that are seen late, make no peak; those that ended count", () => {
   const port = { port: 80, protocol: "tcp", serviceId: "s", serviceName: "steady", receivedBytes: 0, sentBytes: 0 };
   const before = {
     ...nodeSample(at(0), [
@@ -88,14 +88,17 @@ test("counters that begin again, and containers that are seen late, make no peak
     ]),
     ports: [{ ...port, connections: 1_000 }],
   };
+  const ended = [containerSample("ended", 24), { ...containerSample("job", 30), startedAtMs: at(0.1) }];
   const restarted = { ...containerSample("restarted", 15), startedAtMs: at(0.5) };
   const after = {
     ...nodeSample(at(1), [containerSample("steady", 130), restarted, containerSample("adopted", 9_000)]),
     ports: [{ ...port, connections: 120 }],
   };
   assert.deepEqual(
-    figuresBetween({ before, after }).services.map(({ connections, cpus, name }) => `${name} ${cpus} ${connections}`),
-    ["steady 0.5 2", "restarted 0.25 0", "adopted 0 0"],
+    figuresBetween({ before, after }, ended).services.map(
+      ({ connections, cpus, name }) => `${name} ${cpus} ${connections}`,
+    ),
+    ["steady 0.5 2", "restarted 0.25 0", "adopted 0 0", "ended 0.25 0", "job 0.5 0"],
   );
 });
 

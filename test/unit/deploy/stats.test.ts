@@ -3,12 +3,16 @@
 import assert from "node:assert/strict";
 import { PassThrough } from "node:stream";
 import { type TestContext, test } from "node:test";
+import { type RangeFlags, rangeOf } from "../../../deploy/cli/stats/range.ts";
 import type { TaskStreams } from "../../../manager/control/exec.ts";
+import { ArchiveTurns, archivedMinutes } from "../../../manager/control/stats/archived.ts";
 import { stats } from "../../../manager/control/stats/stats.ts";
+import { defined } from "../../../proto/base/assert.ts";
+import { SwarmError } from "../../../proto/base/errors.ts";
 import { StatsMessage, Usage } from "../../../proto/gen/figures.ts";
 import { NodeDescription, NodeStatus, NodeStatus_State } from "../../../proto/gen/objects.ts";
 import { seriesOf } from "../../../proto/model/figures-record.ts";
-import { MINUTE_MS } from "../../../proto/model/figures.ts";
+import { MINUTE_MS, inSteps } from "../../../proto/model/figures.ts";
 import { addCluster, addNode, memoryStore } from "../../support/cluster-state.ts";
 import { eventually } from "../../support/eventually.ts";
 import { ManualClock } from "../../support/manual-clock.ts";
@@ -64,6 +68,34 @@ test("the archive answers for nodes that are down or gone and for older times, a
   );
   archive.lost(seriesOf("gone"), { records: 2, sinceMs: START_MS, untilMs: START_MS });
   assert.match((await run("node stats --at 10m")).err, /up to 2 minutes of node host-gone never reached Redis/);
+});
+
+test("long steps take the archive's means of whole hours, and minutes for the rest", async (t) => {
+  const [clock, archive] = [new ManualClock(START_MS + 30 * MINUTE_MS), new MemoryArchive()];
+  const node = new MeasuredNode(t, { id: "n1", clock, archive });
+  await clock.advance(160 * MINUTE_MS);
+  node.stop();
+  const read = async (flags: RangeFlags): Promise<unknown> => {
+    const wanted = { range: defined(rangeOf(flags, clock.now()), "a range"), withServices: true, services: ["web"] };
+    const records = (): ReturnType<typeof archivedMinutes> =>
+      archivedMinutes(archive, { nodeId: "n1", wanted }, LOCAL.signal);
+    const steps = await Array.fromAsync(inSteps(records(), wanted));
+    return [
+      (await Array.fromAsync(records())).length,
+      ...steps.map(({ count, services }) => `${count} ${services[0]?.cpus}`),
+    ];
+  };
+  assert.deepEqual(await read({ since: "3h", step: "2h" }), [30 + 2 + 10, "90 1", "70 1"]);
+  assert.deepEqual(await read({ since: "3h", until: "11m", step: "2h" }), [30 + 1 + 59, "90 1", "59 1"]);
+  assert.deepEqual(await read({ since: "3h", step: "90m" }), [160, "70 1", "90 1"]);
+});
+
+test("an archive that fails in the midst of an answer is not asked for every node", async () => {
+  const turns = new ArchiveTurns();
+  let reads = 0;
+  const read = (): Promise<never> => Promise.reject(new SwarmError("Unavailable", `read ${++reads}`));
+  await Promise.all(Array.from({ length: 100 }, () => assert.rejects(turns.run(read, LOCAL.signal))));
+  assert.equal(reads, 3);
 });
 
 test("without the archive the nodes answer, and what is missing is said", async (t) => {

@@ -1,0 +1,38 @@
+// What containers had used when they ended, so that jobs and crash loops count though no sample meets them. Memory and network devices are
+// gone by then.
+
+import { readBriefly } from "../../native/index.ts";
+import type { Clock } from "../../proto/base/clock.ts";
+import { MINUTE_MS } from "../../proto/model/figures.ts";
+import type { EngineContainer } from "../engine/types.ts";
+import { taskOf, totalsOf } from "../measure/container.ts";
+import { type Run, type Span, runKey } from "./rates.ts";
+
+const KEPT_MS = 2 * MINUTE_MS;
+/** The oldest are dropped. */
+const RUNS_MAX = 5_000;
+
+export class EndedRuns {
+  readonly #clock: Clock;
+  readonly #runs = new Map<string, Run & { readonly endMs: number }>();
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** Its processes have ended, and its control group is still there. */
+  note(container: EngineContainer): void {
+    const [running, view, endMs] = [container.running(), container.view(), this.#clock.monotonicMs()];
+    const run = { id: view.id, startedAtMs: view.state.startedAtMs, task: taskOf(view), endMs };
+    if (running === undefined || view.owner === "build" || this.#runs.has(runKey(run))) return;
+    this.#runs.set(runKey(run), { ...run, ...totalsOf(running.usage(readBriefly)) });
+    for (const [key, oldest] of this.#runs) {
+      if (this.#runs.size <= RUNS_MAX && oldest.endMs > endMs - KEPT_MS) break;
+      this.#runs.delete(key);
+    }
+  }
+
+  within({ before, after }: Span): readonly Run[] {
+    return [...this.#runs.values()].filter(({ endMs }) => endMs > before.monotonicMs && endMs <= after.monotonicMs);
+  }
+}
