@@ -1,0 +1,28 @@
+// Webhooks beside 74fe8e6: none while a manager runs it, and alerts of its workers afterwards.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { eventually } from "../cluster/support/bound.ts";
+import { DEMO } from "../cluster/support/eyes.ts";
+import { MixedLab } from "./support/mixed-lab.ts";
+
+const mixed = await MixedLab.open({ name: "alerts", release: "74fe8e6", managers: 2, workers: 1 });
+const ADD = ["swarm", "update", "--webhook", `http://${mixed.lab.address("w1")}:8080/`];
+
+test("a webhook is refused while a manager runs the release, and the way back stays open", async () => {
+  await mixed.upgrade("m2");
+  for (const node of ["m1", "m2"]) await assert.rejects(mixed.current(node, ...ADD), /upgrade/);
+  // A leader that stops hands over.
+  await mixed.takeBack("m1");
+  await assert.rejects(mixed.current("m2", ...ADD), /upgrade/);
+  await mixed.takeBack("m2");
+});
+
+test("a crash loop on a worker of the release is an alert, and the release's command keeps the webhook", async () => {
+  for (const node of ["m1", "m2"]) await mixed.upgrade(node);
+  await mixed.current("m1", ...ADD);
+  await mixed.earlier("m1", "swarm", "update", "--task-history-limit", "4");
+  const flags = ["--constraint", "node.hostname==w1", "--restart-delay", "100ms"];
+  await mixed.earlier("m1", "service", "create", "-d", ...flags, DEMO, "false");
+  await eventually(async () => /connection refused/.exec(await mixed.current("m1", "swarm", "webhook", "ls"))?.[0]);
+});
