@@ -76,8 +76,9 @@ export class LogShipper {
     let running = this.#followed.get(dir);
     this.#followed.delete(dir);
     const cursor = running?.shipment.cursor ?? (await readCursor(dir));
+    const isUnsent = cursor?.isDone === false && archive.isSet && !this.#spooled.has(place);
     try {
-      if (cursor?.isDone === false && archive.isSet && !this.#spooled.has(place)) {
+      if (isUnsent) {
         await mkdir(place, { recursive: true, mode: 0o700 });
         for (const name of await logFiles(dir)) await link(join(dir, name), join(place, name));
         running ??= this.#start(place, cursor);
@@ -90,6 +91,9 @@ export class LogShipper {
     }
     running?.stop();
     await running?.over;
+    if (!isUnsent || signal.aborted) return;
+    const shipment = running?.shipment ?? new Shipment(this.#parts, dir, cursor);
+    await this.#drop(dir, shipment).catch((error: unknown) => this.#failed(dir, error));
   }
 
   #placeOf(dir: string): string {
@@ -120,13 +124,21 @@ export class LogShipper {
   }
 
   async #clear(dir: string, { over, shipment }: Running): Promise<void> {
-    const { clock, signal } = this.#parts;
     await over;
-    if (signal.aborted) return;
+    if (this.#parts.signal.aborted) return;
     this.#spooled.delete(dir);
-    if (!shipment.cursor.isDone)
-      shipment.loseUntil({ number: await resumeLog(join(dir, LOG_FILE)), atMs: clock.now() });
-    await rm(dir, { recursive: true, force: true });
+    await this.#drop(dir, shipment);
+  }
+
+  /** Counts what was not sent of the log in `dir`, and takes it out of the spool. */
+  async #drop(dir: string, shipment: Shipment): Promise<void> {
+    const { clock } = this.#parts;
+    try {
+      if (!shipment.cursor.isDone)
+        shipment.loseUntil({ number: await resumeLog(join(dir, LOG_FILE)), atMs: clock.now() });
+    } finally {
+      await rm(this.#placeOf(dir), { recursive: true, force: true });
+    }
   }
 
   #failed(dir: string, error: unknown): void {

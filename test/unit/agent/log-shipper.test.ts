@@ -128,6 +128,18 @@ test("tasks are removed while Redis is away: the next daemon sends what the spoo
   assert.deepEqual(bench.lost, [3]);
 });
 
+test("a log that the spool cannot take, as on a full disk, is counted and holds no room", async () => {
+  using bench = new Bench();
+  bench.archive.isAway = true;
+  await bench.restart();
+  mkdirSync(join(bench.base, "spool/a/shipped.json.tmp"), { recursive: true });
+  bench.say("a", [1, 2, 3]);
+  bench.follow("a");
+  await bench.remove("a");
+  assert.deepEqual(readdirSync(join(bench.base, "spool")), []);
+  assert.deepEqual(bench.lost, [3]);
+});
+
 test("without a Redis a log goes with its task, and one that is set later gets the others whole", async () => {
   using bench = new Bench();
   bench.archive.set(false);
