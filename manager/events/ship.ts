@@ -1,7 +1,6 @@
 // The leader sends the cluster's events from its history to the Archive. Redis alone says how far they have come, so a new leader, a write
 // whose answer was lost and a Redis that was emptied are one case: begin again after its last event.
 
-import { isDeepStrictEqual } from "node:util";
 import { AssertionError } from "../../proto/base/assert.ts";
 import { errorText } from "../../proto/base/errors.ts";
 import { Group } from "../../proto/base/group.ts";
@@ -40,6 +39,10 @@ export async function shipEvents(options: ShipOptions, signal: AbortSignal): Pro
   }
 }
 
+function isSame(a: ClusterEvent | undefined, b: ClusterEvent | undefined): boolean {
+  return a?.index === b?.index && a?.place === b?.place && a?.atUs === b?.atUs;
+}
+
 class Shipping {
   readonly #options: ShipOptions;
   readonly #waiting: ClusterEvent[] = [];
@@ -66,7 +69,8 @@ class Shipping {
 
   async #read(last: ClusterEvent | undefined, signal: AbortSignal): Promise<void> {
     const { history, store } = this.#options;
-    const isInLog = last !== undefined && last.index <= store.version;
+    // An index from before a restore means another entry now.
+    const isInLog = last !== undefined && last.index <= store.version && this.#atMs >= history.reach().fromMs;
     const from = isInLog ? { afterIndex: last.index - 1 } : { sinceMs: this.#atMs };
     for await (const commit of history.commits({ from, until: "never" }, signal)) {
       for (const event of eventsOf(commit)) if (comesAfter(event, last)) this.#waiting.push(event);
@@ -87,7 +91,7 @@ class Shipping {
         return record;
       });
       const append = async (): Promise<boolean> => {
-        if (!isDeepStrictEqual(await this.#newest(signal), this.#last)) return false;
+        if (!isSame(await this.#newest(signal), this.#last)) return false;
         await archive.write(CLUSTER_EVENTS, records, signal);
         // The first may be too old to be kept.
         this.#last = this.#last === undefined ? await this.#newest(signal) : events.at(-1);

@@ -30,7 +30,7 @@ interface Bench extends Disposable {
 }
 
 async function openBench(): Promise<Bench> {
-  let nowMs = 0;
+  let nowMs = 5_000;
   const clock = { ...hastyClock, now: () => nowMs };
   const [store, archive] = [memoryStore(clock), new MemoryArchive()];
   const { history } = await keepHistory({ store, clock });
@@ -80,13 +80,14 @@ test("each event arrives once over a new leader whose clock is behind, a lost an
   await bench.expect("azbcdef");
 });
 
-test("a cluster that was restored goes on after events of higher indexes", async () => {
-  using bench = await openBench();
-  bench.archive.offer(CLUSTER_EVENTS, eventRecord(ClusterEvent.create({ id: "x", index: 900, atUs: 1_000 })));
-  await bench.add("ab");
-  bench.elect();
-  await bench.expect("xab");
-});
+for (const index of [2, 900])
+  test(`a cluster that was restored sends all its events after an earlier one of index ${index}`, async () => {
+    using bench = await openBench();
+    bench.archive.offer(CLUSTER_EVENTS, eventRecord(ClusterEvent.create({ id: "x", index, atUs: 1_000 })));
+    await bench.add("ab");
+    bench.elect();
+    await bench.expect("xab");
+  });
 
 test("the Archive fills what history lacks, with the events of containers in between", async () => {
   using bench = await openBench();
