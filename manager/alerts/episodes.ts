@@ -5,6 +5,7 @@ import type { UnixMs } from "../../proto/base/clock.ts";
 import { plainLine } from "../../proto/base/plain-text.ts";
 import { Alert } from "../../proto/gen/alerts.ts";
 import { withMeta } from "../../proto/model/stack.ts";
+import { outsideReason } from "../../proto/model/outside-reason.ts";
 import { type NewId, type Pass, earlier, visit } from "../pass.ts";
 import type { StoreEvent } from "../store/events.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
@@ -89,7 +90,7 @@ export class EpisodePass implements Pass {
     if (everyMs !== undefined) this.#wakes.set(key, now + everyMs);
     const { objectName, occurrence = "" } = finding;
     if (stored?.occurrence === occurrence) return !stored.resolved || write({ resolved: false });
-    const reason = plainLine(finding.reason).slice(0, REASON_LENGTH_MAX).toWellFormed();
+    const reason = plainLine(outsideReason(finding.reason)).slice(0, REASON_LENGTH_MAX).toWellFormed();
     return write({ objectName, occurrence, reason, announced: false, resolved: false });
   }
 }

@@ -4,6 +4,7 @@ import type { UnixMs } from "../base/clock.ts";
 import type { ClusterEvent } from "../gen/events.ts";
 import { numberIn, textIn } from "./archive-use.ts";
 import type { ArchiveRecord, FoundRecord, Series } from "./archive.ts";
+import { outsideReason } from "./outside-reason.ts";
 
 export const CLUSTER_EVENTS: Series = { topic: "events", part: "cluster" };
 export const CONTAINER_EVENTS: Series = { topic: "events", part: "containers" };
@@ -20,7 +21,8 @@ export function eventRecord(event: ClusterEvent, notBeforeMs: UnixMs = 0): Archi
     index: String(index),
     place: String(place),
   };
-  for (const [name, value] of Object.entries(attributes)) fields[ATTRIBUTE + name] = value;
+  for (const [name, value] of Object.entries(attributes))
+    fields[ATTRIBUTE + name] = name === "reason" ? outsideReason(value) : value;
   return { atMs: Math.max(notBeforeMs, Math.floor(atUs / 1_000)), fields };
 }
 

@@ -5,6 +5,7 @@ import type { NodeCapsule } from "../gen/control.ts";
 import { Capsule, type CapsulesOpen } from "../gen/streams.ts";
 import { textIn } from "./archive-use.ts";
 import type { Archive, FoundRecord, Series } from "./archive.ts";
+import { outsideReason } from "./outside-reason.ts";
 
 export type WholeCapsule = NodeCapsule & { readonly capsule: Capsule };
 
@@ -24,8 +25,10 @@ export function offerCapsule(archive: Archive, { capsule, nodeId, nodeName }: Wh
   const fields = { task: taskId, name: taskName, node: nodeId, hostname: nodeName, exit: String(exitCode) };
   const offer = (series: Series, kept: Capsule): void =>
     archive.offer(series, { atMs, fields: { ...fields, capsule: Capsule.encode(kept).finish() } });
-  offer(CAPSULE_LIST, { ...capsule, checks: [], log: [] });
-  offer(capsuleSeries(taskId), capsule);
+  const error = outsideReason(capsule.error);
+  const checks = capsule.checks.map((check) => ({ ...check, output: outsideReason(check.output) }));
+  offer(CAPSULE_LIST, { ...capsule, error, checks: [], log: [] });
+  offer(capsuleSeries(taskId), { ...capsule, error, checks });
 }
 
 export function archivedCapsule(record: FoundRecord): WholeCapsule | undefined {

@@ -62,6 +62,6 @@ export function fillIn(text: string, facts: TemplateFacts): string {
   if (!isTemplate(text)) return text;
   const filled = compileTemplate(text)(facts, STEPS_MAX);
   if (Buffer.byteLength(filled) > TEXT_BYTES_MAX)
-    throw new SwarmError("InvalidArgument", `a template becomes longer than ${TEXT_BYTES_MAX} bytes: ${text}`);
+    throw new SwarmError("InvalidArgument", `a template becomes longer than ${TEXT_BYTES_MAX} bytes`);
   return filled;
 }
