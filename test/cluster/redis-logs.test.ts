@@ -85,7 +85,10 @@ test("logs, capsules and events of a node are read when it is down, and when it 
   assert.match(await lab.run("service", "logs", "--since", "1h", "chat"), /^(chat\.1\.\w{12}@w1 +\| said-\d\n){3}$/);
   assert.match(await lab.run("capsule", "ls", "-f", "node=w1"), /brief\.1 .* w1 .* exit 3/);
   assert.match(await lab.run("capsule", "inspect", "--pretty", "brief.1"), /Log:\n {2}oops/);
-  assert.match(await lab.run("events", "--since", "1h", "--until", "0s"), /container die .*exitCode=3.*node=w1/);
+  const exits = (node: string): Promise<string> =>
+    lab.run("events", "--until", "0s", "-f", "event=die", "-f", `node=${node}`);
+  assert.match(await exits("w1"), /container die .*exitCode=3.*node=w1/);
+  assert.match(await exits("m1"), /^.*container die .*image=tsswarm\/redis.*\n$/);
 });
 
 test("Docker's command finds the task of each line, though the store has forgotten it", async () => {
@@ -96,6 +99,6 @@ test("Docker's command finds the task of each line, though the store has forgott
 
 test("no value of a specification is anywhere in Redis", async () => {
   await lab.run("service", "update", "-d", "--env-add", `MORE=${PASSWORD}`, "--label-add", `KEY=${PASSWORD}x`, "chat");
-  await lab.create("last-of-all", "--replicas", "0", DEMO);
+  await lab.create("mistyped", "--restart-condition", "none", DEMO, `last-of-all --password ${PASSWORD}`);
   assert.doesNotMatch(await untilInRedis("*", /last-of-all/), new RegExp(PASSWORD));
 });

@@ -1,5 +1,6 @@
 // The filters of events: Docker's, and those for what only tsswarm tells.
 
+import { hostname } from "node:os";
 import type { EngineEvent } from "../../../agent/index.ts";
 import { type FilterTable, type FilterTest, hasLabel } from "../../../proto/model/filters.ts";
 import { STACK_LABEL } from "../../../proto/model/stack.ts";
@@ -47,7 +48,11 @@ export const EVENT_FILTERS: FilterTable<EngineEvent> = {
       ),
   label: (value) => (event) => hasLabel(event.attributes, value),
   network: withParts("network"),
-  node: withParts("node"),
+  node: (value) => {
+    const [isPart, here] = [withParts("node")(value), hostname()];
+    // Only those from Redis name their node.
+    return (event) => isPart(event) || (event.type === "container" && (event.attributes["node"] ?? here) === value);
+  },
   plugin: byObject("plugin"),
   scope: (value) => (event) => (event.scope ?? "local") === value,
   secret: withParts("secret"),
