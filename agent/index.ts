@@ -53,7 +53,7 @@ export { type StatsSample, sampleStats } from "./engine/usage/stats.ts";
 export type * from "./measure/types.ts";
 export { MinuteFile } from "./figures/minute-file.ts";
 export { NodeFigures } from "./figures/node-figures.ts";
-export { EndedRuns } from "./figures/ended-runs.ts";
+export { EndedRuns } from "./measure/ended-runs.ts";
 export { samplePorts } from "./measure/ports.ts";
 export { createSampler } from "./measure/sampler.ts";
 export { processTable } from "./engine/usage/top.ts";

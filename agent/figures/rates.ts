@@ -2,10 +2,7 @@
 
 import { type Figures, Usage } from "../../proto/gen/figures.ts";
 import { sumOf, sumsByName } from "../../proto/model/figures.ts";
-import type { ContainerSample, NodeSample, PortSample } from "../measure/types.ts";
-
-export type Span = Readonly<Record<"before" | "after", NodeSample>>;
-export type Run = Pick<ContainerSample, "id" | "startedAtMs" | "task" | "cpuUs" | "readBytes" | "writtenBytes">;
+import type { ContainerSample, PortSample, Run, Span } from "../measure/types.ts";
 
 const US_A_SECOND = 1_000_000;
 
@@ -75,7 +72,7 @@ export function figuresBetween(
   };
 }
 
-export function runKey({ id, startedAtMs }: Pick<Run, "id" | "startedAtMs">): string {
+function runKey({ id, startedAtMs }: Run): string {
   return `${id} ${startedAtMs}`;
 }
 

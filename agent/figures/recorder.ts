@@ -8,8 +8,7 @@ import type { Figures } from "../../proto/gen/figures.ts";
 import type { Archive } from "../../proto/model/archive.ts";
 import { LISTED_EVERY_MS, NODE_LIST, hoursOf, recordOf, seriesOf } from "../../proto/model/figures-record.ts";
 import { HOUR_MS, MINUTE_MS, SERVICES_MAX, busiest, inSteps, startOf } from "../../proto/model/figures.ts";
-import type { NodeSample, Sampler } from "../measure/types.ts";
-import type { EndedRuns } from "./ended-runs.ts";
+import type { NodeSample, Run, Sampler, Span } from "../measure/types.ts";
 import type { MinuteFile } from "./minute-file.ts";
 import { figuresBetween } from "./rates.ts";
 
@@ -17,7 +16,7 @@ export interface RecorderOptions {
   readonly node: { readonly id: string; readonly name: string };
   readonly file: Pick<MinuteFile, "read" | "write">;
   readonly sampler: Sampler;
-  readonly endedRuns: Pick<EndedRuns, "within">;
+  readonly endedRuns: { within(span: Span): readonly Run[] };
   /** Whether the sampler sees the containers that an earlier daemon left. */
   readonly hasAdopted: () => boolean;
   readonly archive: Pick<Archive, "isSet" | "offer">;

@@ -81,3 +81,8 @@ export interface NodeSample<Container = ContainerSample> {
 export interface Sampler<Container = ContainerSample> {
   sample(signal: AbortSignal): Promise<NodeSample<Container>>;
 }
+
+export type Span = Readonly<Record<"before" | "after", NodeSample>>;
+
+/** What can still be read of a container that has ended. */
+export type Run = Pick<ContainerSample, "id" | "startedAtMs" | "task" | "cpuUs" | "readBytes" | "writtenBytes">;

@@ -5,8 +5,8 @@ import { readBriefly } from "../../native/index.ts";
 import type { Clock } from "../../proto/base/clock.ts";
 import { MINUTE_MS } from "../../proto/model/figures.ts";
 import type { EngineContainer } from "../engine/types.ts";
-import { taskOf, totalsOf } from "../measure/container.ts";
-import { type Run, type Span, runKey } from "./rates.ts";
+import { taskOf, totalsOf } from "./container.ts";
+import type { Run, Span } from "./types.ts";
 
 const KEPT_MS = 2 * MINUTE_MS;
 /** The oldest are dropped. */
@@ -24,8 +24,9 @@ export class EndedRuns {
   note(container: EngineContainer): void {
     const [running, view, endMs] = [container.running(), container.view(), this.#clock.monotonicMs()];
     const run = { id: view.id, startedAtMs: view.state.startedAtMs, task: taskOf(view), endMs };
-    if (running === undefined || view.owner === "build" || this.#runs.has(runKey(run))) return;
-    this.#runs.set(runKey(run), { ...run, ...totalsOf(running.usage(readBriefly)) });
+    const runId = `${run.id} ${run.startedAtMs}`;
+    if (running === undefined || view.owner === "build" || this.#runs.has(runId)) return;
+    this.#runs.set(runId, { ...run, ...totalsOf(running.usage(readBriefly)) });
     for (const [key, oldest] of this.#runs) {
       if (this.#runs.size <= RUNS_MAX && oldest.endMs > endMs - KEPT_MS) break;
       this.#runs.delete(key);
