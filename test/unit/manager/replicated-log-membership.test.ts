@@ -45,7 +45,7 @@ test("a follower that was away for long catches up by a snapshot", () =>
   }));
 
 test("a snapshot that a full disk cannot take is refused with what to do, and sent again", async (t) => {
-  const info = t.mock.fn();
+  const info = t.mock.fn(silentLogger.info.bind(silentLogger));
   const group = await LogGroup.of(3, { seed: 11, logger: { ...silentLogger, info } });
   t.after(() => group.close());
   const [away] = group.followers;
