@@ -282,7 +282,14 @@ export class Manager implements GroupManager {
   events(): EventReader {
     const { changedAtMs, version: index } = this.#store;
     const { archive, clock } = this.#options;
-    return new EventReader({ history: this.history, live: this.#live, index, changedAtMs, archive, nowMs: clock.now() });
+    return new EventReader({
+      history: this.history,
+      live: this.#live,
+      index,
+      changedAtMs,
+      archive,
+      nowMs: clock.now(),
+    });
   }
 
   subscribe(listener: () => void): () => void {
