@@ -12,7 +12,7 @@ import { Fingerprint } from "./fingerprint.ts";
 
 export const MINUTE_MS = 60_000;
 export const DAY_MS = 86_400_000;
-const LENGTH_MS = 7.25 * DAY_MS;
+
 
 export interface Size {
   readonly nodes: number;
@@ -39,14 +39,14 @@ export interface WeekRecord {
 
 const PRINTED_MOMENTS = 12;
 
-export async function liveWeek(cluster: FastCluster, size: Size): Promise<WeekRecord> {
+export async function liveWeek(cluster: FastCluster, size: Size, days = 7.25): Promise<WeekRecord> {
   const { clock, random, store } = cluster;
   await populate(cluster, size);
   const record: WeekRecord = { moments: [], deploys: [], failures: [] };
   const fingerprint = new Fingerprint(store.view());
   store.subscribe(({ events }) => fingerprint.add(events));
   const pick = <T>(list: readonly T[]): T => defined(list[random.int(0, list.length)], "there is one to pick");
-  const steps = LENGTH_MS / size.stepMs;
+  const steps = (days * DAY_MS) / size.stepMs;
   let [service, lostNode] = ["", ""];
   for (let step = 0; step < steps; step += 1) {
     const atMs = clock.now();
