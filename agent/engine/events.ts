@@ -81,7 +81,9 @@ export class EventBus {
   publish(event: Omit<EngineEvent, "atUs">): void {
     this.#lastUs = Math.max(this.#lastUs + 1, Math.floor(this.#clock.now() * 1_000));
     const asked = UNASKED.test(event.action) ? undefined : requests.getStore();
-    const whole = { ...event, attributes: { ...event.attributes, ...asked }, atUs: this.#lastUs };
+    // Labels are attributes too, and any image can bring one of that name.
+    const { by: _label, ...attributes } = event.attributes;
+    const whole = { ...event, attributes: { ...attributes, ...asked }, atUs: this.#lastUs };
     this.#ring[this.#count++ % EVENTS_KEPT] = whole;
     this.#files?.add(whole);
     this.#copy?.(whole);

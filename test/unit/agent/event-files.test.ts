@@ -67,3 +67,9 @@ test("a request is the author of what it does, not of what follows later", async
     ["ann", undefined, undefined],
   );
 });
+
+test("a label does not pass for the author", () => {
+  const bus = new EventBus(systemClock);
+  bus.publish({ type: "container", action: "kill", id: "c", attributes: { by: "ann", name: "web" } });
+  assert.deepEqual(bus.past()[0]?.attributes, { name: "web" });
+});
