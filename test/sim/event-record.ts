@@ -29,6 +29,8 @@ export class EventRecord {
   readonly #told = new Map<number, string>();
   /** Of the last leader that has said so. */
   term = 0;
+  /** A manager lacked entries, and said so. */
+  hasGaps = false;
 
   /** Each entry once, in order. `leaderOf` a term: as the simulator saw it. */
   add({ atMs, author, changes, elected }: StoreChanges, index: number, leaderOf: (term: number) => string): void {
@@ -70,6 +72,7 @@ export class EventRecord {
       if (told === undefined && !isInGap && gapsLeft-- === 0)
         return `no event, and no gap, for entry ${index}: ${lines}`;
       isInGap = told === undefined;
+      this.hasGaps ||= isInGap;
       if (told === undefined) continue;
       const toldLines = told
         .filter(({ type }) => type !== "update")

@@ -29,6 +29,8 @@ interface Report {
 /** A failed run's trace that is shown without asking for all of it. */
 const LINES_SHOWN = 40;
 const PROGRESS_EVERY = 100;
+/** Of the runs. Faults can take every copy of some events, but seldom do: a history may not pass by calling everything a gap. */
+const GAPS_SHARE_MAX = 0.1;
 /** What three semi-spaces of --max-semi-space-size=8, which deploy/bin/tsswarmd has, come to. */
 const YOUNG_MB = 24;
 
@@ -47,7 +49,16 @@ async function work(job: Job): Promise<void> {
 /** Runs the seeds on several threads. The failed ones, lowest first; it stops soon after the first. */
 async function many(job: Job): Promise<readonly Report[]> {
   const failed: Report[] = [];
-  const sum = { events: 0, simulatedMs: 0, acknowledged: 0, reads: 0, ambiguous: 0, elections: 0, unknownVerdicts: 0 };
+  const sum = {
+    events: 0,
+    simulatedMs: 0,
+    acknowledged: 0,
+    reads: 0,
+    ambiguous: 0,
+    elections: 0,
+    unknownVerdicts: 0,
+    withGaps: 0,
+  };
   const names = Object.keys(sum) as readonly (keyof typeof sum)[];
   let runs = 0;
   const startMs = performance.now();
@@ -59,6 +70,8 @@ async function many(job: Job): Promise<readonly Report[]> {
       runs += 1;
       for (const name of names) sum[name] += outcome[name];
       if (outcome.violation !== undefined) failed.push({ seed, outcome });
+      else if (outcome.withGaps > 0 && sum.withGaps > 1 + job.seeds.length * GAPS_SHARE_MAX)
+        failed.push({ seed, outcome: { ...outcome, violation: `one of ${sum.withGaps} runs with gaps in events` } });
       if (runs % PROGRESS_EVERY === 0) console.log(`${runs} of ${job.seeds.length} runs, ${failed.length} failed`);
       return failed.length === 0;
     },
@@ -66,7 +79,7 @@ async function many(job: Job): Promise<readonly Report[]> {
   const seconds = ((performance.now() - startMs) / 1_000).toFixed(1);
   console.log(
     `${runs} runs in ${seconds} s: ${Math.round(sum.simulatedMs / 1_000)} simulated seconds, ${sum.events} events, ${sum.elections} elections, ` +
-      `${sum.acknowledged} acknowledged writes, ${sum.ambiguous} ambiguous, ${sum.reads} reads, ${sum.unknownVerdicts} histories not judged`,
+      `${sum.acknowledged} acknowledged writes, ${sum.ambiguous} ambiguous, ${sum.reads} reads, ${sum.unknownVerdicts} histories not judged, ${sum.withGaps} runs with gaps in events`,
   );
   return failed.sort((a, b) => a.seed - b.seed);
 }

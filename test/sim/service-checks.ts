@@ -44,7 +44,7 @@ export class ServiceChecks {
   #tooManyInUpdate(view: ReadTx, service: WholeService): string | undefined {
     if (!isUnderWay(service.updateStatus)) return undefined;
     const { parallelism } = currentPlan(service);
-    // What failed, does not run in time, or is on a node that is down, is waited for no longer.
+    // What failed, does not run in time, or belongs to a node that is down, is waited for no longer.
     const failed = new Set([...service.updateStatus.failedSlots, ...service.updateStatus.forgivenSlots]);
     const inWork = view.tasks
       .byService(service.id)
@@ -54,7 +54,7 @@ export class ServiceChecks {
           task.specVersion === service.specVersion &&
           isComingOrUp(task) &&
           task.status.state < TaskState.RUNNING &&
-          view.nodes.get(task.nodeId)?.status.state !== NodeStatus_State.DOWN &&
+          (task.slot !== 0 || view.nodes.get(task.nodeId)?.status.state !== NodeStatus_State.DOWN) &&
           !failed.has(task.slot === 0 ? task.nodeId : String(task.slot)),
       ).length;
     return inWork > parallelism

@@ -54,6 +54,8 @@ export interface Outcome {
   readonly elections: number;
   readonly applied: number;
   readonly unknownVerdicts: number;
+  /** 1 where a manager ended without some of the events. */
+  readonly withGaps: number;
 }
 
 export interface SimulationOptions {
@@ -136,6 +138,7 @@ class Simulation {
       elections: this.#checks.elections,
       applied: this.#checks.appliedCount,
       unknownVerdicts: this.#unknownVerdicts,
+      withGaps: Number(this.#checks.events.hasGaps),
     };
   }
 
