@@ -1,7 +1,7 @@
 // The cluster's events for one listener, from this manager's history: those up to the moment at which it was made, and those after.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
-import { printMoment } from "../../proto/base/moment.ts";
+import { printMoment, printReach } from "../../proto/base/moment.ts";
 import type { ClusterEvent } from "../../proto/gen/events.ts";
 import { type Archive, NO_ARCHIVE } from "../../proto/model/archive.ts";
 import type { ClusterEvents, EventPeriod, EventWarning } from "../../proto/model/events.ts";
@@ -36,10 +36,13 @@ export class EventReader implements ClusterEvents {
     const { fromMs, gaps } = history.reach();
     const before = { fromMs: 0, toMs: fromMs };
     const firstMs = sinceMs > 0 && sinceMs < fromMs ? ((await archived.firstIn(before)) ?? fromMs) : 0;
-    if (sinceMs < firstMs) yield { warning: `the cluster's history reaches back to ${printMoment(firstMs)}` };
-    for (const gap of gaps.filter((each) => each.toMs >= sinceMs && each.fromMs <= untilMs))
-      if ((await archived.firstIn(gap)) === undefined) yield gapWarning(gap);
+    if (sinceMs < firstMs) yield { warning: `the cluster's history reaches back to ${printReach(firstMs)}` };
+    const isAsked = (gap: Gap): boolean => gap.toMs >= sinceMs && gap.fromMs <= untilMs;
+    for (const gap of gaps.filter(isAsked)) if ((await archived.firstIn(gap)) === undefined) yield gapWarning(gap);
     yield* archived.withContainers(archived.filled(this.#recorded(period, signal), [before, ...gaps]));
+    // Reading may have come upon damage.
+    for (const gap of history.reach().gaps.filter(isAsked))
+      if (!gaps.some((known) => known.fromMs <= gap.fromMs && known.toMs >= gap.toMs)) yield gapWarning(gap);
   }
 
   async *later(untilMs: UnixMs, signal: AbortSignal): AsyncGenerator<ClusterEvent | EventWarning> {
@@ -66,5 +69,5 @@ export class EventReader implements ClusterEvents {
 }
 
 function gapWarning({ fromMs, toMs }: Gap): EventWarning {
-  return { warning: `this manager has no events from ${printMoment(fromMs)} to ${printMoment(toMs)}; another may` };
+  return { warning: `this manager has no events from ${printMoment(fromMs)} to ${printReach(toMs)}; another may` };
 }

@@ -10,6 +10,8 @@ import {
   type SegmentSpan,
 } from "../../proto/gen/history-segments.ts";
 import { type KindAndObject, messageOf, wholeObject } from "../store/events.ts";
+import { decodeChanges } from "./brief.ts";
+import type { Detail } from "./types.ts";
 
 /** Before compression; a block ends with the object or entry that takes it beyond this. */
 export const BLOCK_BYTES = 393_216;
@@ -42,8 +44,8 @@ export function entriesBlock(entries: readonly SegmentEntry[], span: SegmentSpan
   return { span, packed: pack(SegmentEntries.encode({ entries }).finish()) };
 }
 
-export function objectsOf(block: SegmentBlock): readonly KindAndObject[] {
-  return StoreChanges.decode(unpack(block)).changes.flatMap(({ object }) =>
+export function objectsOf(block: SegmentBlock, detail: Detail): readonly KindAndObject[] {
+  return decodeChanges(unpack(block), detail).changes.flatMap(({ object }) =>
     object === undefined ? [] : [wholeObject(object)],
   );
 }

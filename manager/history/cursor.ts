@@ -9,7 +9,7 @@ import { keptState } from "./kept.ts";
 import { PastState } from "./past-state.ts";
 import type { Segment } from "./segment.ts";
 import type { Segments } from "./segments.ts";
-import type { PastView } from "./types.ts";
+import type { Detail, PastView } from "./types.ts";
 
 const SLICE_MS = 4;
 const FILL_OBJECTS = 500;
@@ -23,13 +23,15 @@ export interface CursorOptions {
 export class Cursor {
   readonly #options: CursorOptions;
   readonly #signal: AbortSignal;
+  readonly #detail: Detail;
   #state: PastState;
   #workedMs = 0;
 
-  constructor(options: CursorOptions, signal: AbortSignal) {
+  constructor(options: CursorOptions, signal: AbortSignal, detail: Detail = "whole") {
+    this.#detail = detail;
     this.#options = options;
     this.#signal = signal;
-    this.#state = new PastState(options.store.view(), 0);
+    this.#state = new PastState(options.store.view(), 0, detail);
   }
 
   get index(): number {
@@ -43,7 +45,7 @@ export class Cursor {
   /** Goes to the store's state as it is at the call. */
   toPresent(): Promise<void> {
     const view = this.#options.store.view();
-    this.#state = new PastState(view, view.version);
+    this.#state = new PastState(view, view.version, this.#detail);
     return this.#fill(keptState(view));
   }
 
@@ -51,9 +53,9 @@ export class Cursor {
   async toSegment(choose: () => Segment | undefined): Promise<boolean> {
     for (let segment = choose(); segment !== undefined; segment = choose()) {
       const { baseIndex, baseLeaderId } = segment.span;
-      this.#state = new PastState(this.#options.store.view(), baseIndex);
+      this.#state = new PastState(this.#options.store.view(), baseIndex, this.#detail);
       this.#state.leaderId = baseLeaderId === "" ? this.#options.segments.leaderAt(baseIndex) : baseLeaderId;
-      for await (const objects of segment.state()) await this.#fill(objects);
+      for await (const objects of segment.state(this.#detail)) await this.#fill(objects);
       if (segment.condition !== "lost") return true;
     }
     return false;

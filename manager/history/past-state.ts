@@ -1,24 +1,28 @@
 // A state of the past in one reader's hands: filled from a segment's beginning, then moved on entry by entry. Objects that have not
 // changed since are the store's own, so that a reader near the present holds little more than indexes.
 
-import { StoreChange_Action } from "../../proto/gen/control.ts";
+import { type StoreChange, StoreChange_Action } from "../../proto/gen/control.ts";
 import type { SegmentEntry } from "../../proto/gen/history-segments.ts";
-import { decodeStored } from "../../proto/model/stored-changes.ts";
+import { unstamped } from "../../proto/model/stored-changes.ts";
+import { isEnded } from "../../proto/model/task-state.ts";
 import { type KindAndObject, type StoreCommit, type StoreEvent, eventOf, wholeObject } from "../store/events.ts";
 import type { Kind, Objects } from "../store/kinds.ts";
 import { Tables } from "../store/tables.ts";
 import type { ReadTx } from "../store/tx.ts";
+import { decodeChanges } from "./brief.ts";
 import { WITH_SECRETS } from "./kept.ts";
-import type { PastView } from "./types.ts";
+import type { Detail, PastView } from "./types.ts";
 
 export class PastState {
   readonly #tables = new Tables();
   readonly #present: ReadTx;
+  readonly #detail: Detail;
   /** The log up to here is in it. */
   index: number;
   leaderId = "";
 
-  constructor(present: ReadTx, index: number) {
+  constructor(present: ReadTx, index: number, detail: Detail) {
+    this.#detail = detail;
     this.#present = present;
     this.index = index;
   }
@@ -28,14 +32,16 @@ export class PastState {
   }
 
   fill(objects: readonly KindAndObject[]): void {
-    for (const { kind, object } of objects) this.#tables.rows[kind].put(object.id, this.#shared(kind, object) as never);
+    for (const { kind, object } of objects)
+      if (this.#detail === "whole" || kind !== "task" || !isEnded(object.status.state))
+        this.#tables.rows[kind].put(object.id, this.#shared(kind, object) as never);
   }
 
   apply({ changes: bytes, index: version }: SegmentEntry): StoreCommit {
-    const { atMs, author, changes, elected } = decodeStored(bytes);
+    const { atMs, author, changes, elected } = decodeChanges(unstamped(bytes), this.#detail);
     const events: StoreEvent[] = [];
     for (const change of changes) {
-      if (change.object === undefined) continue;
+      if (change.object === undefined || this.#isLeftOut(change)) continue;
       const { kind, object: written } = wholeObject(change.object);
       const isGone = change.action === StoreChange_Action.REMOVE;
       const object = isGone ? undefined : this.#shared(kind, { ...written, meta: { ...written.meta, version } });
@@ -47,7 +53,13 @@ export class PastState {
     return { version, atMs, events, author, elected };
   }
 
+  #isLeftOut({ action, object }: StoreChange): boolean {
+    if (this.#detail === "whole" || object?.$case !== "task" || action === StoreChange_Action.CREATE) return false;
+    return this.#tables.rows.task.get(object.value.id) === undefined;
+  }
+
   #shared(kind: Kind, object: Objects[Kind]): Objects[Kind] {
+    if (this.#detail === "brief" && kind === "task") return object;
     const present = WITH_SECRETS.has(kind) ? undefined : this.#present[`${kind}s`].get(object.id);
     return present?.meta.version === object.meta.version ? present : object;
   }

@@ -2,11 +2,12 @@
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
+import { printMoment, printReach } from "../../proto/base/moment.ts";
 import { Notice } from "../../proto/base/notice.ts";
 import { Slots } from "../../proto/base/slots.ts";
 import { Cursor, type CursorOptions } from "./cursor.ts";
 import type { Segment } from "./segment.ts";
-import type { CommitRange, History, PastCommit, PastView, Reach } from "./types.ts";
+import type { CommitRange, Detail, History, PastCommit, PastView, Reach } from "./types.ts";
 
 const READERS_MAX = 32;
 /** Readers that may stall leave so many places to `--at`, `diff`, Redis and the one that listeners share. */
@@ -47,10 +48,10 @@ export class Reader implements History {
     return { fromMs: segments.all[0]?.span.fromMs ?? clock.now(), gaps, diskBytes: segments.diskBytes };
   }
 
-  async stateAt(atMs: UnixMs, signal: AbortSignal): Promise<PastView> {
+  async stateAt(atMs: UnixMs, signal: AbortSignal, detail?: Detail): Promise<PastView> {
     const reader = this.#admit(READERS_MAX);
     try {
-      return await this.#loading.run(() => this.#stateAt(atMs, signal), signal);
+      return await this.#loading.run(() => this.#stateAt(atMs, signal, detail), signal);
     } finally {
       this.#readers.delete(reader);
     }
@@ -64,9 +65,9 @@ export class Reader implements History {
     );
   }
 
-  async #stateAt(atMs: UnixMs, signal: AbortSignal): Promise<PastView> {
+  async #stateAt(atMs: UnixMs, signal: AbortSignal, detail?: Detail): Promise<PastView> {
     const { segments } = this.#options;
-    const cursor = new Cursor(this.#options, signal);
+    const cursor = new Cursor(this.#options, signal, detail);
     if (atMs === Infinity) {
       await cursor.toPresent();
       return { ...cursor.view(), leaderId: segments.leaderAt(cursor.index) };
@@ -92,7 +93,7 @@ export class Reader implements History {
     const endIndex = range.until === "now" ? store.version : Infinity;
     const first = (): Segment | undefined => this.#first({ afterIndex, sinceMs });
     const isPast = afterIndex < store.version;
-    const cursor = new Cursor(this.#options, signal);
+    const cursor = new Cursor(this.#options, signal, range.detail);
     const reader = this.#admit(range.mayStall === true ? READERS_MAX - PLACES_KEPT : READERS_MAX);
     try {
       if (!isPast || !(await this.#loading.run(() => cursor.toSegment(first), signal))) await cursor.toPresent();
@@ -158,11 +159,11 @@ export class Reader implements History {
   #unknown(atMs: UnixMs): SwarmError {
     const { fromMs, gaps } = this.reach();
     const gap = gaps.findLast((each) => each.fromMs <= atMs);
-    const stamp = (ms: UnixMs): string => new Date(ms).toISOString();
-    const but = gap === undefined ? "" : `, but has nothing between ${stamp(gap.fromMs)} and ${stamp(gap.toMs)}`;
+    const but =
+      gap === undefined ? "" : `, but has nothing between ${printMoment(gap.fromMs)} and ${printReach(gap.toMs)}`;
     return new SwarmError(
       "FailedPrecondition",
-      `this manager's history reaches back to ${stamp(fromMs)}${but}; ask for a later time`,
+      `this manager's history reaches back to ${printReach(fromMs)}${but}; ask for a later time`,
     );
   }
 }

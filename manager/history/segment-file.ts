@@ -29,6 +29,8 @@ export class SegmentFile {
   readonly #header: Uint8Array;
   /** Up to the end of the last durable block. */
   #sizeBytes = 0;
+  /** Where the state ends, as far as it has been written or read. */
+  #stateBytes = 0;
 
   constructor(options: SegmentFileOptions) {
     this.#options = options;
@@ -82,15 +84,16 @@ export class SegmentFile {
     return this.#write({ path: this.path, mode: "write" }, [block]);
   }
 
-  /** Throws at a damaged block. */
-  async *blocks(): AsyncGenerator<SegmentBlock, void> {
+  /** Throws at a damaged block. From "entries", blocks of the state may still come first. */
+  async *blocks(from: "state" | "entries"): AsyncGenerator<SegmentBlock, void> {
     const file = await this.#options.disk.open(this.path, "read");
     try {
       const ahead = readingAhead(file, () => this.#sizeBytes);
-      for (let offset = 0; offset < this.#sizeBytes;) {
+      for (let offset = from === "state" ? 0 : this.#stateBytes; offset < this.#sizeBytes;) {
         const found = await this.#read(ahead, offset);
         if (found === undefined) throw new Error(`the block at byte ${offset} is damaged`);
         offset = found.end;
+        if (found.block.span === undefined) this.#stateBytes = Math.max(this.#stateBytes, offset);
         yield found.block;
       }
     } finally {
@@ -112,6 +115,7 @@ export class SegmentFile {
         const framed = Buffer.concat([length, salt, sealed, length]);
         await file.write(framed, offset);
         offset += framed.length;
+        if (block.span === undefined) this.#stateBytes = offset;
       }
       await file.sync();
     } finally {

@@ -10,6 +10,7 @@ import { BLOCK_BYTES, entriesBlock, entriesOf, objectsOf, stateBlocks } from "./
 import { failureText } from "./failure.ts";
 import { type Folder, type FoundFile, createFile } from "./folder.ts";
 import type { SegmentFile } from "./segment-file.ts";
+import type { Detail } from "./types.ts";
 
 /** What an object of a state that waits is counted as: it is shared with the store. */
 const LISTED_BYTES = 64;
@@ -101,14 +102,14 @@ export class Segment {
   }
 
   /** In parts. They were all of it unless the segment is lost afterwards. */
-  async *state(): AsyncGenerator<readonly KindAndObject[], void> {
+  async *state(detail: Detail): AsyncGenerator<readonly KindAndObject[], void> {
     if (this.#state !== undefined) {
       yield this.#state;
       return;
     }
     for await (const block of this.blocks()) {
       if (block.span !== undefined) return;
-      yield objectsOf(block);
+      yield objectsOf(block, detail);
     }
   }
 
@@ -121,18 +122,18 @@ export class Segment {
       yield { entries: this.#waiting.slice(first).map(({ entry }) => entry), upTo: this.#span.lastIndex };
       return;
     }
-    for await (const block of this.blocks()) {
+    for await (const block of this.blocks("entries")) {
       const upTo = block.span?.lastIndex ?? 0;
       if (upTo > after) yield { entries: entriesOf(block).filter(({ index }) => index > after), upTo };
     }
   }
 
   /** Those of the file. They end at damage, and so does the segment from then on. */
-  async *blocks(): AsyncGenerator<SegmentBlock, void> {
+  async *blocks(from: "state" | "entries" = "state"): AsyncGenerator<SegmentBlock, void> {
     if (this.#file === undefined) return;
     let good: SegmentSpan | undefined;
     try {
-      for await (const block of this.#file.blocks()) {
+      for await (const block of this.#file.blocks(from)) {
         good = block.span;
         yield block;
         if (this.#condition === "cut short" && good?.lastIndex === this.#span.lastIndex) return;

@@ -28,7 +28,11 @@ export interface PastCommit extends StoreCommit {
   readonly view: ReadTx;
 }
 
+/** "brief" is much faster: tasks have only the fields of BriefTask, and those that had ended before may be left out. */
+export type Detail = "whole" | "brief";
+
 export interface CommitRange {
+  readonly detail?: Detail;
   readonly from: "now" | { readonly sinceMs: UnixMs } | { readonly afterIndex: number };
   /** "now": ends with what is committed. A time that has not come is waited for. */
   readonly until: "now" | "never" | UnixMs;
@@ -39,7 +43,7 @@ export interface CommitRange {
 export interface History {
   reach(): Reach;
   /** Infinity: the present. Throws FailedPrecondition, saying how far history reaches, for a moment before that or in a gap. */
-  stateAt(atMs: UnixMs, signal: AbortSignal): Promise<PastView>;
+  stateAt(atMs: UnixMs, signal: AbortSignal, detail?: Detail): Promise<PastView>;
   /**
    * In the log's order, each once, at the reader's pace: one that falls behind reads on from the files. What lies before the reach or in a
    * gap is left out. Throws ResourceExhausted when too many read.

@@ -23,10 +23,11 @@ export async function differences(
   { sinceMs, untilMs }: { readonly sinceMs: UnixMs; readonly untilMs: UnixMs },
   signal: AbortSignal,
 ): Promise<readonly ObjectDiff[]> {
-  const first = await history.stateAt(sinceMs, signal);
-  const last = await history.stateAt(untilMs, signal);
+  const first = await history.stateAt(sinceMs, signal, "brief");
+  const last = await history.stateAt(untilMs, signal, "brief");
   const activity = new Activity();
-  for await (const commit of history.commits({ from: { afterIndex: first.version }, until: "now" }, signal)) {
+  const from = { afterIndex: first.version };
+  for await (const commit of history.commits({ from, until: "now", detail: "brief" }, signal)) {
     if (commit.version > last.version) break;
     activity.add(commit);
   }

@@ -43,10 +43,12 @@ export function createPast(options: PastOptions): Past {
       yield* readAt({ clock, view: kept ?? (await load(request.atMs, context.signal)) }, request, context);
     },
     async *diffPast({ sinceMs, untilMs }, { signal }) {
-      let source: PastSource | undefined = await caughtUp(options, signal);
+      const before = await caughtUp(options, signal);
       // The leader's clock may be ahead of this one.
       const period = { sinceMs: Math.max(sinceMs, history.reach().fromMs), untilMs: untilMs ?? Infinity };
       const found = await differences(history, period, signal);
+      // Reading may have come upon damage.
+      let source: PastSource | undefined = { ...before, reach: history.reach() };
       for await (const objects of unhurried(pagesOf(found, ObjectDiff), { clock, signal })) {
         yield { source, objects };
         source = undefined;

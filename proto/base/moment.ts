@@ -28,6 +28,11 @@ export function printMoment(atMs: number): string {
   return new Date(atMs + eastMs).toISOString().replace(/\.\d+Z$/, eastMs === 0 ? "Z" : offset);
 }
 
+/** The first moment of which something is known: rounded up, so that it can be asked for. */
+export function printReach(fromMs: number): string {
+  return printMoment(Math.ceil(fromMs / 1000) * 1000);
+}
+
 /** A time without a zone is local; a date alone is midnight in UTC. */
 function absolute(text: string): number | undefined {
   if (/^\d+(\.\d+)?$/.test(text)) return Number(text) * 1000;

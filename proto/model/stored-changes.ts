@@ -23,10 +23,15 @@ export function encodeStored(changes: StoreChanges): Uint8Array {
 
 /** Throws FailedPrecondition for what a newer program wrote and this one cannot hold. */
 export function decodeStored(bytes: Uint8Array): StoreChanges {
+  return StoreChanges.decode(unstamped(bytes));
+}
+
+/** The bare protobuf. Throws as decodeStored. */
+export function unstamped(bytes: Uint8Array): Uint8Array {
   const level = levelOfStored(bytes);
-  if (level === 1) return StoreChanges.decode(bytes);
+  if (level === 1) return bytes;
   const end = FIXED_BYTES + (bytes[2] ?? 0);
-  if (level <= LEVEL) return StoreChanges.decode(bytes.subarray(end));
+  if (level <= LEVEL) return bytes.subarray(end);
   const writer = Buffer.from(bytes.subarray(FIXED_BYTES, end)).toString("latin1");
   throw new SwarmError(
     "FailedPrecondition",

@@ -2,7 +2,7 @@
 
 import type { Command } from "commander";
 import { SwarmError } from "../../../proto/base/errors.ts";
-import { MOMENT_EXAMPLES, printMoment } from "../../../proto/base/moment.ts";
+import { MOMENT_EXAMPLES, printMoment, printReach } from "../../../proto/base/moment.ts";
 import { compileTemplate } from "../../../proto/base/template.ts";
 import type { ObjectDiff } from "../../../proto/gen/past.ts";
 import { showChangedFiles } from "../container/look.ts";
@@ -10,7 +10,7 @@ import { type Context, warn, writeAll } from "../context.ts";
 import type { Period } from "../engine/query.ts";
 import { UsageError } from "../usage.ts";
 import { diffJson, diffText } from "./diff-view.ts";
-import { gapText, reachText } from "./reach.ts";
+import { gapText } from "./reach.ts";
 import { pastMoment, tellSource } from "./source.ts";
 
 interface Flags extends Period {
@@ -45,7 +45,7 @@ async function showChanges(context: Context, since: string, { format, until }: F
   for await (const { objects, source } of local.diffPast({ sinceMs, untilMs }, { signal: context.signal })) {
     if (source !== undefined) {
       const { fromMs = 0, gaps = [] } = source.reach ?? {};
-      const period = `from ${sinceMs < fromMs ? reachText(fromMs) : printMoment(sinceMs)} to ${printMoment(endMs)}`;
+      const period = `from ${sinceMs < fromMs ? printReach(fromMs) : printMoment(sinceMs)} to ${printMoment(endMs)}`;
       tellSource(context, source, `${objects.length === 0 ? "No changes" : "Changes"} ${period}`);
       if (sinceMs < fromMs) warn(context, `WARNING: history does not reach back to ${printMoment(sinceMs)}`);
       for (const gap of gaps.filter((each) => each.toMs > sinceMs && each.fromMs < endMs))

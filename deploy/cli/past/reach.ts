@@ -1,23 +1,18 @@
 // How far a manager's history reaches, in words and for `info`.
 
-import { printMoment } from "../../../proto/base/moment.ts";
+import { printMoment, printReach } from "../../../proto/base/moment.ts";
 import { printBytes } from "../../../proto/base/units.ts";
 import type { HistoryGap, HistoryReach } from "../../../proto/gen/past.ts";
 import { isoTime } from "../../docker/spec.ts";
 import type { Section } from "../format/pretty.ts";
 
-/** Rounded up, so that it can be given to --at. */
-export function reachText(fromMs: number): string {
-  return printMoment(Math.ceil(fromMs / 1000) * 1000);
-}
-
 export function gapText({ fromMs, toMs }: HistoryGap): string {
-  return `${printMoment(fromMs)} to ${reachText(toMs)}`;
+  return `${printMoment(fromMs)} to ${printReach(toMs)}`;
 }
 
 export function reachSection({ diskBytes, fromMs, gaps }: HistoryReach): readonly Section[] {
   return [
-    ["Since", reachText(fromMs)],
+    ["Since", printReach(fromMs)],
     ["Gaps", gaps.map(gapText)],
     ["Size", printBytes(diskBytes)],
   ];

@@ -1,10 +1,9 @@
 // What all questions to history share: their moments, and the words on how far the answer can be trusted.
 
 import { SwarmError } from "../../../proto/base/errors.ts";
-import { parseMoment, printMoment } from "../../../proto/base/moment.ts";
+import { parseMoment, printMoment, printReach } from "../../../proto/base/moment.ts";
 import type { PastSource } from "../../../proto/gen/past.ts";
 import { type Context, warn } from "../context.ts";
-import { reachText } from "./reach.ts";
 
 /** Throws InvalidArgument, also for a moment that has not come. */
 export function pastMoment(text: string, flag: { readonly name: string; readonly nowMs: number }): number {
@@ -17,6 +16,6 @@ export function pastMoment(text: string, flag: { readonly name: string; readonly
 }
 
 export function tellSource(context: Context, { isCutOff, reach }: PastSource, shown: string): void {
-  warn(context, `${shown} (history reaches back to ${reachText(reach?.fromMs ?? 0)})`);
+  warn(context, `${shown} (history reaches back to ${printReach(reach?.fromMs ?? 0)})`);
   if (isCutOff) warn(context, "WARNING: this manager reaches no leader: its history may lack the newest changes");
 }

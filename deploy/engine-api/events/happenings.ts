@@ -5,7 +5,7 @@ import { childOf } from "../../../proto/base/abort.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import { isSwarmError } from "../../../proto/base/errors.ts";
 import { Merge } from "../../../proto/base/merge.ts";
-import { printMoment } from "../../../proto/base/moment.ts";
+import { printReach } from "../../../proto/base/moment.ts";
 import type { ClusterEvent } from "../../../proto/gen/events.ts";
 import type { ClusterEvents, EventPeriod, EventSource, EventWarning } from "../../../proto/model/events.ts";
 
@@ -39,7 +39,7 @@ export async function* happenings(
     const cluster = manager?.events();
     const oldestMs = (own[0]?.atUs ?? 0) / 1_000;
     if (bus.hasForgotten && sinceMs > 0 && sinceMs < oldestMs)
-      yield { warning: `the events of this node's containers reach back to ${printMoment(oldestMs)}` };
+      yield { warning: `the events of this node's containers reach back to ${printReach(oldestMs)}` };
     if (withPast) yield* byTime(own, cluster?.past(asked, signal) ?? []);
     if (leftMs <= 0) return;
     const merge = new Merge<Happening>();

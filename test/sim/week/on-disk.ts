@@ -19,12 +19,12 @@ export interface BusyWeek {
   readonly heldMib: () => number;
 }
 
-export async function withBusyWeek<T>(use: (week: BusyWeek) => Promise<T>): Promise<T> {
+export async function withBusyWeek<T>(use: (week: BusyWeek) => Promise<T>, days?: number): Promise<T> {
   const dir = mkdtempSync(join(tmpdir(), "tsswarm-week-"));
   try {
     const beforeBytes = heldBytes();
     const cluster = await FastCluster.open({ disk: nodeDisk, dir });
-    const record = await liveWeek(cluster, BUSY);
+    const record = await liveWeek(cluster, BUSY, days);
     const names = readdirSync(dir, { recursive: true, encoding: "utf8" });
     const diskMib = names.reduce((sum, name) => sum + statSync(join(dir, name)).size, 0) / MIB;
     return await use({ cluster, record, diskMib, heldMib: () => (heldBytes() - beforeBytes) / MIB });

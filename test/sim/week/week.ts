@@ -12,7 +12,8 @@ import { Fingerprint } from "./fingerprint.ts";
 
 export const MINUTE_MS = 60_000;
 export const DAY_MS = 86_400_000;
-
+/** So that the first hours expire. */
+const WEEK_DAYS = 7.25;
 
 export interface Size {
   readonly nodes: number;
@@ -39,7 +40,7 @@ export interface WeekRecord {
 
 const PRINTED_MOMENTS = 12;
 
-export async function liveWeek(cluster: FastCluster, size: Size, days = 7.25): Promise<WeekRecord> {
+export async function liveWeek(cluster: FastCluster, size: Size, days: number = WEEK_DAYS): Promise<WeekRecord> {
   const { clock, random, store } = cluster;
   await populate(cluster, size);
   const record: WeekRecord = { moments: [], deploys: [], failures: [] };

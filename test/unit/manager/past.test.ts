@@ -3,18 +3,24 @@
 import assert from "node:assert/strict";
 import { Readable } from "node:stream";
 import { test } from "node:test";
+import { EventReader } from "../../../manager/events/reader.ts";
+import { KINDS, type Objects } from "../../../manager/store/kinds.ts";
 import { defined } from "../../../proto/base/assert.ts";
-import { ManagerStatus, NodeStatus_State } from "../../../proto/gen/objects.ts";
+import { Webhook } from "../../../proto/gen/alerts.ts";
+import { ManagerStatus, Meta, NodeStatus_State, RegistryCredential } from "../../../proto/gen/objects.ts";
+import { RedisSetting } from "../../../proto/gen/redis.ts";
 import { checkWeek } from "../../sim/week/checks.ts";
 import { FastCluster } from "../../sim/week/cluster.ts";
 import { MINUTE_MS, liveWeek, must, populate } from "../../sim/week/week.ts";
 import { addNode } from "../../support/cluster-state.ts";
+import { segmentPaths } from "../../support/recorded-store.ts";
+import { SimDisk } from "../../support/sim-disk.ts";
 
 const CREATE = "service create -d --no-resolve-image --name";
 const UPDATE = "service update -d --no-resolve-image";
 
-async function small(): Promise<FastCluster> {
-  const cluster = await FastCluster.open();
+async function small(disk = new SimDisk()): Promise<FastCluster> {
+  const cluster = await FastCluster.open({ disk });
   await populate(cluster, { nodes: 2, services: 3, replicas: 2 });
   return cluster;
 }
@@ -141,6 +147,78 @@ test("diff keeps the last ten edits of an object, and begins where history does"
   const { err, out } = await cluster.command("diff --since 3d");
   assert.match(out, /\+ labels\[turn\]: 11\n {2}\(2 earlier.*\n(.* updated.*: labels\[turn\]\n){10}\w/);
   assert.match(err, /WARNING: history does not reach back to/);
+});
+
+/** Four edits, an hour apart. Nobody has noticed yet that the file with the third is empty. */
+async function damaged(): Promise<FastCluster> {
+  const disk = new SimDisk();
+  const cluster = await small(disk);
+  for (const label of "abcd") {
+    await cluster.live(60 * MINUTE_MS);
+    await inTurn(cluster, [`node update --label-add ${label}=1 node0`]);
+  }
+  disk.poke(segmentPaths(disk).at(-3) ?? "", new Uint8Array(0));
+  return cluster;
+}
+
+test("events tell of a gap once, also the reader that comes upon it", async () => {
+  const { keeper, store } = await damaged();
+  const reader = new EventReader({ history: keeper.history, index: store.version, changedAtMs: 0 });
+  for (const turn of ["first", "second"]) {
+    const told = await Array.fromAsync(reader.past({ sinceMs: 0, untilMs: Infinity }, new AbortController().signal));
+    assert.equal(told.filter((each) => "warning" in each).length, 1, turn);
+  }
+});
+
+test("diff across a gap has every difference, and says that edits are missing", async () => {
+  const cluster = await damaged();
+  const { err, out } = await cluster.command("diff --since 4h");
+  assert.deepEqual(out.match(/(?<=\+ labels\[)\w/g), ["a", "b", "c", "d"]);
+  assert.deepEqual(out.match(/(?<=m1: labels\[)\w/g), ["a", "b", "d"]);
+  assert.match(err, /WARNING: history has a gap from/);
+  assert.match((await cluster.command("diff --since 90m")).err, /has nothing between/);
+});
+
+test("diff tells of Redis, webhooks and logins, without their secrets", async () => {
+  const cluster = await small();
+  const meta = Meta.create();
+  const login = (password: string): Objects["registryCredential"] =>
+    KINDS.registryCredential.whole(
+      RegistryCredential.create({
+        id: "l",
+        meta,
+        spec: { registry: "hub.example", username: "ann", password },
+      }),
+    );
+  await cluster.store.update((tx) => tx.registryCredentials.create(login("hunter1")));
+  await cluster.live(2 * MINUTE_MS);
+  await cluster.store.update((tx) => {
+    tx.registryCredentials.update({ ...login("hunter2"), meta: tx.registryCredentials.get("l")?.meta ?? meta });
+    tx.redisSettings.create({
+      ...RedisSetting.create({ id: "r", address: "db:6379", url: "redis://:hunter3@db" }),
+      meta,
+    });
+    const origin = "https://chat.example";
+    tx.webhooks.create({
+      ...Webhook.create({ id: "w", origin, url: `${origin}/hunter4`, secret: "hunter5" }),
+      events: ["disk"],
+      meta,
+    });
+  });
+  assert.equal(
+    timeless(await must(cluster, "diff --since 1m")),
+    `login hub.example: changed
+  ~ set_at: 2026-01-05T00:01:00.000Z -> 2026-01-05T00:03:00.000Z
+  TIME updated: set_at
+redis db:6379: added
+  + address: db:6379
+  + set_at: 2026-01-05T00:03:00.000Z
+  TIME created
+webhook https://chat.example: added
+  + events: disk
+  TIME created
+`,
+  );
 });
 
 test("moments that cannot be answered are refused, and nothing of the present is printed", async () => {

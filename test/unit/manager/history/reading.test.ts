@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { printReach } from "../../../../proto/base/moment.ts";
 import { zstdDecompressSync } from "node:zlib";
 import { FileVersion } from "../../../../proto/gen/objects.ts";
 import { wholeFileVersion } from "../../../../proto/model/objects.ts";
@@ -24,7 +25,9 @@ test("every commit and moment is answered before and after it is written, and id
     [4, 5, 6, 7],
   );
   assert.deepEqual(await indexesIn(own.history, { from: { afterIndex: 8 } }), [9, 10, 11]);
-  await assert.rejects(own.history.stateAt(log.timeOf(1) - 1, never), /reaches back to 2023-11-14T22:33:20/);
+  await assert.rejects(own.history.stateAt(log.timeOf(1) - 1, never), ({ message }: Error) =>
+    message.includes(`reaches back to ${printReach(log.timeOf(1))};`),
+  );
 });
 
 test("a reader that falls behind reads on from the files, and ends when its time has come", async () => {
