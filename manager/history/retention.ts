@@ -6,6 +6,8 @@ export const KEEP_MS: number = 7 * 24 * 3_600_000;
 export const KEEP_BYTES: number = 512 * 1_048_576;
 /** Left free for the log's entries and its next snapshot. */
 export const RESERVE_BYTES: number = 128 * 1_048_576;
+/** Of the size that is kept, never given up for room: what fills a disk would take that too, and with it the record of how it began. */
+export const SPARED_SHARE: number = 1 / 16;
 const JUMP_MS = 3_600_000;
 const DOUBT_MS = 24 * 3_600_000;
 

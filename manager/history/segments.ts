@@ -3,7 +3,7 @@
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import type { IndexRange } from "../../proto/gen/history-segments.ts";
-import { KEEP_BYTES, KEEP_MS } from "./retention.ts";
+import { KEEP_BYTES, KEEP_MS, SPARED_SHARE } from "./retention.ts";
 import type { Segment } from "./segment.ts";
 import type { Gap } from "./types.ts";
 
@@ -27,6 +27,10 @@ export class Segments {
 
   get diskBytes(): number {
     return this.#list.reduce((sum, { diskBytes }) => sum + diskBytes, 0);
+  }
+
+  get canGiveUp(): boolean {
+    return this.diskBytes > this.#keepBytes * SPARED_SHARE;
   }
 
   add(segment: Segment): void {

@@ -106,7 +106,7 @@ export class Writer {
     const { isCurrent, logger, segments } = this.#options;
     let freeBytes = await this.#freeBytes();
     for (const segment of segments.all) {
-      if (freeBytes >= RESERVE_BYTES || isCurrent(segment) || segment.diskBytes === 0) break;
+      if (freeBytes >= RESERVE_BYTES || !segments.canGiveUp || isCurrent(segment) || segment.diskBytes === 0) break;
       logger.warn("the disk is nearly full: the oldest history is removed", { freeBytes });
       await segments.giveUp(segment);
       freeBytes += segment.diskBytes;

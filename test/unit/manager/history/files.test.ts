@@ -150,7 +150,7 @@ test("the oldest segments and their keys go after seven days, or for room", asyn
 test("history gives way to the log on a disk that is nearly full, and is fetched again when there is room", async () => {
   const log = new RecordedStore();
   const other = await log.open({ store: log.store });
-  const own = await log.open();
+  const own = await log.open({ keepBytes: 4_000 });
   const { disk, history, keeper } = own;
   const stop = new AbortController();
   const running = keeper.run(() => [(range) => other.keeper.serve(range)], stop.signal);
@@ -171,6 +171,17 @@ test("history gives way to the log on a disk that is nearly full, and is fetched
   await log.clock.advance(2 * 3_600_000);
   stop.abort();
   await running;
+  await log.assertWhole(own);
+});
+
+test("a small history outlasts a disk that something else fills", async () => {
+  const log = new RecordedStore();
+  const own = await log.open({ store: log.store });
+  await log.change(10);
+  await own.keeper.flush();
+  own.disk.sizeBytes = RESERVE_BYTES;
+  await log.change(3);
+  await own.keeper.flush();
   await log.assertWhole(own);
 });
 
