@@ -19,12 +19,12 @@ const NAMES = Object.keys(SERVICES) as (keyof typeof SERVICES)[];
 const NIGHTLY = "nightly";
 /** Calls both services by their names once both have answered; a call that fails is a line of the log, with when it began and ended. */
 const CLIENT = `
-  call() { wget -qO- http://$1/ >/dev/null 2>&1; }
+  call() { error=$(wget -qO- http://$1/ 2>&1 >/dev/null); }
   until call web && call near; do sleep 1; done
   rounds=0
   while :; do
     for name in web near; do
-      began=$(date +%s); call $name || echo failed $name $began $(date +%s)
+      began=$(date +%s); call $name || echo failed $name $began $(date +%s) $error
     done
     rounds=$((rounds+1)); [ $((rounds%50)) = 0 ] && echo $rounds rounds
     usleep 100000
@@ -134,9 +134,9 @@ test("no client of a published port was let down, and none that called by name",
   assert.ok(answered >= ANSWERS_MIN, `${answered} calls`);
   const said = await mixed.current("m1", "service", "logs", "client");
   t.diagnostic(`${said.match(/rounds$/gm)?.length ?? 0} times 50 rounds by name`);
-  const calls = [...said.matchAll(/@(\w+) +\| failed (\w+) (\d+) (\d+)$/gm)].map(
-    ([, node = "", name = "", from, to]) => ({
-      ...{ node, name, fromMs: Number(from) * 1_000, toMs: Number(to) * 1_000 + 999 },
+  const calls = [...said.matchAll(/@(\w+) +\| failed (\w+) (\d+) (\d+) ?(.*)$/gm)].map(
+    ([, node = "", name = "", from, to, error]) => ({
+      ...{ node, name, error, fromMs: Number(from) * 1_000, toMs: Number(to) * 1_000 + 999 },
     }),
   );
   // While a daemon of that version is away, or one comes back to it, its containers are told that there are no names.
@@ -144,5 +144,5 @@ test("no client of a published port was let down, and none that called by name",
     (call) => !mixed.gaps.some((gap) => gap.node === call.node && call.fromMs <= gap.toMs && call.toMs >= gap.fromMs),
   );
   t.diagnostic(`${calls.length - unexplained.length} calls by name met a daemon of ${RELEASE} that was away`);
-  assert.deepEqual(unexplained, []);
+  assert.deepEqual(unexplained, [], JSON.stringify({ unexplained, gaps: mixed.gaps }));
 });
