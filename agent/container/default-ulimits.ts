@@ -16,7 +16,7 @@ export async function defaultUlimits(given: readonly Ulimit[]): Promise<readonly
 }
 
 /** From the text of /proc/PID/limits; -1: unlimited. */
-function openFilesHard(limits: string): number {
+export function openFilesHard(limits: string): number {
   const hard = /^Max open files +\S+ +(\d+)/m.exec(limits)?.[1];
   return hard === undefined ? -1 : Number(hard);
 }

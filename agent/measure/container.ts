@@ -1,9 +1,10 @@
 // What one container uses, from its control group (v1 or v2) and its network namespace.
 
-import type { CgroupUsage, Container, ControlReader } from "../../native/index.ts";
+import { type CgroupMeter, type CgroupUsage, type Container, readBriefly } from "../../native/index.ts";
 import { isSwarmError } from "../../proto/base/errors.ts";
 import { PERIOD_US, specResources } from "../container/spec-limits.ts";
 import type { ContainerView } from "../engine/types.ts";
+import { netDevices } from "../engine/usage/proc.ts";
 import { interfacesOf } from "../engine/usage/stats.ts";
 import type { DetailedSample, TaskIdentity } from "./types.ts";
 
@@ -11,17 +12,19 @@ import type { DetailedSample, TaskIdentity } from "./types.ts";
 export function sampleContainer(
   running: Container,
   view: ContainerView,
-  read: ControlReader,
+  meter?: CgroupMeter,
 ): DetailedSample | undefined {
   if (view.owner === "build") return undefined;
   const { period = PERIOD_US, quota } = specResources(view.config).cpu ?? {};
   try {
-    const usage = running.usage(read);
+    const usage = running.usage(meter?.read ?? readBriefly);
     // Processes are counted last: with some left, all before was read of a group that was there.
     if (usage.pids.current === 0) return undefined;
     const { details, usedBytes } = usage.memory;
     // Traffic counts for the owner of a namespace alone.
-    const interfaces = /^(host$|container:)/.test(view.config.networkMode) ? [] : interfacesOf(running.pid);
+    const interfaces = /^(host$|container:)/.test(view.config.networkMode)
+      ? []
+      : interfacesOf(meter?.tryRead(`/proc/${running.pid}`, "net/dev") ?? netDevices(running.pid));
     return {
       id: view.id,
       name: view.name,

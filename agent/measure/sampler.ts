@@ -1,16 +1,17 @@
 // Looks at the machine and all its containers when asked, and does nothing in between. The kernel makes these files in memory, so they are
 // read on the main thread, a few containers a turn.
 
-import { CgroupMeter, type Container, readBriefly } from "../../native/index.ts";
+import { readFileSync } from "node:fs";
+import type { Container } from "../../native/index.ts";
 import type { Clock } from "../../proto/base/clock.ts";
+import { openFilesHard } from "../container/default-ulimits.ts";
 import type { ContainerView, Engine, EngineContainer } from "../engine/types.ts";
 import { sampleContainer } from "./container.ts";
 import { sampleMachine } from "./machine.ts";
+import { Meters } from "./meters.ts";
 import type { DetailedSample, PortSample, Sampler } from "./types.ts";
 
 const CONTAINERS_A_TURN = 20;
-/** Of further containers the files are opened each time. */
-const METERS_MAX = 400;
 /** A view is costly, and what samples take from a task's does not change while it runs. */
 const TASK_VIEWS = new WeakMap<Container, ContainerView>();
 
@@ -18,14 +19,15 @@ export interface SamplerOptions {
   readonly engine: Pick<Engine, "list">;
   readonly stateDir: string;
   readonly ports: (signal: AbortSignal) => Promise<readonly PortSample[]>;
-  /** Makes frequent looks cheaper. Those of a container that ended are closed at the next look. */
+  /** Makes frequent looks cheaper. */
   readonly keepsFilesOpen?: boolean;
   readonly clock: Clock;
 }
 
 export function createSampler(options: SamplerOptions): Sampler<DetailedSample> {
-  const { clock, stateDir } = options;
-  const meters = new Map<Container, CgroupMeter>();
+  const { clock, keepsFilesOpen = false, stateDir } = options;
+  // Node raises its soft limit to the hard one.
+  const meters = new Meters(keepsFilesOpen ? openFilesHard(readFileSync("/proc/self/limits", "utf8")) : 0);
   return {
     async sample(signal) {
       const moment = { atMs: clock.now(), monotonicMs: clock.monotonicMs() };
@@ -40,23 +42,15 @@ export function createSampler(options: SamplerOptions): Sampler<DetailedSample> 
 }
 
 async function sampleContainers(
-  { clock, engine, keepsFilesOpen = false }: SamplerOptions,
-  meters: Map<Container, CgroupMeter>,
+  { clock, engine }: SamplerOptions,
+  meters: Meters,
   signal: AbortSignal,
 ): Promise<DetailedSample[]> {
-  const containers = engine.list();
-  const runs = new Set(containers.map((container) => container.running()));
-  for (const [running, meter] of meters) {
-    if (runs.has(running)) continue;
-    meter.close();
-    meters.delete(running);
-  }
   const samples: DetailedSample[] = [];
-  for (const container of containers) {
+  for (const container of engine.list()) {
     const running = container.running();
     if (running === undefined) continue;
-    if (keepsFilesOpen && meters.size < METERS_MAX && !meters.has(running)) meters.set(running, new CgroupMeter());
-    const sample = sampleContainer(running, viewOf(container, running), meters.get(running)?.read ?? readBriefly);
+    const sample = sampleContainer(running, viewOf(container, running), meters.of(running));
     if (sample === undefined) continue;
     samples.push(sample);
     if (samples.length % CONTAINERS_A_TURN === 0) await clock.sleep(0, signal);

@@ -27,7 +27,7 @@ export async function sampleStats(container: EngineContainer, clock: Clock): Pro
   const running = container.running();
   if (running === undefined) return undefined;
   const isOnHost = container.view().config.networkMode === "host";
-  const interfaces = isOnHost ? [] : interfacesOf(running.pid);
+  const interfaces = isOnHost ? [] : interfacesOf(netDevices(running.pid));
   const machine = machineOf(await readFile("/proc/stat", "utf8"));
   return { ...running.usage(), atMs: clock.now(), machine, interfaces };
 }
@@ -41,8 +41,9 @@ function machineOf(stat: string): StatsSample["machine"] {
   return { cpuNs: ticks * TICK_MS * 1e6, cpus: stat.match(/^cpu\d/gm)?.length ?? 1, memoryBytes: totalmem() };
 }
 
-export function interfacesOf(pid: number): StatsSample["interfaces"] {
-  return [...netDevices(pid).matchAll(/^ *(?!lo:)(\S+): *(.*)$/gm)].map(([, name = "", rest = ""]) => {
+/** From the text of /proc/PID/net/dev. */
+export function interfacesOf(devices: string): StatsSample["interfaces"] {
+  return [...devices.matchAll(/^ *(?!lo:)(\S+): *(.*)$/gm)].map(([, name = "", rest = ""]) => {
     const numbers = rest.split(/ +/).map(Number);
     return { name, received: trafficOf(numbers), sent: trafficOf(numbers.slice(8)) };
   });

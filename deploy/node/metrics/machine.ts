@@ -1,6 +1,6 @@
 // Metrics of a machine beside those of single containers: its CPUs, memory and disk, its published ports and images, and the daemon itself.
 
-import { readdir } from "node:fs/promises";
+import { readdir, stat } from "node:fs/promises";
 import type { MachineSample, PortSample } from "../../../agent/index.ts";
 import { type MetricFamily, type MetricPoint, counter, gauge } from "../../../proto/model/metrics.ts";
 import { VERSION } from "../../version.ts";
@@ -41,11 +41,13 @@ export async function imageFamilies(store: Machine["images"]): Promise<MetricFam
 
 export async function processFamilies(): Promise<MetricFamily[]> {
   const { system, user } = process.cpuUsage();
+  // From Linux 6.2 on the size is their number; listing thousands takes milliseconds.
+  const files = (await stat("/proc/self/fd")).size || (await readdir("/proc/self/fd")).length;
   return [
     gauge("tsswarm_build_info", "The daemon's version.", [{ labels: { version: VERSION }, value: 1 }]),
     counter("process_cpu_seconds_total", "CPU time of the daemon.", (user + system) / 1e6),
     gauge("process_resident_memory_bytes", "Resident memory of the daemon.", process.memoryUsage.rss()),
-    gauge("process_open_fds", "File descriptors of the daemon.", (await readdir("/proc/self/fd")).length),
+    gauge("process_open_fds", "File descriptors of the daemon.", files),
     gauge("process_start_time_seconds", "When the daemon started.", Math.floor(performance.timeOrigin / 1000)),
   ];
 }

@@ -20,8 +20,8 @@ export function* metricsText(families: readonly MetricFamily[], format: TextForm
   for (const family of families) {
     if (family.points.length > 0) piece += heading(family, format);
     for (const { labels = NO_LABELS, suffix = "", value } of family.points) {
-      const braces = written.get(labels) ?? labelsText(labels);
-      written.set(labels, braces);
+      let braces = written.get(labels);
+      if (braces === undefined) written.set(labels, (braces = labelsText(labels)));
       piece += `${family.name}${suffix}${braces} ${value}\n`;
       if (piece.length < PIECE_CHARACTERS) continue;
       yield piece;

@@ -2,11 +2,13 @@
 
 import assert from "node:assert/strict";
 import { once } from "node:events";
+import { writeFileSync } from "node:fs";
 import { connect } from "node:net";
 import { type TestContext, test } from "node:test";
 import { wholeConfig } from "../../../agent/engine/config.ts";
 import type { ContainerView, DetailedSample } from "../../../agent/index.ts";
 import { sampleContainer } from "../../../agent/measure/container.ts";
+import { Meters } from "../../../agent/measure/meters.ts";
 import { parseMetricsAddr } from "../../../deploy/node/metrics/address.ts";
 import { ContainerLabels } from "../../../deploy/node/metrics/container-labels.ts";
 import { containerFamilies } from "../../../deploy/node/metrics/containers.ts";
@@ -14,7 +16,7 @@ import { ANSWERS_MAX, MetricsServer, type MetricsServerOptions } from "../../../
 import { metricsText } from "../../../deploy/node/metrics/text.ts";
 import { parseDaemonOptions } from "../../../deploy/node/options.ts";
 import { usageV2 } from "../../../native/cgroup/cgroup-usage.ts";
-import type { Container } from "../../../native/index.ts";
+import { CgroupMeter, type Container } from "../../../native/index.ts";
 import { systemClock } from "../../../proto/base/clock.ts";
 import { silentLogger } from "../../../proto/base/log.ts";
 import { ContainerConfig } from "../../../proto/gen/containers.ts";
@@ -22,6 +24,7 @@ import { Durations, type MetricFamily, counter, gauge } from "../../../proto/mod
 import { eventually } from "../../cluster/support/bound.ts";
 import { DOCUMENTED, valuesOf } from "../../support/metrics.ts";
 import { readSources } from "../../support/source-tree.ts";
+import { folderOf } from "../engine-api/served.ts";
 
 const FAMILIES = [
   counter("a_total", 'An "a".', [{ labels: { b: 'x"\\\n\u001B', c: "" }, value: 2 }]),
@@ -40,11 +43,13 @@ const V2 = {
 
 const textOf = (families: readonly MetricFamily[]): string => [...metricsText(families, "classic")].join("");
 
-function sampled(id: string, files: Readonly<Record<string, string>> = V2): DetailedSample | undefined {
+function sampled(t: TestContext, id: string, files: Readonly<Record<string, string>> = V2): DetailedSample | undefined {
   const config = wholeConfig(ContainerConfig.create({ networkMode: "host", container: { image: "web:1@sha256:ab" } }));
   const view = { id, name: `web.1.${id}`, owner: "task", config, state: { startedAtMs: 0 } } as ContainerView;
-  const running = { usage: (read) => usageV2("/nowhere", read) } as Container;
-  return sampleContainer(running, view, (_dir, file) => files[file]);
+  const dir = folderOf(t);
+  for (const [file, text] of Object.entries(files)) writeFileSync(`${dir}/${file}`, text);
+  const running = { usage: (read) => usageV2(dir, read) } as Container;
+  return sampleContainer(running, view);
 }
 
 async function serve(t: TestContext, collect: MetricsServerOptions["collect"], port = 0): Promise<URL> {
@@ -117,8 +122,8 @@ test("scrapers that hang up give their places back", async (t) => {
   await eventually(async () => (await fetch(url)).ok || undefined, undefined, { boundMs: 10_000 });
 });
 
-test("the files of v2 give cAdvisor's figures, and a group that is gone gives none", () => {
-  const text = textOf(containerFamilies(new ContainerLabels().of([sampled("a") ?? assert.fail()]), 0));
+test("the files of v2 give cAdvisor's figures, and a group that is gone gives none", (t) => {
+  const text = textOf(containerFamilies(new ContainerLabels().of([sampled(t, "a") ?? assert.fail()]), 0));
   const names = [
     "cpu_usage_seconds_total",
     "memory_working_set_bytes",
@@ -128,15 +133,36 @@ test("the files of v2 give cAdvisor's figures, and a group that is gone gives no
   ];
   const values = names.flatMap((name) => valuesOf(text, `container_${name}`, 'name="web.1",image="web:1"'));
   assert.deepEqual(values, [1.5, 3000, 1000, 3500, 22]);
-  assert.equal(sampled("a", {}), undefined);
+  assert.equal(sampled(t, "a", {}), undefined);
 });
 
-test("two containers of one slot each keep a series, and a third takes the one that is free", () => {
+test("two containers of one slot each keep a series, and a third takes the one that is free", (t) => {
   const labeller = new ContainerLabels();
   const look = (...ids: string[]): string[] =>
-    labeller.of(ids.flatMap((id) => sampled(id) ?? [])).map(({ labels, sample }) => `${sample.id} ${labels["id"]}`);
+    labeller.of(ids.flatMap((id) => sampled(t, id) ?? [])).map(({ labels, sample }) => `${sample.id} ${labels["id"]}`);
   assert.deepEqual(look("b", "a"), ["a /docker/web.1", "b /docker/web.1/2"]);
   assert.deepEqual(look("c", "b"), ["b /docker/web.1/2", "c /docker/web.1"]);
+});
+
+test("open files take a quarter of the daemon's limit at most, and are given back at a container's end", async () => {
+  const meters = new Meters(32);
+  const end = Promise.withResolvers<never>();
+  const started = (): Container => ({ wait: () => end.promise }) as unknown as Container;
+  const [first, second] = [started(), started()];
+  assert.equal(meters.of(first) ?? assert.fail(), meters.of(first));
+  assert.equal(meters.of(second), undefined);
+  end.reject(new Error("its shim is lost"));
+  await assert.rejects(end.promise);
+  assert.notEqual(meters.of(second), undefined);
+});
+
+test("a file that is kept open is read anew and whole", (t) => {
+  const [dir, meter] = [folderOf(t), new CgroupMeter()];
+  t.after(() => meter.close());
+  for (const text of ["12", "3", "4".repeat(5_000)]) {
+    writeFileSync(`${dir}/io.stat`, text);
+    assert.equal(meter.read(dir, "io.stat"), text);
+  }
 });
 
 test("the manual lists the metrics that the code makes, and no others", () => {
