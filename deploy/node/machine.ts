@@ -121,7 +121,7 @@ export async function openMachine(surroundings: Surroundings, signal: AbortSigna
     use: "Docker's API is served there",
   }));
   if (options.metricsAddr !== undefined)
-    apiPorts.push({ port: options.metricsAddr.port, protocol: "tcp", use: "metrics are served there" });
+    apiPorts.push({ port: options.metricsAddr.port, protocol: "tcp", use: "metrics are served there", yields: true });
   const networkOptions = { dir: join(stateDir, "network"), clock, logger: logger.child("network") };
   const bridge = new NodeNetwork(networkOptions);
   const network: NodeNetworks = new NodeNetworks({

@@ -19,6 +19,8 @@ export async function serviceFamilies(view: ReadTx, clock: Clock, signal: AbortS
   const states: MetricPoint[] = [];
   let counted = 0;
   for (const service of view.services.all()) {
+    // Its name is free, and a new service may have it.
+    if (service.pendingDelete) continue;
     const { spec } = service;
     const labels = { service: spec.name, stack: spec.labels[STACK_LABEL] ?? "", mode: modeOf(spec) };
     const { desiredTasks, runningTasks } = serviceWithCounts(view, service);

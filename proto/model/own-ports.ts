@@ -9,7 +9,7 @@ export interface OwnPort {
   readonly protocol: ProtocolName;
   /** Follows "port 2377/tcp is the cluster's own: ". */
   readonly use: string;
-  /** A service that had it published before the cluster wanted it keeps it, and the node does without. */
+  /** Of the daemon and a service that publishes it, the one that had it first on a node keeps it there. */
   readonly yields?: true;
 }
 

@@ -110,8 +110,19 @@ test("Prometheus finds and scrapes nodes and tasks, and counts the cluster once"
     const isSo = async (): Promise<true | undefined> => (await query(text))?.[0] === value || undefined;
     await eventually(isSo, () => `${text} is ${value}`, { stepMs: 250 });
   }
+  const metadata = await lab.http("m1", `http://${lab.address("m1")}:9090/api/v1/metadata`);
+  assert.match(metadata ?? "", /"process_cpu_seconds":/, "only OpenMetrics names a counter without _total");
   const examples = /^## Queries\n(.*?)^## /ms.exec(METRICS_PAGE)?.[1]?.match(/(?<=^ {4})[^#\n].*/gm) ?? assert.fail();
-  for (const example of examples) assert.notEqual(await query(example), undefined, example);
+  for (const example of examples) {
+    assert.notEqual(await query(example), undefined, example);
+    // All is well here, so an alarm has an answer only without its condition.
+    const figure = example.replace(/^absent| > [\d.]+$/, "");
+    await eventually(
+      async () => (await query(figure))?.[0],
+      () => figure,
+      { stepMs: 250 },
+    );
+  }
 });
 
 test("new tasks continue the series of their slots", async () => {
@@ -126,11 +137,31 @@ test("new tasks continue the series of their slots", async () => {
 
 test("a removed service leaves no series and no open file", async () => {
   const fds = `/proc/${daemonPid(lab.lab, "w1")}/fd`;
-  const held = async (): Promise<string> => (await runProgram(["find", fds, "-lname", "*/memory.stat*"])).stdout;
+  const held = async (): Promise<string> =>
+    (await runProgram(["find", fds, "-lname", "*/memory.stat*", "-o", "-lname", "*/net/dev*"])).stdout;
   assert.notEqual(await held(), "");
   await lab.remove("web");
+  await eventually(async () => (await held()) === "" || undefined);
   for (const node of NODES) await eventually(async () => !(await scrape(node)).includes('"web') || undefined);
-  assert.equal(await held(), "");
+});
+
+test("who publishes the port of the metrics is warned, and they keep it", async () => {
+  await lab.create("clash", "--publish=9323:80", "tsswarm/demo:1");
+  const warning = "port 9323/tcp of service clash is not led to it on m1, m2, w1";
+  await eventually(
+    async () => (await lab.tsswarm("m1", ["service", "ps", "clash"])).stderr.includes(warning) || undefined,
+  );
+  assert.match(await scrape("w1"), /^tsswarm_build_info/m);
+});
+
+test("a service that is made again while its old tasks stop has its series once", async () => {
+  const words = ["--stop-grace-period=5m", "--entrypoint=sleep", "tsswarm/demo:1", "999"];
+  await lab.create("again", ...words);
+  await lab.untilRunning("again", 1);
+  await lab.run("service", "rm", "again");
+  await lab.create("again", "--replicas=0", ...words);
+  const text = (await Promise.all(NODES.map(scrape))).join("");
+  assert.deepEqual(valuesOf(text, "tsswarm_service_desired_replicas", '"again"'), [0]);
 });
 
 test("a manager without a quorum says so, and nothing of the cluster", async () => {

@@ -18,7 +18,7 @@ import type { Ran } from "./support/program.ts";
 import { REDIS_PASSWORD, type TestRedis, startRedis } from "./support/redis.ts";
 import { openTestcontainers } from "./support/testcontainers.ts";
 
-const machine = await openTestcontainers("redis", { workers: 1 });
+const machine = await openTestcontainers("redis", { workers: 1, metrics: true });
 const { lab } = machine;
 const HOST = lab.address("m1");
 const { caPem, server } = await makeCertificates({ names: [HOST] });
@@ -84,11 +84,16 @@ describe("with a real Redis", { concurrency: true }, () => {
     assert.match((await set(`${plain.url}/99`)).stderr, /DB index is out of range/);
     assert.equal((await set(`\uFEFF${plain.url}\r\n`, "--redis-retention", "2d")).stderr, "");
     await onWorker(`redis://${plain.addr}`, "ready");
+    const scrape = async (node: string): Promise<string> =>
+      (await lab.http(node, "http://127.0.0.1:9323/metrics")) ?? "";
+    const written = /^tsswarm_redis_up 1$.*^tsswarm_redis_written_records_total\{topic="events"\} [1-9]/ms;
+    await eventually(async () => written.test(await scrape("m1")) || undefined);
 
     await plain.kill();
     await lab.stop("w1");
     await lab.start("w1");
     await onWorker(`redis://${plain.addr}`, "failing");
+    assert.match(await scrape("w1"), /^tsswarm_redis_up 0$/m);
 
     const url = `rediss://tsswarm:hush-hush@${tls.addr}/2`;
     assert.match((await set(url)).stderr, /--redis-ca/);
