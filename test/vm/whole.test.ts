@@ -7,6 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { eventually } from "../cluster/support/bound.ts";
+import { valuesOf } from "../support/metrics.ts";
 import { programDisk, systemDisk } from "./support/disks.ts";
 import { Machine, PATIENCE_MS } from "./support/machine.ts";
 import { Wire } from "./support/wire.ts";
@@ -19,6 +20,14 @@ const INSTALL = "/root/tsswarm-*/install.sh";
 /** Of a machine that is played in software. */
 const WATCHDOG_S = 30;
 const CONTAINERS = "/sys/fs/cgroup/tsswarm";
+/** For the first machine, from its daemon's next start on. */
+const SERVE_METRICS = `mkdir -p /run/systemd/system/tsswarmd.service.d &&
+  printf '[Service]\\nExecStart=\\nExecStart=/usr/local/lib/tsswarm/deploy/bin/tsswarmd --metrics-addr 0.0.0.0\\n' \\
+    > /run/systemd/system/tsswarmd.service.d/metrics.conf && systemctl daemon-reload`;
+/** Past the page cache, until there is a file /stop. */
+const USE_DISK = `until [ -e /stop ]; do
+  dd if=/dev/zero of=/io bs=1M count=1 oflag=direct && dd if=/io of=/dev/null bs=1M iflag=direct && sleep 0.2 || exit 1
+done 2>/dev/null`;
 /** What containers, networks and clusters make on a machine. */
 const TRACES = `ip -o link | cut -d: -f2 | cut -d@ -f1; nft list tables; lsns -nt net -o TYPE,COMMAND
   sed -n 's/^\\([^ ]* \\)\\{4\\}\\([^ ]*tsswarm[^ ]*\\) .*/mount \\2/p' /proc/self/mountinfo
@@ -121,6 +130,7 @@ test("a machine runs containers without a cluster, and they keep Docker's socket
       `tsswarm run -d --name own -m 64m --cpuset-cpus 0 --device /dev/kmsg:r -v /var/run/docker.sock:/api ${DEMO}`,
     );
   });
+  await first.must(SERVE_METRICS);
   await first.must("tsswarm update -m 32m own && tsswarm pause own && systemctl restart tsswarmd");
   assert.equal(
     await first.must(`cd ${CONTAINERS}/*/ && cat memory.max cpuset.cpus cgroup.freeze`),
@@ -224,6 +234,55 @@ async function callPorts(): Promise<void> {
 }
 
 test("a published port answers on every machine, and tasks see the client's own address", callPorts);
+
+/** Until `service stats web` shows some of all that it measures. */
+async function untilUsed(): Promise<void> {
+  const format =
+    "{{.Name}} cpu {{.CPUPerc}} memory {{.MemPerc}} calls {{.Connections}} net {{.NetIO}} disk {{.BlockIO}}";
+  const urls = Array.from({ length: CALLS }, () => `http://${first.address}:${PORT}/`);
+  let last = "";
+  await eventually(
+    async () => {
+      [last] = await Promise.all([
+        first.tsswarm("service", "stats", "--no-stream", "--format", format, "web").catch(String),
+        net.run(["curl", "-s", "--max-time", "5", "--rate", "2/s", "-H", "Connection: close", ...urls]),
+      ]);
+      const figures = /^web cpu .*/m.exec(last)?.[0].match(/[\d.]+/g) ?? [];
+      return figures.filter((figure) => Number(figure) > 0).length === 7 || undefined;
+    },
+    () => last,
+    { boundMs: PATIENCE_MS / 4, stepMs: 1000 },
+  );
+}
+
+test("service stats and metrics show what a task uses, and the calls to its port", async () => {
+  const isHere = ({ CurrentState, Node }: Task): boolean => Node === first.name && CurrentState.startsWith("Running");
+  const { Name } = (await tasksOf("web")).find(isHere) ?? assert.fail("no task on the first machine");
+  const using = first.tsswarm("exec", Name, "sh", "-c", USE_DISK);
+  try {
+    await Promise.race([untilUsed(), using.then(() => assert.fail("the load ended early"))]);
+  } finally {
+    await first.tsswarm("exec", Name, "sh", "-c", ": > /stop");
+    await using;
+  }
+  const { stdout, stderr } = await net.run(["curl", "-sS", `http://${first.address}:9323/metrics`], {
+    timeoutMs: PATIENCE_MS,
+  });
+  const least = {
+    container_cpu_usage_seconds_total: 0.001,
+    container_cpu_cfs_periods_total: 1,
+    container_memory_working_set_bytes: 4096,
+    container_memory_rss: 4096,
+    container_fs_reads_bytes_total: 2 ** 20,
+    container_fs_writes_bytes_total: 2 ** 20,
+    container_network_transmit_bytes_total: 100,
+    tsswarm_port_connections_total: CALLS,
+    tsswarm_port_receive_bytes_total: 100,
+    tsswarm_port_transmit_bytes_total: 100,
+  };
+  for (const [name, value] of Object.entries(least))
+    assert.ok(Math.max(...valuesOf(stdout, name, '="web"')) >= value, `${name} is under ${value}:\n${stdout}${stderr}`);
+});
 
 test("containers outlive a daemon that is killed, stopped, upgraded and installed in another way", async () => {
   const processes = `cat ${CONTAINERS}/*/cgroup.procs`;
