@@ -150,7 +150,7 @@ test("the oldest segments and their keys go after seven days, or for room", asyn
 test("history gives way to the log on a disk that is nearly full, and is fetched again when there is room", async () => {
   const log = new RecordedStore();
   const other = await log.open({ store: log.store });
-  const own = await log.open({ keepBytes: 4_000 });
+  const own = await log.open({ keepBytes: 8_000 });
   const { disk, history, keeper } = own;
   const stop = new AbortController();
   const running = keeper.run(() => [(range) => other.keeper.serve(range)], stop.signal);
@@ -165,8 +165,8 @@ test("history gives way to the log on a disk that is nearly full, and is fetched
   disk.sizeBytes = RESERVE_BYTES;
   log.replay(own);
   await keeper.flush();
-  assert.deepEqual(segmentPaths(disk), []);
-  assert.deepEqual(await indexesIn(history), [12, 13]);
+  assert.deepEqual(segmentPaths(disk), paths.slice(-1));
+  assert.deepEqual(await indexesIn(history), [11, 12, 13]);
   disk.sizeBytes = Infinity;
   await log.clock.advance(2 * 3_600_000);
   stop.abort();
