@@ -54,12 +54,16 @@ const names = new NamesPart({
 });
 
 /** What a program in the container is answered, or the error's code. */
-async function resolve(call: string, tries = 1): Promise<unknown> {
+function resolve(call: string, tries = 1): Promise<unknown> {
   const script = `
     const { Resolver } = require("node:dns/promises");
     const resolver = new Resolver({ timeout: 3000, tries: ${tries} });
     resolver.setServers(["127.0.0.11"]);
     resolver.${call}.catch((error) => error.code).then((answer) => console.log(JSON.stringify(answer)));`;
+  return inContainer(script);
+}
+
+async function inContainer(script: string): Promise<unknown> {
   const child = spawn("nsenter", ["-t", `${container.pid}`, "-n", process.execPath, "-e", script], {
     stdio: ["ignore", "pipe", "inherit"],
   });
@@ -185,6 +189,21 @@ test("a name that is asked for while no daemon runs is answered by the next one"
   await eventually(() => (unheard() > before ? true : undefined));
   await names.attach(wiring(), tableOf("t1"), live);
   assert.deepEqual(await asked, ["10.1.0.2"]);
+});
+
+test("a query that the kernel still leads to a port of the past is refused, and not left waiting", async () => {
+  const fromOnePort = `
+    const say = (what) => { console.log(JSON.stringify(what)); process.exit(); };
+    const socket = require("node:dgram").createSocket("udp4");
+    socket.on("message", () => say("answered")).on("error", (error) => say(error.code));
+    socket.bind(20053, () => socket.connect(53, "127.0.0.11", () => socket.send("??")));
+    setTimeout(say, 3000, "silence");`;
+  assert.equal(await inContainer(fromOnePort), "answered");
+  await names.stop();
+  // Without the rules the next server takes another port, as the first release does at each start.
+  execFileSync("nsenter", ["-t", `${container.pid}`, "-n", "nft", "flush", "table", "ip", "tsswarm-names"]);
+  await names.attach(wiring(), tableOf("t1"), live);
+  assert.equal(await inContainer(fromOnePort), "ECONNREFUSED");
 });
 
 test("a way to the server that somebody took away is mended, and told", async () => {

@@ -22,6 +22,8 @@ type Chain = "output" | "errors";
 const R = { A: 8, B: 9 } as const;
 const DNS_PORT = 53;
 const ICMP = { PROTOCOL: 1, UNREACHABLE: 3 } as const;
+/** In an ICMP error: after its own head, the quoted IP head and the source port. */
+const QUOTED_PORT = { base: 2, offset: 8 + 20 + 2, length: 2 } as const;
 const DROP = 0;
 const UDP_COMMENT = /^udp names by port (\d+)$/;
 
@@ -46,6 +48,8 @@ export function nameRules(ports: DnsPorts): readonly TableRule<Chain>[] {
   const isError = [
     ...[meta(META.L4PROTO, R.A), compare(R.A, Buffer.from([ICMP.PROTOCOL]))],
     ...[payload({ base: 2, offset: 0, length: 1 }, R.A), compare(R.A, Buffer.from([ICMP.UNREACHABLE]))],
+    // Connection tracking leads some queries to an earlier port for two minutes. There nobody will ever listen.
+    ...[payload(QUOTED_PORT, R.A), compare(R.A, u16be(ports.udp))],
   ];
   // A program that is told that nobody listens gives up at once; one that hears nothing asks again, and a daemon that starts anew answers.
   const comment = "names are asked for again while no daemon runs";
