@@ -29,8 +29,8 @@ export class EventRecord {
   readonly #told = new Map<number, string>();
   /** Of the last leader that has said so. */
   term = 0;
-  /** A manager lacked entries, and said so. */
-  hasGaps = false;
+  /** The largest share of the entries that a manager lacked, and said so. */
+  gapShare = 0;
 
   /** Each entry once, in order. `leaderOf` a term: as the simulator saw it. */
   add({ atMs, author, changes, elected }: StoreChanges, index: number, leaderOf: (term: number) => string): void {
@@ -63,6 +63,8 @@ export class EventRecord {
     const stray = events.find(({ index }, at) => !this.#entries.has(index) || index < (events[at - 1]?.index ?? 0));
     if (stray !== undefined) return `an event without a change, or out of order: ${JSON.stringify(stray)}`;
     const byIndex = Map.groupBy(events, ({ index }) => index);
+    const lacked = [...this.#entries.keys()].filter((index) => index <= version && !byIndex.has(index));
+    this.gapShare = Math.max(this.gapShare, lacked.length / Math.max(1, this.#entries.size));
     let gapsLeft = all.length - events.length;
     let isInGap: boolean | undefined;
     for (const [index, { atMs, author, lines }] of this.#entries) {
@@ -72,7 +74,6 @@ export class EventRecord {
       if (told === undefined && !isInGap && gapsLeft-- === 0)
         return `no event, and no gap, for entry ${index}: ${lines}`;
       isInGap = told === undefined;
-      this.hasGaps ||= isInGap;
       if (told === undefined) continue;
       const toldLines = told
         .filter(({ type }) => type !== "update")

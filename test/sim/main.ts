@@ -29,8 +29,8 @@ interface Report {
 /** A failed run's trace that is shown without asking for all of it. */
 const LINES_SHOWN = 40;
 const PROGRESS_EVERY = 100;
-/** Of the runs. Faults can take every copy of some events, but seldom do: a history may not pass by calling everything a gap. */
-const GAPS_SHARE_MAX = 0.1;
+/** Of the entries, over all runs. Faults can take every copy of a few, but a history may not pass by calling everything a gap. */
+const GAPS_SHARE_MAX = 0.05;
 /** What three semi-spaces of --max-semi-space-size=8, which deploy/bin/tsswarmd has, come to. */
 const YOUNG_MB = 24;
 
@@ -57,7 +57,7 @@ async function many(job: Job): Promise<readonly Report[]> {
     ambiguous: 0,
     elections: 0,
     unknownVerdicts: 0,
-    withGaps: 0,
+    gapShare: 0,
   };
   const names = Object.keys(sum) as readonly (keyof typeof sum)[];
   let runs = 0;
@@ -70,8 +70,11 @@ async function many(job: Job): Promise<readonly Report[]> {
       runs += 1;
       for (const name of names) sum[name] += outcome[name];
       if (outcome.violation !== undefined) failed.push({ seed, outcome });
-      else if (outcome.withGaps > 0 && sum.withGaps > 1 + job.seeds.length * GAPS_SHARE_MAX)
-        failed.push({ seed, outcome: { ...outcome, violation: `one of ${sum.withGaps} runs with gaps in events` } });
+      else if (outcome.gapShare > 0 && sum.gapShare > 1 + job.seeds.length * GAPS_SHARE_MAX)
+        failed.push({
+          seed,
+          outcome: { ...outcome, violation: "this run and those before have too many entries in gaps" },
+        });
       if (runs % PROGRESS_EVERY === 0) console.log(`${runs} of ${job.seeds.length} runs, ${failed.length} failed`);
       return failed.length === 0;
     },
@@ -79,7 +82,7 @@ async function many(job: Job): Promise<readonly Report[]> {
   const seconds = ((performance.now() - startMs) / 1_000).toFixed(1);
   console.log(
     `${runs} runs in ${seconds} s: ${Math.round(sum.simulatedMs / 1_000)} simulated seconds, ${sum.events} events, ${sum.elections} elections, ` +
-      `${sum.acknowledged} acknowledged writes, ${sum.ambiguous} ambiguous, ${sum.reads} reads, ${sum.unknownVerdicts} histories not judged, ${sum.withGaps} runs with gaps in events`,
+      `${sum.acknowledged} acknowledged writes, ${sum.ambiguous} ambiguous, ${sum.reads} reads, ${sum.unknownVerdicts} histories not judged, ${((100 * sum.gapShare) / runs).toFixed(1)} % of entries in gaps`,
   );
   return failed.sort((a, b) => a.seed - b.seed);
 }

@@ -54,8 +54,7 @@ export interface Outcome {
   readonly elections: number;
   readonly applied: number;
   readonly unknownVerdicts: number;
-  /** 1 where a manager ended without some of the events. */
-  readonly withGaps: number;
+  readonly gapShare: number;
 }
 
 export interface SimulationOptions {
@@ -138,7 +137,7 @@ class Simulation {
       elections: this.#checks.elections,
       applied: this.#checks.appliedCount,
       unknownVerdicts: this.#unknownVerdicts,
-      withGaps: Number(this.#checks.events.hasGaps),
+      gapShare: this.#checks.events.gapShare,
     };
   }
 
