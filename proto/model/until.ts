@@ -1,15 +1,12 @@
 // The value of a filter `until`: a time, or how long ago it was.
 
 import { isSwarmError, SwarmError } from "../base/errors.ts";
-import { parseDuration } from "../base/units.ts";
+import { parseMoment } from "../base/moment.ts";
 
 /** "24h", "2026-01-31T08:00:00Z" or Unix seconds, as Unix time in ms. Throws InvalidArgument. */
 export function untilMs(text: string, nowMs: number): number {
-  if (/^\d+$/.test(text)) return Number(text) * 1_000;
-  const time = /^\d{4}-\d{2}-\d{2}/.test(text) ? Date.parse(text) : Number.NaN;
-  if (!Number.isNaN(time)) return time;
   try {
-    return nowMs - parseDuration(text);
+    return parseMoment(text, { name: "until", nowMs });
   } catch (error) {
     if (!isSwarmError(error)) throw error;
     throw new SwarmError(
