@@ -89,6 +89,9 @@ test("logs, capsules and events of a node are read when it is down, and when it 
     lab.run("events", "--until", "0s", "-f", "event=die", "-f", `node=${node}`);
   assert.match(await exits("w1"), /container die .*exitCode=3.*node=w1/);
   assert.match(await exits("m1"), /^.*container die .*image=tsswarm\/redis.*\n$/);
+  const forTools = (await api.call(`GET /events?until=${Date.now() / 1_000}`)).text;
+  assert.match(forTools, /"Type":"task".*"node":"w1"/);
+  assert.doesNotMatch(forTools, /"Type":"container".*"node":"w1"/);
 });
 
 test("Docker's command finds the task of each line, though the store has forgotten it", async () => {

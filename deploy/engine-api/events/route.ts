@@ -36,7 +36,7 @@ export const events: Route = ({ query, signal }, { clock, machine, manager }) =>
     for await (const told of happenings(sources, { sinceMs, untilMs, withPast }, signal)) {
       if ("warning" in told) {
         if (isExtended) yield `${JSON.stringify({ Warning: told.warning })}\n`;
-      } else if (isInPeriod(told) && holds(told) && (isExtended || !isAfterRemoval(told))) yield eventLine(told);
+      } else if (isInPeriod(told) && holds(told) && (isExtended || !misleadsTools(told))) yield eventLine(told);
     }
   }
   return stream(isExtended ? withError(lines()) : lines(), JSON_TYPE);
@@ -57,8 +57,10 @@ async function* withError(lines: AsyncIterable<string>): AsyncGenerator<string> 
   }
 }
 
-/** A tool that has heard "remove" may take anything later for the service's return. */
-function isAfterRemoval({ type, action }: EngineEvent): boolean {
+/** A tool takes every container for this node's, also one from Redis, and anything after "remove" for a service's return. */
+function misleadsTools(event: EngineEvent): boolean {
+  const { type, action } = event;
+  if (type === "container") return "index" in event;
   return type === "service" && (action === "removing" || action === "destroy");
 }
 
