@@ -110,7 +110,7 @@ export function isMovedInOrder(
 ): boolean {
   const { availability, drainForce } = node.spec;
   if (availability !== NodeSpec_Availability.DRAIN || drainForce) return false;
-  if (node.status.state !== NodeStatus_State.READY || !isServing(task)) return false;
+  if (node.status.state === NodeStatus_State.DOWN || !isServing(task)) return false;
   if (replicasOf(service.spec) === undefined) return false;
   return meetsPlacement(node, task.spec.placement);
 }

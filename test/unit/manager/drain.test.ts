@@ -86,6 +86,18 @@ test("what has no room elsewhere stays, and its successor says why", () => {
   assert.equal(fake.running("s1").length, 2);
 });
 
+test("a new leader that has not heard from the drained node stops nothing there", () => {
+  const fake = cluster(2, spec(2, { cpus: 5 }));
+  const fewest = watched(fake);
+  fake.setAvailability("n1", DRAIN);
+  fake.settle();
+  for (const state of [NodeStatus_State.UNKNOWN, NodeStatus_State.READY]) {
+    fake.setState("n1", state);
+    fake.settle();
+  }
+  assert.equal(fewest(), 2);
+});
+
 test("a drain that is called off leaves every task where it was", () => {
   const fake = cluster(2, spec(2, { cpus: 5 }));
   const before = fake.running("s1").map((task) => task.id);
