@@ -82,6 +82,7 @@ export class Dispatcher {
       ...options,
       writer: this.#writer,
       isHere: (nodeId) => this.#sessions.has(nodeId),
+      onVerdict: (nodeId, isGone) => this.#networks?.noteHost(nodeId, isGone),
       onSilence: (nodeId) =>
         this.#end(nodeId, new SwarmError("Unavailable", `no heartbeat of node ${nodeId} came in time; register again`)),
     });

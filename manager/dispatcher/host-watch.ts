@@ -24,7 +24,7 @@ export interface HostWatchOptions {
 }
 
 /** Longest wait for one answer, and the pace at which a silent host is asked. */
-const PROBE_MS = 500;
+export const PROBE_MS = 500;
 /** A host that says nothing for so long is dead: longer than a stall or a loose cable of three seconds, and what the wire needs after it. */
 export const SILENCE_MS = 4_500;
 /** Another host has answered within this time: the way out of this one is open. */

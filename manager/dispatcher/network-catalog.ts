@@ -50,6 +50,8 @@ export class NetworkCatalog {
   readonly #published = new Set<string>();
   readonly #withdrawn = new Set<string>();
   readonly #announced = new Set<string>();
+  /** Ids of nodes. */
+  readonly #goneHosts = new Set<string>();
   /** Made when first asked for, until something changes. */
   readonly #entries = new Map<EntryKey, Entry | undefined>();
   #path: PathMtu;
@@ -104,6 +106,14 @@ export class NetworkCatalog {
     if (placed === undefined || this.#announced.has(taskId)) return [];
     this.#announced.add(taskId);
     return this.#touch([`endpoint/${taskId}`], placed.networkIds);
+  }
+
+  /** Whether the node's host seems gone, which counts while the node is unknown. */
+  noteHost(nodeId: string, isGone: boolean): readonly Concern[] {
+    if (this.#goneHosts.has(nodeId) === isGone) return [];
+    if (isGone) this.#goneHosts.add(nodeId);
+    else this.#goneHosts.delete(nodeId);
+    return this.#observeNode(nodeId);
   }
 
   /** Every key that the node is to know. */
@@ -169,7 +179,12 @@ export class NetworkCatalog {
         const task = tasks.get(id);
         if (task === undefined) return undefined;
         const [withdrawn, announced] = [this.#withdrawn.has(id), this.#announced.has(id)];
-        const facts = { node: nodes.get(task.nodeId), withdrawn, announced };
+        const facts = {
+          node: nodes.get(task.nodeId),
+          isHostGone: this.#goneHosts.has(task.nodeId),
+          withdrawn,
+          announced,
+        };
         return { $case: kind, value: endpointEntry(task, facts) };
       }
       default:

@@ -84,13 +84,20 @@ export function serviceEntry(service: WholeService): ServiceEntry {
 export interface EndpointFacts {
   /** The node that it runs on; undefined: it was removed. */
   readonly node: WholeNode | undefined;
+  /** The host was silent when a new leader asked. */
+  readonly isHostGone: boolean;
   /** Its agent is about to stop it. */
   readonly withdrawn: boolean;
   /** Its agent says that it runs, which is not written yet. */
   readonly announced: boolean;
 }
 
-export function endpointEntry(task: WholeTask, { node, withdrawn, announced }: EndpointFacts): EndpointEntry {
+export function endpointEntry(
+  task: WholeTask,
+  { node, isHostGone, withdrawn, announced }: EndpointFacts,
+): EndpointEntry {
+  const state = node?.status.state;
+  const isThere = state === NodeStatus_State.READY || (state === NodeStatus_State.UNKNOWN && !isHostGone);
   const runs = (task.status.state === TaskState.RUNNING || announced) && wantsToRun(task.desiredState);
   return {
     taskId: task.id,
@@ -103,7 +110,7 @@ export function endpointEntry(task: WholeTask, { node, withdrawn, announced }: E
       addresses.map((address) => ({ networkId, address })),
     ),
     aliases: [],
-    serving: runs && !withdrawn && node?.status.state === NodeStatus_State.READY,
+    serving: runs && !withdrawn && isThere,
   };
 }
 

@@ -56,6 +56,10 @@ export class NetworkFeed {
     for (const event of events) this.#tell(this.#catalog.observe(event));
   }
 
+  noteHost(nodeId: string, isGone: boolean): void {
+    this.#tell(this.#catalog.noteHost(nodeId, isGone));
+  }
+
   /** The table of one node, until the signal aborts. A second one of the same node takes the place of the first. */
   async *table(nodeId: string, signal: AbortSignal): AsyncGenerator<NetworkTableMessage, void, undefined> {
     const subscription = new NetworkSubscription(nodeId, this.#catalog);

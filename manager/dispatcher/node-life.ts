@@ -4,6 +4,7 @@
 import type { Clock } from "../../proto/base/clock.ts";
 import { aborted } from "../../proto/base/abort.ts";
 import { errorText } from "../../proto/base/errors.ts";
+import { Group } from "../../proto/base/group.ts";
 import type { Logger } from "../../proto/base/log.ts";
 import type { Random } from "../../proto/base/random.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
@@ -12,6 +13,7 @@ import { awaitedUntil } from "../../proto/model/disconnect.ts";
 import type { WholeTask } from "../../proto/model/objects.ts";
 import { wantsToRun } from "../../proto/model/task-state.ts";
 import type { Store } from "../store/store.ts";
+import { askAbsentHosts } from "./absent-hosts.ts";
 import type { BatchWriter, Write } from "./batch-writer.ts";
 import { Heartbeats } from "./heartbeats.ts";
 import { type HostProbe, HostWatch, SILENCE_MS } from "./host-watch.ts";
@@ -32,6 +34,8 @@ export interface NodeLifeOptions {
   readonly isHere: (nodeId: string) => boolean;
   /** Before the node is written down as down. */
   readonly onSilence: (nodeId: string) => void;
+  /** Whether the host of a node that is unknown seems gone. */
+  readonly onVerdict: (nodeId: string, isGone: boolean) => void;
   /** Absent: heartbeats alone tell. */
   readonly hosts?: HostsOptions | undefined;
 }
@@ -102,6 +106,7 @@ export class NodeLife {
 
   /** The node's object is gone: nobody reports on its tasks any more. */
   removed(nodeId: string): void {
+    this.#unknown.delete(nodeId);
     this.#heartbeats.forget(nodeId);
     this.#hosts?.forget(nodeId);
     this.#givingUp.get(nodeId)?.();
@@ -113,7 +118,10 @@ export class NodeLife {
   async run(signal: AbortSignal): Promise<void> {
     try {
       this.#takeStock();
-      await (this.#hosts?.run(signal) ?? aborted(signal));
+      const group = new Group(signal);
+      group.spawn((stop) => this.#hosts?.run(stop) ?? aborted(stop));
+      group.spawn((stop) => this.#askUnknown(stop));
+      await group.join();
     } finally {
       this.#heartbeats.close();
       for (const cancel of this.#givingUp.values()) cancel();
@@ -140,6 +148,22 @@ export class NodeLife {
     const homeless = new Set([...view.tasks.all()].map((task) => task.nodeId).filter((id) => id !== ""));
     for (const nodeId of homeless)
       if (view.nodes.get(nodeId) === undefined) this.#giveUp(nodeId, `node ${nodeId} was removed from the cluster`);
+  }
+
+  async #askUnknown(signal: AbortSignal): Promise<void> {
+    const { clock, hosts, onVerdict, store } = this.#options;
+    if (hosts === undefined) return;
+    const isAbsent = (id: string): boolean => this.#unknown.has(id);
+    const absent = store
+      .view()
+      .nodes.all()
+      .filter(({ id, status }) => isAbsent(id) && id !== hosts.ownNodeId && status.addr !== "")
+      .map(({ id, status, managerStatus }) => ({
+        nodeId: id,
+        addr: status.addr,
+        isManager: managerStatus !== undefined,
+      }));
+    await askAbsentHosts(absent, { clock, probe: hosts.probe, isAbsent, onVerdict }, signal);
   }
 
   #silent(nodeId: string): void {
