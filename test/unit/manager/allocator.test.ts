@@ -348,13 +348,22 @@ test("a service that begins to publish has its tasks replaced by ones on the ing
   );
 });
 
-/** Has this route all of a half of 10.0.0.0/8? */
-function overlapsHalf(host: string, second: number): boolean {
-  return host.endsWith("/9") && Number(host.split(".")[1]) >> 7 === second >> 7;
+/** Has each /16 of 10.0.0.0/8 a part in one of these? */
+function fillPool(subnets: readonly string[]): boolean {
+  const touches = (subnet: string, second: number): boolean => {
+    const shift = Math.max(0, 16 - Number(subnet.split("/")[1]));
+    return Number(subnet.split(".")[1]) >> shift === second >> shift;
+  };
+  return Array.from({ length: 256 }).every((_, second) => subnets.some((subnet) => touches(subnet, second)));
 }
 
 test("subnets of networks overlap with nothing, and are of the pools", () => {
   const range = fc.record({ second: fc.nat(255), prefix: fc.integer({ min: 9, max: 24 }) });
+  const wholePool = [
+    { second: 128, prefix: 9 },
+    { second: 0, prefix: 10 },
+    { second: 64, prefix: 10 },
+  ];
   fc.assert(
     fc.property(fc.array(range, { maxLength: 6 }), fc.integer({ min: 1, max: 12 }), (routes, count) => {
       const hosts = routes.map(({ prefix, second }) => `10.${second}.7.0/${prefix}`);
@@ -367,8 +376,8 @@ test("subnets of networks overlap with nothing, and are of the pools", () => {
       for (let index = 0; index < count; index += 1) {
         const made = allot(view, NetworkSpec.create({ name: `x${index}` }), DEFAULTS.addressPools);
         const ofNetworks = networks.flatMap(({ ipam }) => ipam.map((each) => each.subnet));
-        // Two routes of a node may have all of the pool between them: they do not count then.
-        const isFull = [0, 128].every((half) => hosts.some((host) => overlapsHalf(host, half)));
+        // Routes of a node may have all that is left of the pool: they do not count then.
+        const isFull = fillPool([...hosts, ...ofNetworks]);
         const ranges = [...(isFull ? [] : hosts), ...ofNetworks].map(parseCidr);
         const chosen = parseCidr(made.ipam[0]?.subnet ?? "");
         assert.ok(chosen?.prefix === 16);
@@ -377,7 +386,7 @@ test("subnets of networks overlap with nothing, and are of the pools", () => {
         networks.push(wholeNetwork({ ...Network.create({ id: `x${index}` }), ...made }));
       }
     }),
-    { numRuns: 60 },
+    { numRuns: 60, examples: [[wholePool, 1]] },
   );
 });
 
