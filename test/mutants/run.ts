@@ -12,7 +12,14 @@ import { MUTANTS, type Mutant } from "./mutants.ts";
 
 const ROOT = resolve(import.meta.dirname, "../..");
 /** What the Raft tests need of the tree. */
-const COPIED = ["package.json", "manager/raft", "test/raft", "test/conformance", "test/support/whole-number.ts"];
+const COPIED = [
+  "package.json",
+  "manager/raft",
+  "test/raft",
+  "test/conformance",
+  "test/support/fast-check.ts",
+  "test/support/whole-number.ts",
+];
 /** A mutant that makes a test run for ever is caught by this. Far above what the tests take. */
 const TIMEOUT_MS = 120_000;
 const LINES_SHOWN = 8;

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import { fc } from "../support/fast-check.ts";
 import { JointQuorum } from "../../manager/raft/quorum/joint.ts";
 import { type VoteResult, majorityCommitted, majorityVote } from "../../manager/raft/quorum/majority.ts";
 

@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { PassThrough } from "node:stream";
 import { test } from "node:test";
-import fc from "fast-check";
+import { fc } from "../../support/fast-check.ts";
 import { ContainerController } from "../../../agent/task/controller.ts";
 import { ContainerExecutor } from "../../../agent/task/executor.ts";
 import { type HealthCheck, healthCheckOf } from "../../../agent/container/health-config.ts";

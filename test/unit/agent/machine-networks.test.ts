@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import { fc } from "../../support/fast-check.ts";
 import { type UsedSubnet, allotSubnets, chooseAddress } from "../../../agent/network/machine/addresses.ts";
 import { BRIDGE, HOST, NONE, OPTION, entryOf } from "../../../agent/network/machine/network.ts";
 import { type FoundPlace, checkNetwork, checkPlaces } from "../../../agent/network/machine/validate.ts";

@@ -3,7 +3,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import { fc } from "../../support/fast-check.ts";
 
 import { entriesOf, entryChanges, entryText } from "../../../agent/network/mesh/mesh-entries.ts";
 import { leavesFlows, staleFlows } from "../../../agent/network/mesh/mesh-flows.ts";

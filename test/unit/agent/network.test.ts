@@ -5,7 +5,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import fc from "fast-check";
+import { fc } from "../../support/fast-check.ts";
 
 import { ReservationFile, type SavedNetwork } from "../../../agent/network/bridge/reservations.ts";
 import { PASS_RULES, addPorts, passMessages, portElements, tableRules } from "../../../agent/network/bridge/rules.ts";

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import { fc } from "../../support/fast-check.ts";
 import { bytesMin, decodeProbe, encodeProbe, sizesBetween } from "../../../agent/network/path/probe-packet.ts";
 import { type Asking, largest, probePath } from "../../../agent/network/path/probe-path.ts";
 import { ProbeTarget } from "../../../proto/gen/streams.ts";

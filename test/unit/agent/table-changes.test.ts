@@ -3,7 +3,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import { fc } from "../../support/fast-check.ts";
 import { Directory } from "../../../agent/network/direct/directory.ts";
 import { NameIndex } from "../../../agent/network/names/dns-index.ts";
 import { findName, namesOf } from "../../../agent/network/names/dns-names.ts";

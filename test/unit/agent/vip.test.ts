@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import { fc } from "../../support/fast-check.ts";
 import { Directory, type Meaning } from "../../../agent/network/direct/directory.ts";
 import type { NetworkTable } from "../../../agent/network/part.ts";
 import { NO_CHANGES } from "../../../agent/network/table/seen.ts";

@@ -3,7 +3,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import { fc } from "../../support/fast-check.ts";
 import { printProject } from "../../../deploy/compose/print.ts";
 import { SERVICE_KEYS } from "../../../deploy/compose/schema/service.ts";
 import { durationNs, printNs } from "../../../deploy/compose/text/duration.ts";

@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { PassThrough, Readable } from "node:stream";
 import { text } from "node:stream/consumers";
 import { test } from "node:test";
-import fc from "fast-check";
+import { fc } from "../../support/fast-check.ts";
 import { pack } from "../../../deploy/cli/container/copy/pack.ts";
 import { type Side, targetOf } from "../../../deploy/cli/container/copy/target.ts";
 import { unpack } from "../../../deploy/cli/container/copy/unpack.ts";

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import { fc } from "../../support/fast-check.ts";
 import { picture } from "../../../deploy/cli/service/convergence.ts";
 import type { Outcome } from "../../../deploy/cli/service/picture.ts";
 import { JobStatus, Meta, Service, Task, TaskStatus } from "../../../proto/gen/objects.ts";

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { type TestContext, test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
-import fc from "fast-check";
+import { fc } from "../../support/fast-check.ts";
 import { BuildError, type CachePruning, type CacheRecord } from "../../../agent/index.ts";
 import { Progress } from "../../../deploy/engine-api/build/progress.ts";
 import { aborted } from "../../../proto/base/abort.ts";

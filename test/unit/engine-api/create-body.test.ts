@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import { fc } from "../../support/fast-check.ts";
 import { askedOf } from "../../../deploy/docker/container/asked.ts";
 import { hostConfigJson } from "../../../deploy/docker/container/host-config.ts";
 import { type Creation, readCreation } from "../../../deploy/docker/container/read-create.ts";

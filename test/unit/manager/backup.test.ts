@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import { fc } from "../../support/fast-check.ts";
 import { decodeBackup, encodeBackup } from "../../../manager/backup.ts";
 
 const HEADER = { clusterId: "c".repeat(25), index: 42, createdAtMs: 1_700_000_000_000 };

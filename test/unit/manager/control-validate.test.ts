@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import { fc } from "../../support/fast-check.ts";
 import { validateClusterSpec, validateNodeSpec } from "../../../manager/control/validate-node.ts";
 import { SPEC_BYTES_MAX, validateServiceSpec } from "../../../manager/control/validate-service.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";

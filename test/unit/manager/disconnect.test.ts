@@ -3,7 +3,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import { fc } from "../../support/fast-check.ts";
 import { validateServiceSpec } from "../../../manager/control/validate-service.ts";
 import { isSwarmError } from "../../../proto/base/errors.ts";
 import { Node, NodeStatus, NodeStatus_State } from "../../../proto/gen/objects.ts";

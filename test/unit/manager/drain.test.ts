@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import { fc } from "../../support/fast-check.ts";
 import { DrainPass } from "../../../manager/orchestrator/drain.ts";
 import { everything } from "../../../manager/showing.ts";
 import { Store } from "../../../manager/store/store.ts";

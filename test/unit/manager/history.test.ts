@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import { fc } from "../../support/fast-check.ts";
 import { judgeHistory, slotsSharing } from "../../../manager/orchestrator/history.ts";
 import { Timetable } from "../../../manager/orchestrator/timetable.ts";
 import { validateClusterSpec } from "../../../manager/control/validate-node.ts";

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import { fc } from "../../support/fast-check.ts";
 import { CHILDREN_MAX, IMAGES_OF_NODE_MAX, ImageDirectory } from "../../../manager/dispatcher/image-directory.ts";
 import { ImageSources } from "../../../manager/dispatcher/image-sources.ts";
 import type { Store } from "../../../manager/store/store.ts";

@@ -3,7 +3,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import { fc } from "../../support/fast-check.ts";
 import { NetworkTableCopy } from "../../../agent/network/table/table.ts";
 import { NetworkCatalog } from "../../../manager/dispatcher/network-catalog.ts";
 import { NetworkFeed } from "../../../manager/dispatcher/network-feed.ts";

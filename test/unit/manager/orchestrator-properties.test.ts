@@ -3,7 +3,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import { fc } from "../../support/fast-check.ts";
 import { NodeStatus_State, type TaskState as State } from "../../../proto/gen/objects.ts";
 import {
   NodeSpec_Availability,

@@ -3,7 +3,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import { fc } from "../../support/fast-check.ts";
 import { placeFor } from "../../../manager/placement/choose.ts";
 import { LoadBook } from "../../../manager/placement/load-book.ts";
 import { verdictsOf } from "../../../manager/placement/verdicts.ts";

@@ -3,7 +3,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import { fc } from "../../support/fast-check.ts";
 import { EMPTY_CONF_STATE, type Entry, type HardState, type Index, type Term } from "raft-ts";
 import { isSwarmError } from "../../../proto/base/errors.ts";
 import { silentLogger } from "../../../proto/base/log.ts";

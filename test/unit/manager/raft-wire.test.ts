@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import { fc } from "../../support/fast-check.ts";
 import { type Entry, type Message, type MessageType, RAFT_ID_MAX, message } from "raft-ts";
 import { type Membership, NO_MEMBERSHIP } from "../../../manager/replication/membership.ts";
 import { messageFromWire, messageToWire } from "../../../manager/replication/grpc/raft-wire.ts";

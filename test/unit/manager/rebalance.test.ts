@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import { fc } from "../../support/fast-check.ts";
 import { rebalance } from "../../../manager/control/rebalance.ts";
 import { planMoves } from "../../../manager/placement/rebalance.ts";
 import { LoadBook } from "../../../manager/placement/load-book.ts";

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import * as fc from "fast-check";
+import { fc } from "../../support/fast-check.ts";
 import { RestartPolicy, RestartPolicy_Condition, ServiceSpec } from "../../../proto/gen/specs.ts";
 import { Task } from "../../../proto/gen/objects.ts";
 import { pullingMessage } from "../../../proto/model/pulling.ts";

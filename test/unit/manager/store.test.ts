@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import { fc } from "../../support/fast-check.ts";
 import { isNotTaken } from "../../../manager/store/not-taken.ts";
 import { Store, type StoreCommit } from "../../../manager/store/store.ts";
 import type { ReadTx, WriteTx } from "../../../manager/store/tx.ts";

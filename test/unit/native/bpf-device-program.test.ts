@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import { fc } from "../../support/fast-check.ts";
 import { compileDeviceRules } from "../../../native/cgroup/bpf-device-program.ts";
 import type { SpecDeviceRule } from "../../../native/container/runtime-spec.ts";
 import { isSwarmError } from "../../../proto/base/errors.ts";

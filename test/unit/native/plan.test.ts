@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 
-import fc from "fast-check";
+import { fc } from "../../support/fast-check.ts";
 
 import { FRAME } from "../../../native/container/frames.ts";
 import { PLAN_OP, PlanWriter } from "../../../native/container/plan-records.ts";

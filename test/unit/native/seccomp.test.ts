@@ -3,7 +3,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import { fc } from "../../support/fast-check.ts";
 import type { SeccompArg, SpecSeccomp } from "../../../native/container/runtime-spec.ts";
 import { compileSeccomp, defaultSeccomp } from "../../../native/seccomp/seccomp.ts";
 import { type SyscallTable, syscallTables } from "../../../native/seccomp/seccomp-syscalls.ts";

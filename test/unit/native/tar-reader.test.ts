@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import { fc } from "../../support/fast-check.ts";
 import { writeTar } from "../../../deploy/demo-image/tar-writer.ts";
 import { TAR_LIMITS, type TarEntry, type TarLimits } from "../../../native/archive/tar-entry.ts";
 import { TarReader } from "../../../native/archive/tar-reader.ts";

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { isIP } from "node:net";
 import { test } from "node:test";
-import fc from "fast-check";
+import { fc } from "../../support/fast-check.ts";
 import { isInRange, parseIpRange } from "../../../proto/model/ip-range.ts";
 
 function holds(range: string, address: string): boolean {

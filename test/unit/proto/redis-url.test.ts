@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import { fc } from "../../support/fast-check.ts";
 import { isSwarmError } from "../../../proto/base/errors.ts";
 import { parseRedisUrl, redisAddress } from "../../../proto/model/redis-url.ts";
 
