@@ -113,7 +113,7 @@ export class NetworkCatalog {
     if (this.#goneHosts.has(nodeId) === isGone) return [];
     if (isGone) this.#goneHosts.add(nodeId);
     else this.#goneHosts.delete(nodeId);
-    return this.#observeNode(nodeId);
+    return this.#touchEndpointsOn(nodeId);
   }
 
   /** Every key that the node is to know. */
@@ -193,14 +193,20 @@ export class NetworkCatalog {
   }
 
   #observeNode(nodeId: string): readonly Concern[] {
-    const { attachments, networks, nodes, tasks } = this.#view();
+    const { networks, nodes } = this.#view();
     const concerns = [this.#all([`node/${nodeId}`])];
     const path = pathMtu(nodes.all());
     if (path.bare !== this.#path.bare || path.encapsulated !== this.#path.encapsulated) {
       this.#path = path;
       concerns.push(this.#all(networks.all().map(({ id }): EntryKey => `network/${id}`)));
     }
-    // Whether the node is there decides whether its tasks serve.
+    return [...concerns, ...this.#touchEndpointsOn(nodeId)];
+  }
+
+  /** Whether the node is there decides whether its tasks serve. */
+  #touchEndpointsOn(nodeId: string): readonly Concern[] {
+    const { attachments, tasks } = this.#view();
+    const concerns: Concern[] = [];
     for (const { id } of [...tasks.byNode(nodeId), ...attachments.byNode(nodeId)]) {
       const placed = this.#placed.get(id);
       if (placed !== undefined) concerns.push(...this.#touch([`endpoint/${id}`], placed.networkIds));
