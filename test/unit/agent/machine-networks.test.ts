@@ -56,7 +56,7 @@ test("whatever is said of addresses gives a network or a sentence", () => {
       assert.ok(isSwarmError(error, "InvalidArgument"), String(error));
     }
   });
-  fc.assert(property, { seed: 16, numRuns: 500 });
+  fc.assert(property, { numRuns: 500 });
 });
 
 test("subnets keep clear of routes; a part of a wide route can be had by naming it", () => {

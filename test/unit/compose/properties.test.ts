@@ -12,7 +12,7 @@ import { isSwarmError } from "../../../proto/base/errors.ts";
 import { projectOf, shop, specOf, web } from "./support/project.ts";
 import { PLACE } from "./support/suite.ts";
 
-const RUNS = { seed: 1, numRuns: 400 };
+const RUNS = { numRuns: 400 };
 const PIECES = [
   ...`$ { } [ ] : - ? + # ' " \\ , & * ! | > = / . _ ~ 0 1 8 e x X o b é 😀 yes null << 2020-01-02`.split(" "),
   " ",

@@ -26,7 +26,7 @@ test("frames reach their streams wherever the connection cuts them", async () =>
     const wanted = [1, 2].map((stream) => all.map(([to, data]) => (to === stream ? data : "")).join(""));
     assert.deepEqual([await text(stdout.end()), await text(stderr.end())], wanted);
   });
-  await fc.assert(property, { seed: 1 });
+  await fc.assert(property);
 });
 
 test("a key that only begins the detach keys is passed on with the next", () => {

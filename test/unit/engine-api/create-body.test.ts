@@ -127,5 +127,5 @@ test("any value of any field is refused with a sentence, or can be stored and sh
       if (!isSwarmError(error, "InvalidArgument")) throw error;
     }
   });
-  fc.assert(property, { seed: 1, numRuns: 2_000 });
+  fc.assert(property, { numRuns: 2_000 });
 });

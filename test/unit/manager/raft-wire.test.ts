@@ -74,7 +74,7 @@ test("every message for peers arrives as it was sent", () => {
       assert.deepEqual(normal(arrived.message), normal(sent));
       assert.deepEqual(arrived.membership, NO_MEMBERSHIP);
     }),
-    { numRuns: 500, seed: 11 },
+    { numRuns: 500 },
   );
 });
 
@@ -87,7 +87,7 @@ test("a snapshot's message brings its place in the log and the membership there"
       assert.deepEqual(plainBytes(arrived.membership), plainBytes(members));
       assert.deepEqual(plainBytes(arrived.message.snapshot), plainBytes(snapshot));
     }),
-    { numRuns: 200, seed: 12 },
+    { numRuns: 200 },
   );
 });
 
@@ -120,7 +120,7 @@ test("bytes of any kind are read or refused, and what is read is within bounds",
       for (const each of [arrived.to, arrived.from]) assert.ok(each >= 1 && each <= RAFT_ID_MAX);
       for (const { type, index } of arrived.entries) assert.ok(type <= 2 && Number.isSafeInteger(index));
     }),
-    { numRuns: 1_000, seed: 13 },
+    { numRuns: 1_000 },
   );
   assert.ok(read > 50, `${read} of the damaged ones were still messages`);
 });

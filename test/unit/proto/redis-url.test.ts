@@ -6,7 +6,7 @@ import { fc } from "../../support/fast-check.ts";
 import { isSwarmError } from "../../../proto/base/errors.ts";
 import { parseRedisUrl, redisAddress } from "../../../proto/model/redis-url.ts";
 
-const SEEDED = { seed: 19, numRuns: 500 };
+const RUNS = { numRuns: 500 };
 
 test("ports have defaults, and passwords need little escaping", () => {
   for (const [text, address, password] of [
@@ -45,7 +45,7 @@ test("any escaped login is read back", () => {
     assert.partialDeepStrictEqual(url, { username, password, sentinel: { password: other } });
     assert.equal(redisAddress(url), "rediss+sentinel://a:26379,[::1]:2/m/3");
   });
-  fc.assert(check, SEEDED);
+  fc.assert(check, RUNS);
 });
 
 test("a password that is not escaped is in no address and no error", () => {
@@ -60,5 +60,5 @@ test("a password that is not escaped is in no address and no error", () => {
       }
     }
   });
-  fc.assert(check, SEEDED);
+  fc.assert(check, RUNS);
 });
