@@ -3,10 +3,10 @@
 // kept is docs/decisions/0037.
 
 /** The version of this tsswarm, as package.json has it. */
-export const VERSION = "0.2.0";
+export const VERSION = "0.3.0";
 
 /** The first release of each level, from level 1. */
-const FIRST_RELEASES = ["0.1.0", "0.2.0"] as const;
+const FIRST_RELEASES = ["0.1.0", "0.2.0", "0.3.0"] as const;
 
 /** Of this program. */
 export const LEVEL: number = FIRST_RELEASES.length;
