@@ -4,7 +4,7 @@ import { VERSION } from "../proto/model/levels.ts";
 
 export { VERSION };
 
-/** `tsswarm version 0.2.0` */
+/** `tsswarm version 0.3.0` */
 export function versionLine(program: string): string {
   return `${program} version ${VERSION}`;
 }

@@ -6,6 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { claimStateLevel } from "../../../deploy/node/state-level.ts";
+import { VERSION } from "../../../proto/model/levels.ts";
 
 test("a folder that a newer program has changed is refused, one of this or an older program taken", async () => {
   const dir = await mkdtemp(join(tmpdir(), "level-"));
@@ -13,7 +14,7 @@ test("a folder that a newer program has changed is refused, one of this or an ol
   try {
     await claimStateLevel(dir);
     const written = await readFile(path, "utf8");
-    assert.equal(written, '{"needsLevel":1,"writtenBy":"0.2.0"}\n');
+    assert.equal(written, `{"needsLevel":1,"writtenBy":"${VERSION}"}\n`);
     await claimStateLevel(dir);
     await writeFile(path, '{"needsLevel":2,"writtenBy":"0.2.4","more":true}');
     await claimStateLevel(dir);
@@ -24,7 +25,7 @@ test("a folder that a newer program has changed is refused, one of this or an ol
     await writeFile(path, '{"needsLevel":9,"writtenBy":"1.3.0"}');
     await assert.rejects(claimStateLevel(dir), {
       code: "FailedPrecondition",
-      message: `state folder ${dir} was written by tsswarm 1.3.0, and this is 0.2.0: install 1.3.0 or later, or choose another --state-dir`,
+      message: `state folder ${dir} was written by tsswarm 1.3.0, and this is ${VERSION}: install 1.3.0 or later, or choose another --state-dir`,
     });
   } finally {
     await rm(dir, { recursive: true });

@@ -7,7 +7,7 @@ import { silentLogger } from "../../../proto/base/log.ts";
 import { StoreChanges } from "../../../proto/gen/control.ts";
 import { Cluster, Node, RegistryCredential, Service } from "../../../proto/gen/objects.ts";
 import { type Feature, REGISTRY_LOGINS } from "../../../proto/model/features.ts";
-import { LEVEL, programOf } from "../../../proto/model/levels.ts";
+import { LEVEL, VERSION, programOf } from "../../../proto/model/levels.ts";
 import { wholeCluster, wholeNode, wholeRegistryCredential, wholeService } from "../../../proto/model/objects.ts";
 import { decodeStored, encodeStored } from "../../../proto/model/stored-changes.ts";
 import { membershipHandlers } from "../../../manager/membership-handlers.ts";
@@ -63,7 +63,7 @@ async function refusesToJoin(group: LogGroup, { self }: GroupMember): Promise<vo
   await assert.rejects(members.join({ addr, raftId: 0, program: undefined }, { caller, signal: group.never }), {
     code: "FailedPrecondition",
     message:
-      "this cluster has stored what only tsswarm 0.2.0 and later know, and this manager runs 0.1.0: install 0.2.0 on it",
+      `this cluster has stored what only tsswarm 0.2.0 and later know, and this manager runs 0.1.0: install ${VERSION} on it`,
   });
 }
 
@@ -181,6 +181,6 @@ test("what needs no newer program is written as the first release reads it; what
   assert.deepEqual(decodeStored(stamped), { ...changes, needsLevel: LEVEL });
   assert.throws(() => decodeStored(encodeStored({ ...changes, needsLevel: LEVEL + 1 })), {
     code: "FailedPrecondition",
-    message: /^it was written by tsswarm 0\.2\.0, and this is 0\.2\.0: install/,
+    message: `it was written by tsswarm ${VERSION}, and this is ${VERSION}: install ${VERSION} or later on this machine`,
   });
 });
