@@ -65,6 +65,11 @@ export const OUTLINES: { readonly [K in Kind]: (object: Objects[K], find: Find) 
     },
     facts: { addresses: addresses.join(" ") },
   }),
+  volume: ({ homeOf, hostname, missing, name, nodeId, stale }) => ({
+    type: "copy",
+    about: { name, node: hostname, "node.id": nodeId },
+    facts: { home: homeOf.join(" "), state: missing ? "missing" : stale ? "stale" : "ok" },
+  }),
   service: ({ spec: { labels, mode, name, task }, updateStatus }) => ({
     type: "service",
     about: { name, stack: labels[STACK_LABEL] },

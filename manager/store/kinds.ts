@@ -14,6 +14,7 @@ import {
   Task,
 } from "../../proto/gen/objects.ts";
 import { RedisSetting } from "../../proto/gen/redis.ts";
+import { VolumeCopy } from "../../proto/gen/volumes.ts";
 import {
   type WholeAttachment,
   type WholeCluster,
@@ -26,6 +27,7 @@ import {
   type WholeRevision,
   type WholeService,
   type WholeTask,
+  type WholeVolumeCopy,
   wholeAttachment,
   wholeCluster,
   wholeFile,
@@ -64,11 +66,17 @@ interface Types {
     readonly object: WholeAttachment;
     readonly lookups: { readonly byNode: string; readonly byNetwork: string };
   };
+  readonly volume: {
+    readonly object: WholeVolumeCopy;
+    readonly lookups: { readonly byName: string; readonly byNode: string };
+  };
   readonly service: {
     readonly object: WholeService;
     readonly lookups: {
       /** Several only while one of them is being removed. */
       readonly byName: string;
+      /** Asked for "removing": those with `pendingDelete`. */
+      readonly byState: string;
     };
   };
   readonly task: {
@@ -148,10 +156,19 @@ export const KINDS: { readonly [K in Kind]: KindDescriptor<K, Objects[K], Lookup
     lookups: { byNode: by(({ nodeId }) => nodeId), byNetwork: by(({ networkId }) => networkId) },
     secrets: {},
   },
+  volume: {
+    message: VolumeCopy,
+    whole: withMeta,
+    lookups: { byName: by(({ name }) => name), byNode: by(({ nodeId }) => nodeId) },
+    secrets: {},
+  },
   service: {
     message: Service,
     whole: wholeService,
-    lookups: { byName: by(({ spec }) => spec.name) },
+    lookups: {
+      byName: by(({ spec }) => spec.name),
+      byState: by(({ pendingDelete }) => (pendingDelete ? "removing" : "")),
+    },
     secrets: {},
     serviceId: ({ id }) => id,
   },

@@ -101,6 +101,28 @@ const REDIS_LOGS: Feature = {
   onNodes: true,
 };
 
+/** Older nodes report no volumes and ignore `Task.volumes`; their homes are derived from their tasks. */
+export const VOLUME_HOMES: Feature = {
+  level: 3,
+  what: "the home of a volume",
+  fields: ["Volume", "Task.volumes?"],
+  otherwise: "leave out at first",
+};
+
+export const VOLUME_POLICY: Feature = {
+  level: 3,
+  what: "--on-volume-unavailable",
+  fields: ["ServiceSpec.onVolumeUnavailable?", "Cluster.spec.onVolumeUnavailable?"],
+  otherwise: "refuse",
+};
+
+const HOST_ANSWERS: Feature = {
+  level: 3,
+  what: "a node whose host answers without its daemon",
+  fields: ["Node.status.hostAnswers?"],
+  otherwise: "leave out",
+};
+
 /** One that is asked for by name (`tx.allows`, `tx.require`) is a constant of its own, and stands here too. */
 export const FEATURES: readonly Feature[] = [
   IMAGE_DIGEST,
@@ -113,6 +135,9 @@ export const FEATURES: readonly Feature[] = [
   NEARLY_FULL,
   WEBHOOKS,
   ATTACHMENTS,
+  VOLUME_HOMES,
+  VOLUME_POLICY,
+  HOST_ANSWERS,
 ];
 
 /** Where specs are in the stored objects, by kind. */

@@ -35,6 +35,7 @@ import {
   TaskSpec,
   UpdateConfig,
 } from "../gen/specs.ts";
+import type { VolumeCopy } from "../gen/volumes.ts";
 
 type Whole<T, K extends keyof T> = Omit<T, K> & { readonly [P in K]: NonNullable<T[P]> };
 
@@ -56,6 +57,7 @@ export type WholeRegistryCredential = Whole<RegistryCredential, "meta" | "spec">
 export type WholeFile = Whole<StoredFile, "meta" | "spec">;
 export type WholeFileVersion = Whole<FileVersion, "meta">;
 export type WholeAttachment = Whole<Attachment, "meta">;
+export type WholeVolumeCopy = Whole<VolumeCopy, "meta">;
 export type WholeCluster = Whole<Cluster, "meta" | "spec" | "rootCa">;
 
 export function wholeTaskSpec(spec: TaskSpec | undefined): WholeTaskSpec {

@@ -1,0 +1,102 @@
+// Which mounts of a service hold data, and of what kind. Managers place and order tasks by this, and warnings are worded from it. It reads
+// specifications only; what the nodes really have is in the managers' store.
+
+import { isSwarmError } from "../base/errors.ts";
+import { type Mount, Mount_Type, VolumePolicy } from "../gen/specs.ts";
+import type { WholeCluster, WholeServiceSpec } from "./objects.ts";
+import { isGlobal, replicasOf } from "./service-mode.ts";
+import { type TemplateFacts, fillIn, isTemplate } from "./task-template.ts";
+
+/**
+ * local: a named volume in a folder of the node. shared: a volume with a `device`, or a bind mount, which other nodes may reach too.
+ * none: nothing that outlives the task.
+ */
+export type StorageKind = "local" | "shared" | "none";
+
+/** A manager cannot look at a node's files, so sockets are known by their names. */
+const NOT_DATA = /(^|[/._-])sock(et)?$|^\/(dev\/log|etc\/localtime|etc\/timezone)$/;
+const FILE_SERVER_TYPES = /^(nfs4?|cifs|smb3)$/;
+const PER_TASK = /\{\{[^}]*\.Task\.(ID|Name)\b/;
+const PER_SLOT = /\{\{[^}]*\.Task\.Slot\b/;
+const PER_NODE = /\{\{[^}]*\.Node\./;
+
+export function storageKindOf({ source, type, volumeOptions }: Mount): StorageKind {
+  if (type === Mount_Type.TMPFS) return "none";
+  if (type === Mount_Type.BIND) return NOT_DATA.test(source) || PER_TASK.test(source) ? "none" : "shared";
+  if (volumeOptions["device"] !== undefined) return volumeOptions["type"] === "tmpfs" ? "none" : "shared";
+  return source === "" || PER_TASK.test(source) ? "none" : "local";
+}
+
+/** NFS or CIFS: every node sees the same files. */
+export function isOnFileServer({ type, volumeOptions }: Mount): boolean {
+  return type === Mount_Type.VOLUME && FILE_SERVER_TYPES.test(volumeOptions["type"] ?? "");
+}
+
+export function isPerSlot({ source }: Mount): boolean {
+  return PER_SLOT.test(source);
+}
+
+/** The name is different on each node. */
+export function isPerNode({ source }: Mount): boolean {
+  return PER_NODE.test(source);
+}
+
+/** A service that is scaled to 0 counts: it is most often scaled back. */
+export function isSingleReplica(spec: WholeServiceSpec): boolean {
+  return (replicasOf(spec) ?? Infinity) <= 1;
+}
+
+/**
+ * The writable mounts that only one task at a time may use: all those of a single-replica or global service, and the per-slot ones of
+ * other replicated services. Jobs have none. `mounts` are those of a task, which may be older than the service's.
+ */
+export function exclusiveMounts(
+  spec: WholeServiceSpec,
+  mounts: readonly Mount[] = spec.task.container.mounts,
+): readonly Mount[] {
+  if (mounts.length === 0 || (spec.mode.$case !== "replicated" && spec.mode.$case !== "global")) return [];
+  const isAlone = isSingleReplica(spec) || isGlobal(spec);
+  return mounts.filter((mount) => !mount.readOnly && storageKindOf(mount) !== "none" && (isAlone || isPerSlot(mount)));
+}
+
+export function hasExclusiveData(spec: WholeServiceSpec): boolean {
+  return exclusiveMounts(spec).length > 0;
+}
+
+export interface SlotOfService {
+  readonly serviceId: string;
+  readonly serviceName: string;
+  readonly serviceLabels: Readonly<Record<string, string>>;
+  readonly slot: number;
+}
+
+/** The mount's source with service and slot filled in. One that depends on the node or the task, or cannot be filled in, stays a template. */
+export function sourceIn(mount: Mount, { serviceId, serviceLabels, serviceName, slot }: SlotOfService): string {
+  const { source } = mount;
+  if (!isTemplate(source) || isPerNode(mount) || PER_TASK.test(source)) return source;
+  const facts: TemplateFacts = {
+    Service: { ID: serviceId, Name: serviceName, Labels: serviceLabels },
+    Node: { ID: "", Hostname: "", Platform: { OS: "", Architecture: "" } },
+    Task: { ID: "", Name: "", Slot: String(slot) },
+  };
+  try {
+    return fillIn(source, facts);
+  } catch (error) {
+    // The node rejects such a task, with the reason.
+    if (isSwarmError(error, "InvalidArgument")) return source;
+    throw error;
+  }
+}
+
+/** The values of `--on-volume-unavailable`. */
+export type VolumePolicyName = "wait" | "empty";
+
+/** The service's own setting, else the cluster's. Without `spec`, the cluster's. */
+export function volumePolicyOf(
+  cluster: Pick<WholeCluster, "spec"> | undefined,
+  spec?: Pick<WholeServiceSpec, "onVolumeUnavailable">,
+): VolumePolicyName {
+  const own = spec?.onVolumeUnavailable ?? VolumePolicy.DEFAULT;
+  const policy = own === VolumePolicy.DEFAULT ? cluster?.spec.onVolumeUnavailable : own;
+  return policy === VolumePolicy.WAIT ? "wait" : "empty";
+}
