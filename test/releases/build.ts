@@ -2,7 +2,8 @@
 // used: it would want packages of the machine, and older ones fail with some versions of npm.
 
 import { existsSync, readdirSync } from "node:fs";
-import { mkdir, rename, rm, symlink } from "node:fs/promises";
+import { chmod, mkdir, mkdtemp, rename, rm, symlink } from "node:fs/promises";
+import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { type Ran, runProgram } from "../cluster/support/program.ts";
 import { ROOT } from "../support/source-tree.ts";
@@ -27,19 +28,23 @@ export async function buildRelease(commit: string): Promise<Release> {
     );
   const folder = join(CACHE, id);
   if (!existsSync(folder)) {
+    // Node runs no TypeScript below node_modules, and the bundler of 0.2.0 imports some.
+    const outside = await mkdtemp(join(tmpdir(), "tsswarm-release-"));
     const draft = `${folder}.${process.pid}.tmp`;
     try {
-      await build(id, draft);
+      await build(id, outside);
+      await mkdir(CACHE, { recursive: true });
+      await must(["mv", outside, draft], ROOT);
       await rename(draft, folder);
     } finally {
-      await rm(draft, { recursive: true, force: true });
+      for (const path of [outside, draft]) await rm(path, { recursive: true, force: true });
     }
   }
   return { commit, binDir: join(folder, "deploy/bin") };
 }
 
 async function build(id: string, folder: string): Promise<void> {
-  await mkdir(folder, { recursive: true });
+  await chmod(folder, 0o755);
   await must(["sh", "-c", `git archive ${id} | tar -x -C "$0"`, folder], ROOT);
   await must(["npm", "ci", "--ignore-scripts", "--prefer-offline", "--no-audit", "--no-fund"], folder);
   await must(["sh", "proto/generate.sh"], folder);

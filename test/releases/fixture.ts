@@ -11,8 +11,8 @@ const HERE = import.meta.dirname;
 /** Zeros that follow the last record in a file of the log; what the fixture left out may be a part of it. */
 const LOG_END_BYTES = 65_536;
 
-/** Commits, as `make.ts` names their folders. */
-export const RELEASES: readonly string[] = readdirSync(HERE).filter((name) => /^[0-9a-f]{7}$/.test(name));
+/** Of the sealed backups. */
+export const PASSPHRASE = "the passphrase of the fixture";
 
 /** A state folder to work on; it goes when the test is over. */
 export async function stateOf(t: TestContext, release: string): Promise<string> {
@@ -22,8 +22,8 @@ export async function stateOf(t: TestContext, release: string): Promise<string> 
   return folder;
 }
 
-export function backupOf(release: string): Buffer {
-  return readFileSync(join(HERE, release, "cluster.backup"));
+export function backupOf(release: string, kind: "cluster" | "sealed" = "cluster"): Buffer {
+  return readFileSync(join(HERE, release, `${kind}.backup`));
 }
 
 /** A disk with the manager's log, snapshots and keys in /state/manager. */

@@ -62,8 +62,7 @@ async function refusesToJoin(group: LogGroup, { self }: GroupMember): Promise<vo
   const caller = { kind: "node", nodeId, role: "manager", clusterId: "c", addr } as const;
   await assert.rejects(members.join({ addr, raftId: 0, program: undefined }, { caller, signal: group.never }), {
     code: "FailedPrecondition",
-    message:
-      `this cluster has stored what only tsswarm 0.2.0 and later know, and this manager runs 0.1.0: install ${VERSION} on it`,
+    message: `this cluster has stored what only tsswarm 0.2.0 and later know, and this manager runs 0.1.0: install ${VERSION} on it`,
   });
 }
 

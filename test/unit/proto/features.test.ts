@@ -1,20 +1,15 @@
-// Every field that came to the stored objects since the first release is in the list of features, so that no manager of that release is
+// Every field that came to the stored objects since an earlier release is in the list of features, so that no manager of that release is
 // ever given one.
 
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { FEATURES, FeatureFinder, type Feature, levelForTask, placesOf } from "../../../proto/model/features.ts";
-import { LEVEL, levelOfVersion } from "../../../proto/model/levels.ts";
-import { VERSION } from "../../../proto/model/levels.ts";
+import { LEVEL, VERSION, levelOfVersion, releaseOf } from "../../../proto/model/levels.ts";
+import { RELEASES } from "../../releases/releases.ts";
 import { protoFields } from "../../support/proto-fields.ts";
 
 const messages = protoFields();
-const FIRST = new Set(
-  readFileSync(new URL("first-release.txt", import.meta.url), "utf8")
-    .trim()
-    .split("\n"),
-);
 /** The mark itself, which the store sets and keeps. */
 const MARK = "Cluster.needsLevel";
 
@@ -23,21 +18,30 @@ interface Way {
   readonly steps: string;
 }
 
-/** The first field on each way into the stored objects that the first release does not know. */
-function newFields(): readonly Way[] {
+/** The stored fields that the release of this level knows: each file lists those that its release added. */
+function knownAt(level: number): ReadonlySet<string> {
+  const files = RELEASES.filter((release) => release.level <= level).map(
+    (release) => new URL(`../../releases/fields-${release.level}.txt`, import.meta.url),
+  );
+  return new Set(files.flatMap((file) => readFileSync(file, "utf8").trim().split("\n")));
+}
+
+/** The first field on each way into the stored objects that a release does not know. */
+function newFields(known: ReadonlySet<string>): readonly Way[] {
   const kinds = messages.get("StoreChange")?.filter(({ steps }) => steps[0] === "object") ?? [];
   assert.ok(kinds.length >= 6, "the kinds of stored objects are found");
   return kinds.flatMap((kind) => {
     const steps = kind.steps.slice(1);
-    return FIRST.has(kind.title) ? below(kind.type, steps) : [{ title: kind.title, steps: steps.join(".") }];
+    return known.has(kind.title) ? below(known, kind.type, steps) : [{ title: kind.title, steps: steps.join(".") }];
   });
 }
 
-function below(message: string, from: readonly string[]): readonly Way[] {
+function below(known: ReadonlySet<string>, message: string, from: readonly string[]): readonly Way[] {
   return (messages.get(message) ?? []).flatMap((field) => {
     const steps = [...from, ...field.steps];
-    if (FIRST.has(field.title))
+    if (known.has(field.title))
       return below(
+        known,
         field.type,
         steps.map((step) => step.replace("?", "")),
       );
@@ -45,16 +49,27 @@ function below(message: string, from: readonly string[]): readonly Way[] {
   });
 }
 
-test("each new field of a stored object is in proto/model/features.ts, and each field there is one", () => {
-  const listed = new Set(
-    FEATURES.flatMap((feature) => feature.fields.flatMap(placesOf).map((steps) => steps.join("."))),
+function placesAt(isWanted: (level: number) => boolean): ReadonlySet<string> {
+  const fields = FEATURES.filter(({ level }) => isWanted(level)).flatMap((feature) => feature.fields);
+  return new Set(fields.flatMap(placesOf).map((steps) => steps.join(".")));
+}
+
+for (const { level, version } of RELEASES)
+  test(`each stored field that ${version} does not know is a later feature, and the next level lists no other`, () => {
+    const fields = newFields(knownAt(level));
+    const later = placesAt((each) => each > level);
+    for (const { title, steps } of fields)
+      assert.ok(later.has(steps), `${title} is new since ${version}: list ${steps} in proto/model/features.ts`);
+    const known = new Set(fields.map((field) => field.steps));
+    for (const steps of placesAt((each) => each === level + 1))
+      assert.ok(known.has(steps), `proto/model/features.ts lists ${steps}, which is no new field since ${version}`);
+  });
+
+test("each level but the current one has a release, and each feature a level", () => {
+  assert.deepEqual(
+    RELEASES.map(({ level, version }) => [level, version]),
+    Array.from({ length: LEVEL - 1 }, (_, index) => [index + 1, releaseOf(index + 1)]),
   );
-  const fields = newFields();
-  for (const { title, steps } of fields)
-    assert.ok(listed.has(steps), `${title} is new since the first release: list ${steps} in proto/model/features.ts`);
-  const known = new Set(fields.map((field) => field.steps));
-  for (const steps of listed)
-    assert.ok(known.has(steps), `proto/model/features.ts lists ${steps}, which no new field is`);
   for (const { level, what } of FEATURES) assert.ok(level > 1 && level <= LEVEL, `the level of ${what}`);
 });
 
@@ -97,6 +112,16 @@ test("a node takes a task when its program knows all that the task has", () => {
 
 test("a version tells its level, and what cannot be read counts as the first release", () => {
   assert.equal(levelOfVersion(VERSION), LEVEL);
-  const levels = { "0.1.0": 1, "0.1.9": 1, "0.2.0": 2, "0.2.0-rc.1": 2, "v0.2.1": 2, "1.0.0": LEVEL, "": 1, dev: 1 };
+  const levels = {
+    "0.1.0": 1,
+    "0.1.9": 1,
+    "0.2.0": 2,
+    "0.3.0": 3,
+    "0.2.0-rc.1": 2,
+    "v0.2.1": 2,
+    "1.0.0": LEVEL,
+    "": 1,
+    dev: 1,
+  };
   for (const [version, level] of Object.entries(levels)) assert.equal(levelOfVersion(version), level, version);
 });

@@ -1,7 +1,6 @@
 // What the agents of earlier releases stored is read by this one: who the node is, what it ran, and what its containers hold.
 
 import assert from "node:assert/strict";
-import { readdirSync } from "node:fs";
 import { test } from "node:test";
 import { CapsuleFolder } from "../../../agent/task/capsules.ts";
 import { readHealth } from "../../../agent/container/health-file.ts";
@@ -18,7 +17,8 @@ import { silentLogger as logger } from "../../../proto/base/log.ts";
 import type { Capsule } from "../../../proto/gen/streams.ts";
 import type { WholeTask } from "../../../proto/model/objects.ts";
 import { TaskState } from "../../../proto/model/task-state.ts";
-import { RELEASES, stateOf } from "../../releases/fixture.ts";
+import { stateOf } from "../../releases/fixture.ts";
+import { RELEASES } from "../../releases/releases.ts";
 import { ManualClock } from "../../support/manual-clock.ts";
 
 const never = new AbortController().signal;
@@ -27,8 +27,8 @@ const clock = new ManualClock();
 /** The one that was told to run, and the one that failed. */
 async function tasksIn(state: string): Promise<{ readonly web: WholeTask; readonly once: WholeTask }> {
   const tasks = await new Journal({ dir: `${state}/agent/journal`, logger }).load();
-  const [once, web] = tasks.sort((a, b) => (a.serviceName < b.serviceName ? -1 : 1));
-  assert.ok(tasks.length === 2 && web !== undefined && once !== undefined);
+  const [once, web] = ["once", "web"].map((name) => tasks.find(({ serviceName }) => serviceName === name));
+  assert.ok(web !== undefined && once !== undefined);
   return { web, once };
 }
 
@@ -49,13 +49,22 @@ async function logOf(path: string): Promise<string> {
   return text;
 }
 
-for (const release of RELEASES) {
+for (const { commit: release, level } of RELEASES) {
+  /** From level 2 on, the service `db` runs there too. */
+  const services = level === 1 ? ["once", "web"] : ["db", "once", "web"];
+
   test(`a node of ${release} knows who it is, and where it is reached`, async (t) => {
     const state = await stateOf(t, release);
     const identity = await readIdentity(`${state}/node`);
     assert.deepEqual([identity?.facts.role, identity?.managers], ["manager", ["10.77.0.11:2377"]]);
     const addresses = await readAddresses(`${state}/node`);
-    assert.deepEqual(addresses, { listenAddr: "0.0.0.0:2377", advertiseAddr: "10.77.0.11:2377", dataPathAddr: "" });
+    const asked = level === 1 ? {} : { askedAddr: "10.77.0.11" };
+    assert.deepEqual(addresses, {
+      listenAddr: "0.0.0.0:2377",
+      advertiseAddr: "10.77.0.11:2377",
+      dataPathAddr: "",
+      ...asked,
+    });
   });
 
   test(`the journal of ${release} has its tasks, and their containers what they were made with`, async (t) => {
@@ -77,7 +86,8 @@ for (const release of RELEASES) {
     assert.equal(await logOf(`${folder}/output.log`), "a line of the log");
     assert.equal(readExitFile(`${folder}/exit.json`), undefined);
     assert.equal(readExitFile(`${state}/containers/${containerIdOf(once.id)}/exit.json`)?.code, 3);
-    assert.equal(readdirSync(`${state}/agent/journal`).length, 2, "reading takes nothing away");
+    const tasks = await new Journal({ dir: `${state}/agent/journal`, logger }).load();
+    assert.deepEqual(tasks.map(({ serviceName }) => serviceName).sort(), services, "reading takes nothing away");
   });
 
   test(`the capsules of ${release} say how a task ended`, async (t) => {
@@ -97,12 +107,16 @@ for (const release of RELEASES) {
     const { reserved, subnet, subnetV6 } = await new ReservationFile({ dir, logger }).read();
     assert.deepEqual([subnet, subnetV6], ["172.30.0.0/16", "fd00:254:1::/64"]);
     const own = reserved.get(containerIdOf(web.id));
-    assert.deepEqual([reserved.size, own?.address, own?.ports[0]?.publishedPort], [1, "172.30.0.2", 8081]);
+    assert.deepEqual(
+      [reserved.size, own?.address, own?.ports[0]?.publishedPort],
+      [services.length - 1, "172.30.0.2", 8081],
+    );
     const message = await new TableFile({ dir, clock, logger }).read();
     assert.ok(message !== undefined);
     const table = new NetworkTableCopy();
     table.take(message);
-    assert.deepEqual([...table.networks.values()].map(({ name }) => name).sort(), ["app", "ingress"]);
-    assert.deepEqual([table.nodes.size, table.services.size, table.endpoints.size], [2, 1, 2]);
+    const networks = level === 1 ? ["app", "ingress"] : ["app", "ingress", "open"];
+    assert.deepEqual([...table.networks.values()].map(({ name }) => name).sort(), networks);
+    assert.deepEqual([table.nodes.size, table.services.size, table.endpoints.size], [2, 1, level === 1 ? 2 : 3]);
   });
 }

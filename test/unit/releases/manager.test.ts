@@ -8,18 +8,23 @@ import { readIdentity } from "../../../agent/identity-files.ts";
 import { decodeBackup } from "../../../manager/backup.ts";
 import { Manager } from "../../../manager/index.ts";
 import { Store } from "../../../manager/store/store.ts";
+import { FileKind } from "../../../proto/gen/files.ts";
 import { PortConfig_PublishMode, NodeSpec_Availability } from "../../../proto/gen/specs.ts";
+import { DeploymentState } from "../../../proto/model/stack.ts";
+import { levelOfStored, unstamped } from "../../../proto/model/stored-changes.ts";
 import { TaskState } from "../../../proto/model/task-state.ts";
 import { gather } from "../../../proto/rpc/pages.ts";
-import { RELEASES, backupOf, managerDiskOf, stateOf } from "../../releases/fixture.ts";
+import { PASSPHRASE, backupOf, managerDiskOf, stateOf } from "../../releases/fixture.ts";
+import { RELEASES } from "../../releases/releases.ts";
 import { LOCAL, type Machine, ManagerGroup, never } from "../../support/manager-group.ts";
 import type { SimDisk } from "../../support/sim-disk.ts";
 
-async function checkContents(group: ManagerGroup): Promise<void> {
+async function checkContents(group: ManagerGroup, level: number): Promise<void> {
   const { control } = group.leader();
   const noFilters = { filters: [] };
   const { services } = await group.settle(gather(control.listServices(noFilters, LOCAL)));
-  assert.deepEqual(services.map(({ service }) => service?.spec?.name).sort(), ["once", "web", "yearly"]);
+  const names = level === 1 ? ["once", "web", "yearly"] : ["db", "once", "shop_idle", "web", "yearly"];
+  assert.deepEqual(services.map(({ service }) => service?.spec?.name).sort(), names);
   const web = await group.settle(control.getService({ ref: "web" }, LOCAL));
   assert.deepEqual(web.spec?.labels, { kind: "kept", changed: "yes" });
   const { container, limits, networks } = web.spec.task ?? {};
@@ -51,6 +56,56 @@ async function checkContents(group: ManagerGroup): Promise<void> {
   assert.equal(tasks.filter(({ serviceName }) => serviceName === "web").length, 2);
 }
 
+/** What 0.2.0 began to store. A backup that is not sealed has no secret's content. */
+async function checkLevel2(group: ManagerGroup, { hasSecrets }: { readonly hasSecrets: boolean }): Promise<void> {
+  const { control, history } = group.leader();
+  const view = await group.settle(history.stateAt(Infinity, never));
+  const contents = async (kind: FileKind, ref: string): Promise<readonly unknown[]> => {
+    const { data, file, isEmpty } = await group.settle(control.getFile({ kind, ref }, LOCAL));
+    return [file?.spec?.labels, Buffer.from(data).toString(), isEmpty];
+  };
+  assert.deepEqual(await contents(FileKind.CONFIG, "settings"), [{}, "size=1", false]);
+  assert.deepEqual(await contents(FileKind.SECRET, "password"), [{ kind: "kept" }, "", !hasSecrets]);
+  const { container } = (await group.settle(control.getService({ ref: "db" }, LOCAL))).spec?.task ?? {};
+  assert.deepEqual([container?.secrets.length, container?.configs.length], [1, 1]);
+  assert.equal(container?.mounts.find(({ target }) => target === "/data")?.source, "tables");
+  assert.partialDeepStrictEqual(view.deployments.all(), [{ stack: "shop", state: DeploymentState.COMPLETE }]);
+  const { network: open } = await group.settle(control.getNetwork({ ref: "open" }, LOCAL));
+  assert.partialDeepStrictEqual(view.attachments.all(), [{ networkId: open?.id, names: ["tool"] }]);
+  if (!hasSecrets) return;
+  const { webhooks } = await group.settle(control.listWebhooks({}, LOCAL));
+  assert.partialDeepStrictEqual(webhooks, [{ origin: "http://10.77.0.1:9", events: ["disk"] }]);
+  const { credentials } = await group.settle(gather(control.listRegistryLogins({ filters: [] }, LOCAL)));
+  assert.partialDeepStrictEqual(credentials, [{ spec: { registry: "10.77.0.1:5000", username: "ann" } }]);
+}
+
+/** The service `web` as it was created, before its label was added. */
+async function checkHistory(group: ManagerGroup): Promise<void> {
+  const { control, history } = group.leader();
+  const { meta } = await group.settle(control.getService({ ref: "web" }, LOCAL));
+  const past = await group.settle(history.stateAt(meta?.createdAtMs ?? 0, never));
+  assert.deepEqual(
+    past.services.all().map(({ spec }) => [spec.name, spec.labels]),
+    [["web", { kind: "kept" }]],
+  );
+}
+
+async function restore(backup: Buffer, passphrase: string): Promise<ManagerGroup> {
+  const group = new ManagerGroup({ seed: 2 });
+  const machine = machineIn(group, "m".repeat(25));
+  const request = {
+    nodeId: machine.nodeId,
+    availability: NodeSpec_Availability.ACTIVE,
+    csrPem: (await newKeyAndRequest()).csrPem,
+    backup: Readable.from([backup]),
+    passphrase,
+  };
+  const { manager } = await Manager.restore(group.options(machine), request, never);
+  group.run(machine, manager);
+  await group.until("it leads", () => manager.status().role === "leader");
+  return group;
+}
+
 function machineIn(group: ManagerGroup, nodeId: string, disk?: SimDisk): Machine {
   const machine = group.addMachine(disk);
   machine.addr = "10.77.0.11:2377";
@@ -58,7 +113,7 @@ function machineIn(group: ManagerGroup, nodeId: string, disk?: SimDisk): Machine
   return machine;
 }
 
-for (const release of RELEASES) {
+for (const { commit: release, level } of RELEASES) {
   test(`the log, snapshot and keys of ${release} are those of a manager that goes on`, async (t) => {
     const identity = await readIdentity(`${await stateOf(t, release)}/node`);
     assert.ok(identity !== undefined);
@@ -68,33 +123,36 @@ for (const release of RELEASES) {
     const manager = await group.restart(machine);
     assert.equal(manager.clusterId, identity.facts.clusterId);
     await group.until("it leads", () => manager.status().role === "leader");
-    await checkContents(group);
+    await checkContents(group, level);
+    if (level >= 2) {
+      await checkLevel2(group, { hasSecrets: true });
+      await checkHistory(group);
+    }
     await group.close();
   });
 
   test(`a backup of ${release} begins a cluster with all that was in it`, async () => {
-    const group = new ManagerGroup({ seed: 2 });
-    const machine = machineIn(group, "m".repeat(25));
-    const request = {
-      nodeId: machine.nodeId,
-      availability: NodeSpec_Availability.ACTIVE,
-      csrPem: (await newKeyAndRequest()).csrPem,
-      backup: (async function* () {
-        await Promise.resolve();
-        yield backupOf(release);
-      })(),
-    };
-    const { manager } = await Manager.restore(group.options(machine), request, never);
-    group.run(machine, manager);
-    await group.until("it leads", () => manager.status().role === "leader");
-    await checkContents(group);
+    const group = await restore(backupOf(release), "");
+    await checkContents(group, level);
+    if (level >= 2) await checkLevel2(group, { hasSecrets: false });
     await group.close();
   });
+
+  if (level >= 2)
+    test(`a sealed backup of ${release} also restores its secrets`, async () => {
+      const group = await restore(backupOf(release, "sealed"), PASSPHRASE);
+      await checkContents(group, level);
+      await checkLevel2(group, { hasSecrets: true });
+      await group.close();
+    });
 
   test(`the state of ${release} is written as it was read, byte for byte`, async () => {
     const { index, state } = await decodeBackup(Readable.from([backupOf(release)]));
     const store = new Store({ now: () => 0 });
     store.restore(state, index);
-    assert.ok(Buffer.concat([...store.save()]).equals(state));
+    // The stamp names the version that wrote it.
+    const saved = Buffer.concat([...store.save()]);
+    assert.deepEqual([levelOfStored(state), levelOfStored(saved)], [level, level]);
+    assert.ok(Buffer.from(unstamped(saved)).equals(unstamped(state)));
   });
 }

@@ -7,13 +7,14 @@ import { test } from "node:test";
 import { ImageStore, LocalVolumes } from "../../../agent/index.ts";
 import { silentLogger as logger } from "../../../proto/base/log.ts";
 import { seededRandom } from "../../../proto/base/random.ts";
-import { RELEASES, stateOf } from "../../releases/fixture.ts";
+import { stateOf } from "../../releases/fixture.ts";
+import { RELEASES } from "../../releases/releases.ts";
 import { ManualClock } from "../../support/manual-clock.ts";
 
 const never = new AbortController().signal;
 const parts = { clock: new ManualClock(), random: seededRandom(1), logger };
 
-for (const release of RELEASES) {
+for (const { commit: release, level } of RELEASES) {
   test(`an image of ${release} is resolved to its layers`, async (t) => {
     const dir = `${await stateOf(t, release)}/images`;
     const store = new ImageStore({ ...parts, dir, inUse: () => new Map() });
@@ -36,6 +37,7 @@ for (const release of RELEASES) {
     assert.deepEqual([containers, labels], [1, { kind: "kept" }]);
     assert.equal(readFileSync(join(mountpoint, "count"), "utf8"), "1\n");
     // Two without a name, of the image: they go with their containers.
-    assert.equal(volumes.list().length, 3);
+    assert.equal(volumes.list().length, level === 1 ? 3 : 4);
+    if (level >= 2) assert.equal(readFileSync(join(volumes.get("tables").mountpoint, "table"), "utf8"), "a row\n");
   });
 }

@@ -1,0 +1,60 @@
+// What nodes store from 0.2.0 on is read by this version: standalone containers, local networks, events, built images and the build cache.
+
+import assert from "node:assert/strict";
+import { readFileSync, readdirSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import { CacheRecords } from "../../../agent/build/cache/records.ts";
+import { EventFiles } from "../../../agent/engine/event-files.ts";
+import { hasRestartRule, readRecords } from "../../../agent/engine/kept/records.ts";
+import { ImageStore } from "../../../agent/index.ts";
+import { Records } from "../../../agent/network/machine/records.ts";
+import { claimStateLevel } from "../../../deploy/node/state-level.ts";
+import { silentLogger as logger } from "../../../proto/base/log.ts";
+import { seededRandom } from "../../../proto/base/random.ts";
+import { stateOf } from "../../releases/fixture.ts";
+import { RELEASES } from "../../releases/releases.ts";
+import { ManualClock } from "../../support/manual-clock.ts";
+
+const never = new AbortController().signal;
+const parts = { clock: new ManualClock(), random: seededRandom(1), logger };
+
+for (const { commit: release } of RELEASES.filter(({ level }) => level >= 2)) {
+  test(`the state folder of ${release} is accepted, and stays readable for that release`, async (t) => {
+    const state = await stateOf(t, release);
+    const before = readFileSync(`${state}/level.json`, "utf8");
+    await claimStateLevel(state);
+    assert.equal(readFileSync(`${state}/level.json`, "utf8"), before);
+  });
+
+  test(`the standalone containers of ${release} have their settings, state and networks`, async (t) => {
+    const state = await stateOf(t, release);
+    const all = readdirSync(`${state}/engine`).map((id) => readRecords(join(state, "engine", id)));
+    const [tool, ended] = ["tool", "ended"].map((name) => all.find((records) => records?.stored.name === name));
+    assert.ok(all.length === 2 && tool !== undefined && ended !== undefined);
+    assert.deepEqual([tool.state.isRunning, hasRestartRule(tool.stored)], [true, true]);
+    assert.deepEqual(Object.values(tool.stored.networkNames).sort(), ["near", "open"]);
+    assert.deepEqual([ended.state.isRunning, ended.state.exitCode, hasRestartRule(ended.stored)], [false, 4, false]);
+    assert.partialDeepStrictEqual(new Records({ dir: `${state}/networks`, logger }).read(), [
+      { spec: { name: "near", labels: { kind: "kept" } }, ipam: [{ subnet: "10.60.0.0/24", gateway: "10.60.0.1" }] },
+    ]);
+    const { events } = await new EventFiles({ dir: `${state}/events`, logger }).load();
+    assert.partialDeepStrictEqual(events, [{ type: "container", action: "die", id: ended.stored.id }]);
+  });
+
+  test(`the image that ${release} built has its files, and its step is in the build cache`, async (t) => {
+    const state = await stateOf(t, release);
+    const cache = new CacheRecords({ ...parts, dir: `${state}/build` });
+    await cache.open();
+    assert.partialDeepStrictEqual(cache.all(), [{ description: "COPY built.txt /" }]);
+    const store = new ImageStore({ ...parts, dir: `${state}/images`, inUse: () => new Map() });
+    await store.open(never);
+    const { config, layers } = await store.resolve("built:1");
+    assert.deepEqual(config.config.Labels, { kind: "kept" });
+    assert.deepEqual(
+      layers.map((layer) => readFileSync(join(layer, "built.txt"), "utf8")),
+      ["built\n"],
+    );
+    await store.close();
+  });
+}
