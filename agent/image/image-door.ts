@@ -1,12 +1,12 @@
 // The image calls of the Local service, over the store of this node and the registries. Whoever serves Local adds these to its handlers.
 
 import { SwarmError } from "../../proto/base/errors.ts";
-import type { Filter } from "../../proto/gen/control.ts";
 import { ImageStep, type ImageUpload, type ImageUploadHeader, type LocalService } from "../../proto/gen/local.ts";
+import { type Labels, compileFilters } from "../../proto/model/filters.ts";
+import { labelFilters } from "../../proto/model/prune-filters.ts";
 import type { Handlers } from "../../proto/rpc/methods.ts";
 import type { ImageStore } from "./image-store.ts";
 import type { RegistryClient } from "./registry/registries.ts";
-import type { PruneOptions } from "./store-calls.ts";
 import type { Transfers } from "./transfers.ts";
 
 export type ImageHandlers = Pick<
@@ -37,6 +37,7 @@ export interface ImageDoorParts {
 const CHUNK_BYTES_MAX = 256 * 1024;
 const REFS_MAX = 1_000;
 const TERM_LENGTH_MAX = 1_000;
+const PRUNE_FILTERS = labelFilters<Labels>((labels) => labels);
 
 export function createImageDoor({ images, registries, transfers }: ImageDoorParts): ImageHandlers {
   return {
@@ -70,9 +71,9 @@ export function createImageDoor({ images, registries, transfers }: ImageDoorPart
       return { steps: lines.map(({ id, ...line }) => ImageStep.create({ ...line, imageId: id })) };
     },
     pruneImages: async ({ all, filters, untilMs }, { signal }) => {
-      const labels = filters.flatMap(labelsOf);
+      const matchesLabels = compileFilters(filters, PRUNE_FILTERS);
       const until = untilMs === 0 ? {} : { until: untilMs };
-      const { deleted, freedBytes, untagged } = await images.prune({ all, labels, ...until }, signal);
+      const { deleted, freedBytes, untagged } = await images.prune({ all, matchesLabels, ...until }, signal);
       return { deleted, untagged, reclaimedBytes: freedBytes };
     },
     searchImages: async ({ limit, login, term }, { signal }) => {
@@ -87,15 +88,6 @@ export function createImageDoor({ images, registries, transfers }: ImageDoorPart
   };
 }
 
-function labelsOf({ key, values }: Filter): NonNullable<PruneOptions["labels"]> {
-  if (key !== "label" && key !== "label!")
-    throw new SwarmError("InvalidArgument", `invalid filter '${key}': the filters here are label, label!, until`);
-  return values.map((text) => {
-    const at = text.indexOf("=");
-    const isWanted = key === "label";
-    return at < 0 ? { key: text, isWanted } : { key: text.slice(0, at), value: text.slice(at + 1), isWanted };
-  });
-}
 /** The header, which comes first, and the bytes after it. */
 async function openUpload(
   requests: AsyncIterable<ImageUpload>,

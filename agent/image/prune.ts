@@ -12,7 +12,7 @@ export function prunable(
       options.containers(image.id) === 0 &&
       (options.all || image.tags.length === 0) &&
       (options.until === undefined || isOlder(image, options.until)) &&
-      (options.labels ?? []).every((label) => hasLabel(image, label) === label.isWanted),
+      (options.matchesLabels?.(image.document.config.Labels ?? {}) ?? true),
   );
 }
 
@@ -20,9 +20,4 @@ export function prunable(
 function isOlder({ document }: StoredImage, untilMs: number): boolean {
   const createdAtMs = Date.parse(document.created);
   return !Number.isFinite(createdAtMs) || createdAtMs < untilMs;
-}
-
-function hasLabel({ document }: StoredImage, label: { readonly key: string; readonly value?: string }): boolean {
-  const labels = document.config.Labels ?? {};
-  return Object.hasOwn(labels, label.key) && (label.value === undefined || labels[label.key] === label.value);
 }

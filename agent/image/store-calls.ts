@@ -1,6 +1,7 @@
 // What others ask of the image store beyond loading and listing: the requests and the answers. Types only.
 
 import type { ImageProgress } from "../../proto/gen/local.ts";
+import type { Labels } from "../../proto/model/filters.ts";
 import type { ImageReference } from "../../proto/model/image-reference.ts";
 import type { Descriptor, ManifestBytes, Origin, Outgoing } from "./content.ts";
 
@@ -43,8 +44,8 @@ export interface PruneOptions {
   readonly all: boolean;
   /** Made before this time only. */
   readonly until?: number;
-  /** `docker image prune --filter`: "label=KEY[=VALUE]" as { key, value, isWanted: true }, "label!=" with false. */
-  readonly labels?: readonly { readonly key: string; readonly value?: string; readonly isWanted: boolean }[];
+  /** Only those whose labels pass this test. */
+  readonly matchesLabels?: (labels: Labels) => boolean;
 }
 
 export interface Pruned {

@@ -2,7 +2,9 @@
 
 import { SwarmError } from "../../proto/base/errors.ts";
 import { ListVolumesResponse, type LocalService, Volume } from "../../proto/gen/local.ts";
-import { type FilterTable, compileFilters, hasLabel, oneOf } from "../../proto/model/filters.ts";
+import { compileFilters } from "../../proto/model/filters.ts";
+import { labelFilters } from "../../proto/model/prune-filters.ts";
+import { selectVolumes } from "../../proto/model/volume-filters.ts";
 import { VOLUME_DRIVER } from "../../proto/model/volume.ts";
 import type { Handlers } from "../../proto/rpc/methods.ts";
 import { pagesOf } from "../../proto/rpc/pages.ts";
@@ -16,17 +18,7 @@ export type VolumeHandlers = Pick<
 const LABELS_MAX = 64;
 const LABEL_LENGTH_MAX = 4_096;
 
-const LIST_FILTERS: FilterTable<FoundVolume> = {
-  dangling: oneOf("dangling", ["true", "false"], ({ containers }) => String(containers === 0)),
-  driver: (value) => () => value === VOLUME_DRIVER,
-  label: (value) => (volume) => hasLabel(volume.labels, value),
-  name: (value) => (volume) => volume.name.includes(value),
-};
-
-const PRUNE_FILTERS: FilterTable<FoundVolume> = {
-  label: (value) => (volume) => hasLabel(volume.labels, value),
-  "label!": (value) => (volume) => !hasLabel(volume.labels, value),
-};
+const PRUNE_FILTERS = labelFilters<FoundVolume>(({ labels }) => labels);
 
 export function createVolumeDoor(volumes: LocalVolumes): VolumeHandlers {
   return {
@@ -36,7 +28,7 @@ export function createVolumeDoor(volumes: LocalVolumes): VolumeHandlers {
     },
     // eslint-disable-next-line @typescript-eslint/require-await -- a stream of what is at hand
     listVolumes: async function* ({ filters }) {
-      const found = volumes.list().filter(compileFilters(filters, LIST_FILTERS));
+      const found = selectVolumes(volumes.list(), filters);
       for (const page of pagesOf(found.map(volumeMessage), Volume)) yield ListVolumesResponse.create({ volumes: page });
     },
     inspectVolume: ({ name }) => Promise.try(() => ({ volume: volumeMessage(volumes.get(name)) })),

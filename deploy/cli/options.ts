@@ -3,6 +3,7 @@
 import { type Command, Option } from "commander";
 import { SwarmError } from "../../proto/base/errors.ts";
 import type { Filter } from "../../proto/gen/control.ts";
+import { requestFilters } from "../../proto/model/filters.ts";
 import { readLines } from "./text.ts";
 import { UsageError } from "./usage.ts";
 
@@ -40,7 +41,7 @@ export function collectFilter(value: string, previous: readonly string[] | undef
   return collect(value, previous);
 }
 
-/** `--filter name=web --filter label=a=b` as the API takes them: values of one key together. */
+/** `--filter name=web --filter label=a=b` as requests carry them. */
 export function filtersOf(given: readonly string[] | undefined): readonly Filter[] {
   const values = new Map<string, string[]>();
   for (const text of given ?? []) {
@@ -49,7 +50,7 @@ export function filtersOf(given: readonly string[] | undefined): readonly Filter
     const key = text.slice(0, at).trim().toLowerCase();
     values.set(key, [...(values.get(key) ?? []), text.slice(at + 1).trim()]);
   }
-  return [...values].map(([key, list]) => ({ key, values: list }));
+  return requestFilters(values);
 }
 
 /** KEY=VALUE (or KEY alone, which is empty) as an object; a later one wins. */

@@ -2,11 +2,11 @@
 
 import { isSwarmError } from "../../proto/base/errors.ts";
 import { Volume } from "../../proto/gen/local.ts";
+import { takeBoolean } from "../../proto/model/filters.ts";
 import { gather } from "../../proto/rpc/pages.ts";
 import { volumeJson } from "../docker/volume.ts";
 import { empty, json } from "./http/answer.ts";
 import { HttpError } from "./http/errors.ts";
-import { takeSwitch, withPlainSwitch } from "./http/switch-filter.ts";
 import type { Routes } from "./route.ts";
 
 const NO_CLUSTER_VOLUMES =
@@ -14,7 +14,7 @@ const NO_CLUSTER_VOLUMES =
 
 export const VOLUME_ROUTES: Routes = {
   "GET /volumes": async (request, { local }) => {
-    const filters = withPlainSwitch(request.query.filters(), "dangling");
+    const filters = request.query.filters();
     const { volumes } = await gather(local.listVolumes({ filters }, request));
     return json({ Volumes: volumes.map(volumeJson), Warnings: null });
   },
@@ -47,7 +47,7 @@ export const VOLUME_ROUTES: Routes = {
   },
   "POST /volumes/prune": async (request, { local }) => {
     // Before 1.42 those with a name went too.
-    const { isOn: all = request.version < 42, others: filters } = takeSwitch(request.query.filters(), "all");
+    const { isOn: all = request.version < 42, others: filters } = takeBoolean(request.query.filters(), "all");
     const removed = [];
     for await (const volume of local.pruneVolumes({ all, filters }, request)) removed.push(volume);
     return json({

@@ -20,7 +20,7 @@ import { type WholeNetwork, wholeNetwork } from "../../proto/model/objects.ts";
 import { allot, poolsOf } from "../addresses/subnets.ts";
 import type { Store } from "../store/store.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
-import { isPredefined, networkFilters, networkPruneFilters } from "../../proto/model/network-filters.ts";
+import { isPredefined, networkPruneFilters, selectNetworks } from "../../proto/model/network-filters.ts";
 import { compileFilters } from "../../proto/model/filters.ts";
 import { networkTasks, servicesOn, usageOf, usageWarnings, userOf } from "./network-use.ts";
 import { pagesOf } from "../../proto/rpc/pages.ts";
@@ -68,8 +68,8 @@ export function addNetwork(tx: WriteTx, id: string, spec: NetworkSpec): void {
 }
 
 export function* listNetworks(view: ReadTx, { filters }: ListRequest): Generator<ListNetworksResponse> {
-  const table = networkFilters(({ id }) => userOf(view, id) === undefined);
-  const networks = view.networks.all().filter(compileFilters(filters, table));
+  const isUnused = ({ id }: WholeNetwork): boolean => userOf(view, id) === undefined;
+  const networks = selectNetworks(view.networks.all(), { filters, isUnused });
   const sorted = networks.sort((a, b) => compareText(a.spec.name, b.spec.name));
   for (const page of pagesOf(sorted, Network)) yield { networks: [...page] };
 }

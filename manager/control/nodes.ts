@@ -14,7 +14,7 @@ import type { WholeNode } from "../../proto/model/objects.ts";
 import type { Store } from "../store/store.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { type MemberFacts, demotionProblem, withManagerStatus } from "./members.ts";
-import { type FilterTable, compileFilters, hasLabel, oneOf } from "../../proto/model/filters.ts";
+import { type FilterTable, byLabels, compileFilters, oneOf } from "../../proto/model/filters.ts";
 import { pagesOf } from "../../proto/rpc/pages.ts";
 import { type ImageGates, gateWarnings } from "./image-gates.ts";
 import { mixedVersions } from "./mixed-versions.ts";
@@ -110,9 +110,9 @@ export async function removeNode({ store, members }: NodeDeps, request: RemoveNo
 
 const FILTERS: FilterTable<WholeNode> = {
   id: (value) => (node) => node.id.startsWith(value),
-  label: (value) => (node) => hasLabel(node.description.engineLabels, value),
+  label: byLabels(({ description }) => description.engineLabels),
   membership: oneOf("membership", ["accepted", "pending"], () => "accepted"),
   name: (value) => (node) => node.description.hostname.startsWith(value) || node.spec.name.startsWith(value),
-  "node.label": (value) => (node) => hasLabel(node.spec.labels, value),
+  "node.label": byLabels(({ spec }) => spec.labels),
   role: oneOf("role", ["manager", "worker"], (node) => (node.spec.role === NodeRole.MANAGER ? "manager" : "worker")),
 };

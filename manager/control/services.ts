@@ -25,7 +25,7 @@ import { addRevision, revisionsOf } from "../store/revisions.ts";
 import type { Store } from "../store/store.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { authorOf } from "./author.ts";
-import { type FilterTable, compileFilters, hasLabel, oneOf } from "../../proto/model/filters.ts";
+import { type FilterTable, byLabels, compileFilters, oneOf } from "../../proto/model/filters.ts";
 import { withFileVersions } from "./files/references.ts";
 import { checkHostSysctls } from "./host-sysctls.ts";
 import type { MemberFacts } from "./members.ts";
@@ -141,7 +141,7 @@ function isLive(service: WholeService | undefined): service is WholeService {
 
 const FILTERS: FilterTable<WholeService> = {
   id: (value) => (service) => service.id.startsWith(value),
-  label: (value) => (service) => hasLabel(service.spec.labels, value),
+  label: byLabels(({ spec }) => spec.labels),
   mode: oneOf("mode", SERVICE_MODES, (service) => modeOf(service.spec)),
   name: (value) => (service) => service.spec.name.startsWith(value),
 };

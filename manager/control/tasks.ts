@@ -6,7 +6,7 @@ import { Task } from "../../proto/gen/objects.ts";
 import type { WholeTask } from "../../proto/model/objects.ts";
 import { TaskState, taskStateName, wantsToRun } from "../../proto/model/task-state.ts";
 import type { ReadTx } from "../store/tx.ts";
-import { type FilterTable, compileFilters, hasLabel } from "../../proto/model/filters.ts";
+import { type FilterTable, byLabels, compileFilters, valuesOf } from "../../proto/model/filters.ts";
 import { findNode } from "./nodes.ts";
 import { pagesOf } from "../../proto/rpc/pages.ts";
 import { resolve } from "./resolve.ts";
@@ -22,10 +22,9 @@ export function* listTasks(view: ReadTx, { filters }: ListRequest): Generator<Li
 
 /** Those of the services or nodes that a filter names, so that the rest of a large cluster is not looked at. */
 function candidates(view: ReadTx, filters: readonly Filter[]): WholeTask[] {
-  const valuesOf = (wanted: string): readonly string[] => filters.find(({ key }) => key === wanted)?.values ?? [];
-  const services = new Set(valuesOf("service").map((ref) => findService(view, ref).id));
+  const services = new Set(valuesOf(filters, "service").map((ref) => findService(view, ref).id));
   if (services.size > 0) return [...services].flatMap((id) => view.tasks.byService(id));
-  const nodes = new Set(valuesOf("node").map((ref) => findNode(view, ref).id));
+  const nodes = new Set(valuesOf(filters, "node").map((ref) => findNode(view, ref).id));
   if (nodes.size > 0) return [...nodes].flatMap((id) => view.tasks.byNode(id));
   return [...view.tasks.all()];
 }
@@ -73,7 +72,7 @@ function taskFilters(view: ReadTx): FilterTable<WholeTask> {
   return {
     id: (value) => (task) => task.id.startsWith(value),
     name: (value) => (task) => `${taskName(task)}.${task.id}`.startsWith(value),
-    label: (value) => (task) => hasLabel(task.spec.container.labels, value),
+    label: byLabels(({ serviceLabels }) => serviceLabels),
     service: (value) => {
       const { id } = findService(view, value);
       return (task) => task.serviceId === id;

@@ -1,49 +1,127 @@
-// Filters of lists: several keys must all hold, a key by any of its values. Each noun brings a table of the keys it has
-// (Docker's); any other key is refused with that list.
+// Docker's filter semantics, for every list and prune. All keys must match. A key matches if any of its values does, unless its
+// table entry decides on the values together, as labels do. Each kind of object brings a table of its keys; other keys are refused.
 
 import { SwarmError } from "../base/errors.ts";
+import { matchingTexts } from "../base/go-pattern.ts";
 import type { Filter } from "../gen/control.ts";
 
-/** Decides on one value of one key. May throw InvalidArgument for a value that the key cannot have. */
-export type FilterTest<T> = (value: string) => (object: T) => boolean;
-export type FilterTable<T> = Readonly<Record<string, FilterTest<T>>>;
+type Predicate<T> = (object: T) => boolean;
+export type Labels = Readonly<Record<string, string>>;
+
+/** Decides on one value of a key. Throws InvalidArgument for a value that the key cannot have. */
+export type FilterTest<T> = (value: string) => Predicate<T>;
+/** Decides on all values of a key, of which there may be none. */
+export interface JointTest<T> {
+  readonly together: (values: readonly string[], key: string) => Predicate<T>;
+}
+export type FilterTable<T> = Readonly<Record<string, FilterTest<T> | JointTest<T>>>;
 
 const FILTERS_MAX = 32;
 const VALUES_MAX = 256;
 const VALUE_LENGTH_MAX = 1_024;
+const SHOWN_LENGTH_MAX = 80;
 
 /** One test of all the filters. Throws InvalidArgument for an unknown key, a bad value or too many. */
-export function compileFilters<T>(filters: readonly Filter[], table: FilterTable<T>): (object: T) => boolean {
+export function compileFilters<T>(filters: readonly Filter[], table: FilterTable<T>): Predicate<T> {
   if (filters.length > FILTERS_MAX)
     throw new SwarmError("InvalidArgument", `${filters.length} filters were given; ${FILTERS_MAX} are allowed`);
-  const tests = filters.map(({ key, values }) => {
+  const tests = filters.map(({ key, values }): Predicate<T> => {
     const test = Object.hasOwn(table, key) ? table[key] : undefined;
-    if (test === undefined) throw unknownKey(key, Object.keys(table));
+    if (test === undefined) throw invalidFilter(key, `the filters here are ${Object.keys(table).join(", ")}`);
     if (values.length > VALUES_MAX || values.some((value) => value.length > VALUE_LENGTH_MAX))
       throw new SwarmError("InvalidArgument", `filter '${key}' has too many or too long values`);
+    if ("together" in test) return test.together(values, key);
     const anyOf = values.map(test);
-    return (object: T): boolean => anyOf.length === 0 || anyOf.some((holds) => holds(object));
+    return (object) => anyOf.length === 0 || anyOf.some((matches) => matches(object));
   });
-  return (object) => tests.every((holds) => holds(object));
+  return (object) => tests.every((matches) => matches(object));
 }
 
-/** `key` or `key=value` against labels. */
-export function hasLabel(labels: Readonly<Record<string, string>>, wanted: string): boolean {
+/**
+ * The filters of a request, from the values given for each key. Each label becomes a filter of its own, because daemons before
+ * 0.3.0 accept an object that has any label of one filter.
+ */
+export function requestFilters(given: Iterable<readonly [key: string, values: readonly string[]]>): Filter[] {
+  return [...given].flatMap(([key, values]) =>
+    /^(node\.)?label$/.test(key) && values.length > 1
+      ? values.map((value) => ({ key, values: [value] }))
+      : [{ key, values }],
+  );
+}
+
+export function valuesOf(filters: readonly Filter[], key: string): string[] {
+  return filters.flatMap((filter) => (filter.key === key ? filter.values : []));
+}
+
+/** A key of which every value must match. */
+export function allOf<T>(test: FilterTest<T>): JointTest<T> {
+  return {
+    together: (values) => {
+      const tests = values.map(test);
+      return (object) => tests.every((matches) => matches(object));
+    },
+  };
+}
+
+/** The object has every label, each given as `key` or `key=value`. */
+export function byLabels<T>(labelsOf: (object: T) => Labels): JointTest<T> {
+  return allOf((value) => (object) => hasLabel(labelsOf(object), value));
+}
+
+/** A regular expression matches part of one of the object's texts. All of `objects` are matched at once, under one time limit. */
+export function byPattern<T>(objects: readonly T[], textsOf: (object: T) => readonly string[]): JointTest<T> {
+  return {
+    together: (values, key) => {
+      if (values.length === 0) return () => true;
+      const matching = matchingTexts(objects.flatMap(textsOf), values);
+      if (matching === undefined) throw invalidFilter(`${key}=${values.join(" ")}`, "it takes too long to match");
+      return (object) => textsOf(object).some((text) => matching.has(text));
+    },
+  };
+}
+
+/** A key that takes one of a few words; `of` returns the word of an object. */
+export function oneOf<T>(key: string, words: readonly string[], of: (object: T) => string): FilterTest<T> {
+  return (value) => {
+    if (!words.includes(value)) throw invalidFilter(`${key}=${value}`, `it is one of ${words.join(", ")}`);
+    return (object) => of(object) === value;
+  };
+}
+
+/** A key that is true (or 1) or false (or 0). */
+export function byBoolean<T>(of: Predicate<T>): JointTest<T> {
+  return {
+    together: (values, key) => {
+      const wanted = parseBoolean(values, key);
+      return (object) => of(object) === wanted;
+    },
+  };
+}
+
+/** Separates a boolean key that is an option of the request from the other filters. `isOn` is undefined if the key is absent. */
+export function takeBoolean(
+  filters: readonly Filter[],
+  key: string,
+): { readonly isOn: boolean | undefined; readonly others: readonly Filter[] } {
+  const others = filters.filter((filter) => filter.key !== key);
+  return { isOn: others.length === filters.length ? undefined : parseBoolean(valuesOf(filters, key), key), others };
+}
+
+/** `filter` is a key, or `key=value`. */
+export function invalidFilter(filter: string, reason: string): SwarmError {
+  const shown = filter.length > SHOWN_LENGTH_MAX ? `${filter.slice(0, SHOWN_LENGTH_MAX)}...` : filter;
+  return new SwarmError("InvalidArgument", `invalid filter '${shown}': ${reason}`);
+}
+
+function hasLabel(labels: Labels, wanted: string): boolean {
   const equals = wanted.indexOf("=");
   const key = equals < 0 ? wanted : wanted.slice(0, equals);
   return Object.hasOwn(labels, key) && (equals < 0 || labels[key] === wanted.slice(equals + 1));
 }
 
-/** A test of a key that has few words; `of` says which word an object has. */
-export function oneOf<T>(key: string, words: readonly string[], of: (object: T) => string): FilterTest<T> {
-  return (value) => {
-    if (!words.includes(value))
-      throw new SwarmError("InvalidArgument", `invalid filter '${key}=${value}': it is one of ${words.join(", ")}`);
-    return (object) => of(object) === value;
-  };
-}
-
-function unknownKey(key: string, valid: readonly string[]): SwarmError {
-  const shown = key.length > 80 ? `${key.slice(0, 80)}...` : key;
-  return new SwarmError("InvalidArgument", `invalid filter '${shown}': the filters here are ${valid.join(", ")}`);
+function parseBoolean(values: readonly string[], key: string): boolean {
+  const all = (form: RegExp): boolean => values.length > 0 && values.every((value) => form.test(value));
+  if (all(/^(true|1)$/i)) return true;
+  if (all(/^(false|0)$/i)) return false;
+  throw invalidFilter(`${key}=[${values.join(" ")}]`, "it is either true or false");
 }

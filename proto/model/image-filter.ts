@@ -4,7 +4,7 @@ import { SwarmError } from "../base/errors.ts";
 import { parseMoment } from "../base/moment.ts";
 import type { Filter } from "../gen/control.ts";
 import type { Image } from "../gen/local.ts";
-import { type FilterTable, compileFilters, hasLabel, oneOf } from "./filters.ts";
+import { type FilterTable, allOf, byBoolean, byLabels, compileFilters, valuesOf } from "./filters.ts";
 import { familiarReference, familiarRepository, parseImageReference } from "./image-reference.ts";
 import { noSuchImage } from "./no-such-image.ts";
 
@@ -16,35 +16,29 @@ export function selectImages(
   images: readonly Image[],
   { filters, nowMs }: { readonly filters: readonly Filter[]; readonly nowMs: number },
 ): readonly Image[] {
-  const patterns = filters.filter(({ key }) => key === "reference").flatMap(({ values }) => values);
-  // Of several labels an image must have all.
-  const others = filters
-    .filter(({ key }) => key !== "reference")
-    .flatMap((filter) =>
-      filter.key === "label" ? filter.values.map((value) => ({ ...filter, values: [value] })) : filter,
-    );
-  const fits = compileFilters(others, tableFor(images, nowMs));
+  const patterns = valuesOf(filters, "reference");
+  const fits = compileFilters(filters, tableFor(images, nowMs));
   const named = patterns.length === 0 ? images : images.flatMap((image) => withNames(image, patterns.map(matcher)));
   return named.filter(fits);
 }
 
 function tableFor(images: readonly Image[], nowMs: number): FilterTable<Image> {
   return {
-    before: (ref) => {
+    before: allOf((ref) => {
       const { createdAtMs } = imageNamed(images, ref);
       return (image) => image.createdAtMs < createdAtMs;
-    },
-    dangling: oneOf("dangling", ["true", "false"], ({ tags }) => String(tags.length === 0)),
-    label: (value) => (image) => hasLabel(image.labels, value),
+    }),
+    dangling: byBoolean(({ tags }) => tags.length === 0),
+    label: byLabels(({ labels }) => labels),
     reference: () => () => true,
-    since: (ref) => {
+    since: allOf((ref) => {
       const { createdAtMs } = imageNamed(images, ref);
       return (image) => image.createdAtMs > createdAtMs;
-    },
-    until: (text) => {
+    }),
+    until: allOf((text) => {
       const untilMs = parseMoment(text, { name: "until", nowMs });
       return (image) => image.createdAtMs < untilMs;
-    },
+    }),
   };
 }
 

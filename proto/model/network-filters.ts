@@ -1,33 +1,33 @@
-// What lists of networks, and what is to be pruned of them, can be filtered by.
+// The filters of `network ls` and `network prune`, for the networks of one machine and of the cluster.
 
-import { type FilterTable, hasLabel, oneOf } from "./filters.ts";
+import type { Filter } from "../gen/control.ts";
+import { type FilterTable, byBoolean, byLabels, byPattern, compileFilters, oneOf } from "./filters.ts";
 import { PREDEFINED_NETWORKS, networkScope } from "./network-driver.ts";
 import type { WholeNetwork } from "./objects.ts";
-import { untilMs } from "./until.ts";
+import { byUntil, labelFilters } from "./prune-filters.ts";
 
 export function isPredefined({ spec }: WholeNetwork): boolean {
   return PREDEFINED_NETWORKS.includes(spec.name);
 }
 
-export function networkFilters(isUnused: (network: WholeNetwork) => boolean): FilterTable<WholeNetwork> {
-  return {
-    dangling: oneOf("dangling", ["true", "false"], (network) => String(!isPredefined(network) && isUnused(network))),
-    driver: (value) => (network) => network.spec.driver === value,
-    id: (value) => (network) => network.id.startsWith(value),
-    label: (value) => (network) => hasLabel(network.spec.labels, value),
-    name: (value) => (network) => network.spec.name.includes(value),
-    scope: oneOf("scope", ["swarm", "local", "global"], networkScope),
-    type: oneOf("type", ["custom", "builtin"], (network) => (isPredefined(network) ? "builtin" : "custom")),
-  };
+/** Throws InvalidArgument for an unknown key or a bad value. A network without a `scope` has that of its driver. */
+export function selectNetworks<T extends WholeNetwork & { readonly scope?: string }>(
+  networks: readonly T[],
+  { filters, isUnused }: { readonly filters: readonly Filter[]; readonly isUnused: (network: T) => boolean },
+): T[] {
+  return networks.filter(
+    compileFilters<T>(filters, {
+      dangling: byBoolean((network) => !isPredefined(network) && isUnused(network)),
+      driver: (value) => (network) => network.spec.driver === value,
+      id: byPattern(networks, ({ id }) => [id]),
+      label: byLabels(({ spec }) => spec.labels),
+      name: byPattern(networks, ({ spec }) => [spec.name]),
+      scope: oneOf("scope", ["swarm", "local", "global"], (network) => network.scope ?? networkScope(network)),
+      type: oneOf("type", ["custom", "builtin"], (network) => (isPredefined(network) ? "builtin" : "custom")),
+    }),
+  );
 }
 
 export function networkPruneFilters(nowMs: number): FilterTable<WholeNetwork> {
-  return {
-    label: (value) => (network) => hasLabel(network.spec.labels, value),
-    "label!": (value) => (network) => !hasLabel(network.spec.labels, value),
-    until: (value) => {
-      const until = untilMs(value, nowMs);
-      return (network) => network.meta.createdAtMs < until;
-    },
-  };
+  return { ...labelFilters(({ spec }) => spec.labels), until: byUntil(({ meta }) => meta.createdAtMs, nowMs) };
 }

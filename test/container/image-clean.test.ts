@@ -52,10 +52,10 @@ test("prune takes what has no name, or all that no container uses, as the filter
   const made = Date.parse("2026-01-02T03:04:05Z");
   assert.deepEqual((await store.prune({ all: true, until: made }, signal)).deleted, []);
   used.set((await store.inspect("web:2")).id, 1);
-  const labels = [{ key: "keep", value: "yes", isWanted: false }];
-  assert.deepEqual((await store.prune({ all: true, until: made + 1, labels }, signal)).deleted, []);
+  const matchesLabels = (labels: Readonly<Record<string, string>>): boolean => labels["keep"] !== "yes";
+  assert.deepEqual((await store.prune({ all: true, until: made + 1, matchesLabels }, signal)).deleted, []);
   used.clear();
-  const all = await store.prune({ all: true, until: made + 1, labels }, signal);
+  const all = await store.prune({ all: true, until: made + 1, matchesLabels }, signal);
   assert.deepEqual(all.untagged, ["web:1", "web:2"]);
   assert.deepEqual(
     (await store.list()).flatMap(({ tags }) => tags),

@@ -2,6 +2,7 @@
 
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { parseMoment } from "../../../proto/base/moment.ts";
+import { valuesOf } from "../../../proto/model/filters.ts";
 import { filtersOf } from "../options.ts";
 
 /** Throws InvalidArgument for an empty name, which is what an unset variable of a script gives. */
@@ -12,8 +13,10 @@ export function containerPath(ref: string): `/containers/${string}` {
 }
 
 export function filtersQuery(given: readonly string[] | undefined): string | undefined {
-  const filters = filtersOf(given).map(({ key, values }) => [key, values]);
-  return filters.length === 0 ? undefined : JSON.stringify(Object.fromEntries(filters));
+  const filters = filtersOf(given);
+  return filters.length === 0
+    ? undefined
+    : JSON.stringify(Object.fromEntries(filters.map(({ key }) => [key, valuesOf(filters, key)])));
 }
 
 export interface Period {

@@ -33,7 +33,7 @@ export function addPrune(command: Command, context: Context): void {
 
 /** Removes them, names them, and answers how many bytes came free. */
 export async function pruneImages(context: Context, { all, filter }: PruneOptions): Promise<number> {
-  const request = pruneRequest(filtersOf(filter), { all: all === true, nowMs: context.now() });
+  const request = pruneRequest(filtersOf([...(filter ?? []), `dangling=${all !== true}`]), context.now());
   const local = await context.local();
   const { deleted, reclaimedBytes, untagged } = await local.pruneImages(request, {
     signal: context.signal,

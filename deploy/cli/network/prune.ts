@@ -17,8 +17,8 @@ export async function pruneNetworks(
   const query = { filters: filtersQuery(options.filter) };
   const pruned = await engine?.call<{ readonly NetworksDeleted: string[] | null }>("POST /networks/prune", { query });
   const names = pruned?.NetworksDeleted ?? [];
-  // The API takes a network that has all labels of the filters; of the cluster's, one of them is enough.
-  while (await isOnManager(context)) {
+  // The API prunes the cluster's networks too. A daemon without it has no others.
+  while (engine === undefined && (await isOnManager(context))) {
     const control = await context.control();
     const { removed } = await control.pruneNetworks({ filters: filtersOf(options.filter) }, { signal: context.signal });
     if (removed.length === 0) break;

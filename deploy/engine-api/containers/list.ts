@@ -2,8 +2,8 @@
 
 import type { ContainerView } from "../../../agent/index.ts";
 import { isSwarmError } from "../../../proto/base/errors.ts";
-import { parseMoment } from "../../../proto/base/moment.ts";
-import { compileFilters, hasLabel } from "../../../proto/model/filters.ts";
+import { compileFilters } from "../../../proto/model/filters.ts";
+import { byUntil, labelFilters } from "../../../proto/model/prune-filters.ts";
 import { askedOf } from "../../docker/container/asked.ts";
 import { type JsonObject, listOrNull } from "../../docker/container/host-config.ts";
 import { JSON_TYPE, json } from "../http/answer.ts";
@@ -70,15 +70,9 @@ function summaryJson(view: ContainerView): JsonObject {
 
 /** Containers of tasks are the cluster's to remove. */
 export const prune: Route = async ({ query, signal }, { clock, machine }) => {
-  // Each value is a filter of its own: whatever one of them spares is spared.
-  const filters = query.filters().flatMap(({ key, values }) => values.map((value) => ({ key, values: [value] })));
-  const holds = compileFilters<ContainerView>(filters, {
-    label: (value) => (view) => hasLabel(view.config.container.labels, value),
-    "label!": (value) => (view) => !hasLabel(view.config.container.labels, value),
-    until: (value) => {
-      const untilMs = parseMoment(value, { name: "until", nowMs: clock.now() });
-      return (view) => view.createdAtMs <= untilMs;
-    },
+  const holds = compileFilters<ContainerView>(query.filters(), {
+    ...labelFilters(({ config }) => config.container.labels),
+    until: byUntil(({ createdAtMs }) => createdAtMs, clock.now()),
   });
   const deleted: string[] = [];
   let reclaimed = 0;

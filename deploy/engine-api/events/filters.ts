@@ -2,7 +2,7 @@
 
 import { hostname } from "node:os";
 import type { EngineEvent } from "../../../agent/index.ts";
-import { type FilterTable, type FilterTest, hasLabel } from "../../../proto/model/filters.ts";
+import { type FilterTable, type FilterTest, byLabels } from "../../../proto/model/filters.ts";
 import { STACK_LABEL } from "../../../proto/model/stack.ts";
 
 /** Fewer letters would be taken for the beginning of an id where a name is meant. */
@@ -46,7 +46,7 @@ export const EVENT_FILTERS: FilterTable<EngineEvent> = {
       (type === "image" ? [id, attributes["name"]] : [attributes["image"]]).some(
         (name = "") => name === value || name.startsWith(`${value}:`) || name.startsWith(`${value}@`),
       ),
-  label: (value) => (event) => hasLabel(event.attributes, value),
+  label: byLabels(({ attributes }) => attributes),
   network: withParts("network"),
   node: (value) => {
     const [isPart, here] = [withParts("node")(value), hostname()];

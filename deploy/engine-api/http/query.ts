@@ -2,6 +2,7 @@
 
 import { SwarmError } from "../../../proto/base/errors.ts";
 import type { Filter } from "../../../proto/gen/control.ts";
+import { requestFilters } from "../../../proto/model/filters.ts";
 import { Fields } from "../../docker/fields.ts";
 import { parseJson } from "./body.ts";
 
@@ -41,13 +42,12 @@ export class Query {
     return /^\d{1,9}$/.test(this.string("tail")) ? Number(this.string("tail")) : undefined;
   }
 
-  /** For `compileFilters`, from `{"name":["a"]}` or `{"name":{"a":true}}`. Each label is a filter of its own, as all of them must hold. */
+  /** For `compileFilters`, from `{"name":["a"]}` or `{"name":{"a":true}}`. */
   filters(): Filter[] {
     const given = Fields.of(parseJson(this.string("filters"), "filters"), "filters");
-    return Object.keys(given.json).flatMap((key) => {
-      const values = Array.isArray(given.value(key)) ? given.strings(key) : Object.keys(given.object(key).json);
-      return key.endsWith("label") ? values.map((value) => ({ key, values: [value] })) : [{ key, values }];
-    });
+    const valuesOf = (key: string): readonly string[] =>
+      Array.isArray(given.value(key)) ? given.strings(key) : Object.keys(given.object(key).json);
+    return requestFilters(Object.keys(given.json).map((key) => [key, valuesOf(key)]));
   }
 
   #number(key: string, form: RegExp, wanted: string): number | undefined {

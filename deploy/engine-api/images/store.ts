@@ -8,7 +8,6 @@ import { pruneRequest } from "../../docker/image-requests.ts";
 import { imageDetailsJson, imageStepJson, imageSummaryJson } from "../../docker/image.ts";
 import { type Answer, begun, empty, json, progressStream, stream } from "../http/answer.ts";
 import type { ApiRequest } from "../http/request.ts";
-import { takeSwitch, withPlainSwitch } from "../http/switch-filter.ts";
 import type { Backend, Routes } from "../route.ts";
 import { findImage, platformOf, withTag } from "./asked.ts";
 
@@ -16,10 +15,7 @@ export const IMAGE_ROUTES: Routes = {
   "GET /images/json": async (request, { clock, local }) => {
     const { query, version } = request;
     const name = version < 41 ? query.string("filter") : "";
-    const filters = [
-      ...withPlainSwitch(query.filters(), "dangling"),
-      { key: "reference", values: name === "" ? [] : [name] },
-    ];
+    const filters = [...query.filters(), { key: "reference", values: name === "" ? [] : [name] }];
     const { images } = await local.listImages({}, request);
     const shown = selectImages(images, { filters, nowMs: clock.now() }).toSorted(
       (a, b) => b.createdAtMs - a.createdAtMs,
@@ -42,8 +38,7 @@ export const IMAGE_ROUTES: Routes = {
   "DELETE /images/{ref}": async (request, { local }) =>
     json(removedJson(await local.removeImage({ ref: request.ref, force: request.query.boolean("force") }, request))),
   "POST /images/prune": async (request, { clock, local }) => {
-    const { isOn = true, others } = takeSwitch(request.query.filters(), "dangling");
-    const pruned = await local.pruneImages(pruneRequest(others, { all: !isOn, nowMs: clock.now() }), request);
+    const pruned = await local.pruneImages(pruneRequest(request.query.filters(), clock.now()), request);
     return json({ ImagesDeleted: removedJson(pruned), SpaceReclaimed: pruned.reclaimedBytes });
   },
   "POST /images/load": async (request, backend) => progressStream(await begun(load(request, backend))),

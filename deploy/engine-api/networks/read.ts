@@ -1,32 +1,24 @@
 // Lists networks and shows one, with the containers that it has on this node.
 
-import { compileFilters, oneOf } from "../../../proto/model/filters.ts";
-import { isPredefined, networkFilters } from "../../../proto/model/network-filters.ts";
+import { valuesOf } from "../../../proto/model/filters.ts";
+import { isPredefined, selectNetworks } from "../../../proto/model/network-filters.ts";
 import { networkFactsJson, networkServicesJson } from "../../docker/network.ts";
 import type { Json } from "../../docker/spec.ts";
 import { type Answer, json } from "../http/answer.ts";
 import type { ApiRequest } from "../http/request.ts";
-import { withPlainSwitch } from "../http/switch-filter.ts";
 import type { Backend } from "../route.ts";
 import { type KnownNetwork, findNetwork, noneWithoutLeader, ownNetworks, sharedNetworks } from "./known.ts";
 
 export async function listNetworks(request: ApiRequest, backend: Backend): Promise<Answer> {
-  const filters = withPlainSwitch(request.query.filters(), "dangling");
+  const filters = request.query.filters();
   const unused = filters.some(({ key }) => key === "dangling") ? await unusedIds(request, backend) : undefined;
-  const holds = compileFilters<KnownNetwork>(filters, {
-    ...networkFilters(({ id }) => unused?.has(id) === true),
-    name:
-      (value) =>
-      ({ spec }) =>
-        `^${spec.name}$`.includes(value),
-    scope: oneOf("scope", ["swarm", "local", "global"], ({ scope }) => scope),
-  });
-  const scope = filters.flatMap(({ key, values }) => (key === "scope" ? values : [])).join();
+  const scope = valuesOf(filters, "scope").join();
   const all = scope === "swarm" ? [...(await sharedNetworks(request, backend))] : [...(await ownNetworks(backend))];
   if (scope !== "swarm" && scope !== "local")
     all.push(...(await sharedNetworks(request, backend).catch(noneWithoutLeader)));
+  const found = selectNetworks(all, { filters, isUnused: ({ id }) => unused?.has(id) === true });
   // Before 1.28 a list had the containers too.
-  return json(all.filter(holds).map((each) => shown(each, request.version < 28 ? containersOn(each, backend) : {})));
+  return json(found.map((each) => shown(each, request.version < 28 ? containersOn(each, backend) : {})));
 }
 
 export async function inspectNetwork(request: ApiRequest, backend: Backend): Promise<Answer> {

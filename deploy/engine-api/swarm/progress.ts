@@ -3,6 +3,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import type { Filter } from "../../../proto/gen/control.ts";
+import { valuesOf } from "../../../proto/model/filters.ts";
 import type { Task } from "../../../proto/gen/objects.ts";
 import { type WholeService, wholeService } from "../../../proto/model/objects.ts";
 import { isJob } from "../../../proto/model/service-mode.ts";
@@ -36,7 +37,7 @@ export async function upToDate(
   request: ApiRequest,
   { control }: Backend,
 ): Promise<(task: Task) => readonly Task[]> {
-  const [ref, second] = filters.flatMap(({ key, values }) => (key === "service" ? values : []));
+  const [ref, second] = valuesOf(filters, "service");
   if (ref === undefined || second !== undefined)
     throw new SwarmError("InvalidArgument", "invalid filter '_up-to-date': it goes with the filter for one service");
   const { spec, specVersion } = wholeService(await control.getService({ ref }, request));

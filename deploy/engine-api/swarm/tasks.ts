@@ -2,13 +2,12 @@
 
 import { isSwarmError } from "../../../proto/base/errors.ts";
 import type { Task } from "../../../proto/gen/objects.ts";
-import { compileFilters, hasLabel } from "../../../proto/model/filters.ts";
+import { byLabels, compileFilters, takeBoolean } from "../../../proto/model/filters.ts";
 import { wholeTask } from "../../../proto/model/objects.ts";
 import { apiTaskJson } from "../../docker/swarm/api-json.ts";
 import { type Answer, json } from "../http/answer.ts";
 import { jsonList } from "../http/json-list.ts";
 import type { ApiRequest } from "../http/request.ts";
-import { takeSwitch } from "../http/switch-filter.ts";
 import type { Backend, Routes } from "../route.ts";
 import { loggedTask } from "./logged-tasks.ts";
 import { networksById } from "./networks-by-id.ts";
@@ -33,12 +32,12 @@ async function find(request: ApiRequest, { control }: Backend): Promise<Task> {
 }
 
 async function list(request: ApiRequest, backend: Backend): Promise<Answer> {
-  const { isOn, others } = takeSwitch(request.query.filters(), "_up-to-date");
+  const { isOn, others } = takeBoolean(request.query.filters(), "_up-to-date");
   const current = isOn === true ? await upToDate(others, request, backend) : (task: Task) => [task];
-  // Docker's filter goes by the labels of the service, the managers' by those of the container.
+  // Managers before 0.3.0 would match the labels of the container instead of those of the service.
   const isLabelled = compileFilters<Task>(
     others.filter(({ key }) => key === "label"),
-    { label: (value) => (task) => hasLabel(task.serviceLabels, value) },
+    { label: byLabels(({ serviceLabels }) => serviceLabels) },
   );
   const filters = others.filter(({ key }) => key !== "label");
   const networks = await networksById(request, backend);

@@ -2,7 +2,7 @@
 
 import type { ListFilesRequest } from "../../../proto/gen/control.ts";
 import { FileDetails, type FileRequest, type ListFilesResponse } from "../../../proto/gen/files.ts";
-import { type FilterTable, compileFilters, hasLabel } from "../../../proto/model/filters.ts";
+import { type FilterTable, byLabels, compileFilters } from "../../../proto/model/filters.ts";
 import type { WholeFile } from "../../../proto/model/objects.ts";
 import { pagesOf } from "../../../proto/rpc/pages.ts";
 import type { ReadTx } from "../../store/tx.ts";
@@ -41,7 +41,7 @@ function detailsOf(view: ReadTx, file: WholeFile, withData: boolean): FileDetail
 
 const FILTERS: FilterTable<WholeFile> = {
   id: (value) => (file) => file.id.startsWith(value),
-  label: (value) => (file) => hasLabel(file.spec.labels, value),
+  label: byLabels(({ spec }) => spec.labels),
   name: (value) => (file) => file.spec.name.toLowerCase().startsWith(value.toLowerCase()),
   names: (value) => (file) => file.spec.name.toLowerCase() === value.toLowerCase(),
 };

@@ -1,20 +1,17 @@
 // The build cache in Docker's JSON: POST /build/prune, and its part of GET /system/df.
 
 import type { CacheRecord } from "../../../../agent/index.ts";
-import { type FilterTest, compileFilters } from "../../../../proto/model/filters.ts";
-import { untilMs } from "../../../../proto/model/until.ts";
+import { compileFilters } from "../../../../proto/model/filters.ts";
+import { byUntil, labelFilters } from "../../../../proto/model/prune-filters.ts";
 import { json } from "../../http/answer.ts";
 import type { Backend, Route } from "../../route.ts";
 import { readBytes } from "../asked.ts";
 import { CACHE_FILTERS, cacheRecords, pruneCache, sumBytes } from "../cache.ts";
 
 export const prune: Route = async ({ query }, backend) => {
-  const until: FilterTest<CacheRecord> = (value) => {
-    const endMs = untilMs(value, backend.clock.now());
-    return (record) => record.lastUsedAtMs <= endMs;
-  };
+  const until = byUntil<CacheRecord>(({ lastUsedAtMs }) => lastUsedAtMs, backend.clock.now());
   // `docker system prune` passes its filters on, and no record has labels.
-  const labels = { label: () => () => false, "label!": () => () => true };
+  const labels = labelFilters(() => ({}));
   const bytes = (name: string): number => readBytes({ name, text: query.string(name) });
   const pruning = {
     all: query.boolean("all"),

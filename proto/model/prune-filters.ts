@@ -1,0 +1,50 @@
+// The filters that Docker's prune commands share: label, label! and until.
+
+import { isSwarmError } from "../base/errors.ts";
+import { parseMoment } from "../base/moment.ts";
+import type { Filter } from "../gen/control.ts";
+import { type FilterTable, type JointTest, type Labels, byLabels, compileFilters, invalidFilter } from "./filters.ts";
+
+/** For a caller that prunes in several steps, or asks an older daemon. Throws InvalidArgument for what a prune would refuse. */
+export function checkPruneFilters(filters: readonly Filter[], nowMs: number): void {
+  compileFilters(filters, { ...labelFilters(() => ({})), until: byUntil(() => 0, nowMs) });
+}
+
+/** `label!` is the negation of `label`: it keeps only the objects that have all of its values. */
+export function labelFilters<T>(labelsOf: (object: T) => Labels): FilterTable<T> {
+  const label = byLabels(labelsOf);
+  return {
+    label,
+    "label!": {
+      together: (values, key) => {
+        const hasAll = label.together(values, key);
+        return (object) => !hasAll(object);
+      },
+    },
+  };
+}
+
+/** The object's time is not after the one given. */
+export function byUntil<T>(timeMsOf: (object: T) => number, nowMs: number): JointTest<T> {
+  return {
+    together: (values, key) => {
+      const untilMs = parseUntil(values, { key, nowMs });
+      return (object) => timeMsOf(object) <= untilMs;
+    },
+  };
+}
+
+/** One value such as "24h", "2026-01-31T08:00:00Z" or Unix seconds, as Unix milliseconds. Throws InvalidArgument. */
+export function parseUntil(
+  values: readonly string[],
+  { key, nowMs }: { readonly key: string; readonly nowMs: number },
+): number {
+  const [text = "", ...more] = new Set(values);
+  if (more.length > 0) throw invalidFilter(key, `more than one ${key} filter specified`);
+  try {
+    return parseMoment(text, { name: key, nowMs });
+  } catch (error) {
+    if (!isSwarmError(error)) throw error;
+    throw invalidFilter(`${key}=${text}`, "it is a time such as 2026-01-31T08:00:00Z, or a duration such as 24h");
+  }
+}
