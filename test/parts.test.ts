@@ -31,3 +31,12 @@ test("the quick selection has a container, and a whole cluster", () => {
       folder,
     );
 });
+
+test("every file of a part with variants runs in at least one of them", (t) => {
+  t.mock.property(process, "env", {});
+  for (const part of parts) {
+    const variants = part.variants?.();
+    const left = filesOf(part).filter((file) => variants?.some(({ has }) => has(file)) === false);
+    assert.deepEqual(left, []);
+  }
+});

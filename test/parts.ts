@@ -4,6 +4,7 @@
 
 import { globSync } from "node:fs";
 import { fileURLToPath } from "node:url";
+import { UPGRADE_FROM, releasesNamed } from "./releases/releases.ts";
 
 export const ROOT: string = fileURLToPath(new URL("..", import.meta.url));
 
@@ -31,6 +32,15 @@ export interface FilesPart extends Common {
     | { readonly without: Readonly<Record<string, string>> };
   /** Runs only where it is named: it takes long. */
   readonly onDemand?: boolean;
+  /** The part runs once for each of these. Absent: once. */
+  readonly variants?: () => readonly Variant[];
+}
+
+export interface Variant {
+  /** Follows the name of the part. */
+  readonly suffix: string;
+  readonly env: Readonly<Record<string, string>>;
+  readonly has: (file: string) => boolean;
 }
 
 export type Part = ToolPart | FilesPart;
@@ -39,6 +49,15 @@ const NONE = { only: {} } as const;
 
 function oneByOne(timeoutMs: number): readonly string[] {
   return ["--test-concurrency=1", `--test-timeout=${timeoutMs}`];
+}
+
+/** Files in a folder `from-VERSION` start only from that release, the others from each. */
+function upgradeVariants(): readonly Variant[] {
+  return releasesNamed().map(({ version }) => ({
+    suffix: `-from-${version}`,
+    env: { [UPGRADE_FROM]: version },
+    has: (file) => !file.includes("/from-") || file.includes(`/from-${version}/`),
+  }));
 }
 
 export const PARTS: readonly Part[] = [
@@ -154,6 +173,7 @@ export const PARTS: readonly Part[] = [
     kind: "files",
     name: "upgrade",
     patterns: ["test/upgrade/**/*.test.ts"],
+    variants: upgradeVariants,
     flags: oneByOne(900_000),
     quick: NONE,
     onDemand: true,

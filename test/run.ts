@@ -6,7 +6,7 @@ import { spawn } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { PARTS, type Part, ROOT, filesOf, quickFilesOf } from "./parts.ts";
+import { PARTS, type Part, ROOT, type Variant, filesOf, quickFilesOf } from "./parts.ts";
 import type { Tally } from "./support/tally.ts";
 
 const BIN = join(ROOT, "node_modules/.bin");
@@ -16,6 +16,7 @@ interface Job {
   readonly name: string;
   readonly isLight: boolean;
   readonly command: readonly string[];
+  readonly env?: Variant["env"];
   /** Where the tally of its tests will be; a tool has none, and counts as one test. */
   readonly tallyPath?: string;
 }
@@ -25,21 +26,33 @@ interface Result extends Tally {
   readonly seconds: number;
 }
 
-/** A part as a command; undefined when it has nothing to do in the quick selection. */
-function jobOf(part: Part, { isQuick }: { readonly isQuick: boolean }): Job | undefined {
-  const { name, light: isLight = false } = part;
-  if (part.kind === "tool") return isQuick && !part.isQuick ? undefined : { name, isLight, command: part.command };
+const ONCE: Variant = { suffix: "", env: {}, has: () => true };
+
+/** A part as commands; none when it has nothing to do in the quick selection. */
+function jobsOf(part: Part, { isQuick }: { readonly isQuick: boolean }): readonly Job[] {
+  const { light: isLight = false } = part;
+  if (part.kind === "tool")
+    return isQuick && !part.isQuick ? [] : [{ name: part.name, isLight, command: part.command }];
   const files = isQuick ? quickFilesOf(part) : filesOf(part);
   if (files.length === 0) {
-    if (isQuick) return undefined;
-    throw new Error(`the part ${name} has no files`);
+    if (isQuick) return [];
+    throw new Error(`the part ${part.name} has no files`);
   }
-  const tallyPath = join(scratch, name);
-  const reports = ["spec", TALLY].flatMap((reporter, place) => [
-    `--test-reporter=${reporter}`,
-    `--test-reporter-destination=${place === 0 ? "stdout" : tallyPath}`,
-  ]);
-  return { name, isLight, command: ["node", "--test", ...reports, ...part.flags, ...files], tallyPath };
+  return (part.variants?.() ?? [ONCE]).map(({ env, has, suffix }) => {
+    const name = part.name + suffix;
+    const tallyPath = join(scratch, name);
+    const reports = ["spec", TALLY].flatMap((reporter, place) => [
+      `--test-reporter=${reporter}`,
+      `--test-reporter-destination=${place === 0 ? "stdout" : tallyPath}`,
+    ]);
+    return {
+      name,
+      isLight,
+      env,
+      command: ["node", "--test", ...reports, ...part.flags, ...files.filter(has)],
+      tallyPath,
+    };
+  });
 }
 
 /** What a job came to: never better than its exit status, and nothing passes that left no tally. */
@@ -63,7 +76,11 @@ async function run(job: Job): Promise<Result> {
   if (!isLight) console.log(`\n== ${name}`);
   const started = performance.now();
   const [program = "", ...args] = command;
-  const child = spawn(join(BIN, program), args, { cwd: ROOT, stdio: isLight ? "pipe" : "inherit" });
+  const child = spawn(join(BIN, program), args, {
+    cwd: ROOT,
+    env: { ...process.env, ...job.env },
+    stdio: isLight ? "pipe" : "inherit",
+  });
   const output: Buffer[] = [];
   for (const stream of [child.stdout, child.stderr]) stream?.on("data", (chunk: Buffer) => output.push(chunk));
   const succeeded = await new Promise<boolean>((resolve) => {
@@ -116,7 +133,7 @@ function isWanted(part: Part): boolean {
 }
 
 const isQuick = words.length === 0;
-const jobs = PARTS.filter(isWanted).flatMap((part) => jobOf(part, { isQuick }) ?? []);
+const jobs = PARTS.filter(isWanted).flatMap((part) => jobsOf(part, { isQuick }));
 const light = jobs.filter(({ isLight }) => isLight);
 const results = [
   ...(await runAll(light, 2)),

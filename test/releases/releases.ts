@@ -12,3 +12,13 @@ export const RELEASES: readonly EarlierRelease[] = [
   { commit: "74fe8e6", version: "0.1.0", level: 1 },
   { commit: "6356769", version: "0.2.0", level: 2 },
 ];
+
+/** The environment variable that limits the upgrade tests to one release, by its version or commit. */
+export const UPGRADE_FROM = "TSSWARM_UPGRADE_FROM";
+
+/** Those that the name stands for; all of them for an empty one. Throws for a name that no release has. */
+export function releasesNamed(name: string = process.env[UPGRADE_FROM] ?? ""): readonly EarlierRelease[] {
+  const found = RELEASES.filter(({ commit, version }) => ["", commit, version].includes(name));
+  if (found.length > 0) return found;
+  throw new Error(`no release ${name}; ${UPGRADE_FROM} can be ${RELEASES.map(({ version }) => version).join(" or ")}`);
+}

@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { DEMO } from "../cluster/support/eyes.ts";
 import { type Command, MixedLab } from "./support/mixed-lab.ts";
 
-const mixed = await MixedLab.open({ name: "back", release: "74fe8e6", managers: 1, workers: 1 });
+const mixed = await MixedLab.open({ name: "back", managers: 1, workers: 1 });
 const file = (of: string): string => `${mixed.lab.scratch}/${of}.backup`;
 const LEAVE = ["swarm", "leave", "--force"];
 

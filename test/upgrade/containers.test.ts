@@ -1,4 +1,5 @@
-// 74fe8e6 knows no containers but those of tasks. Its own are shown after the upgrade, and people's lose nothing while it is back.
+// The task containers of an earlier release are shown after the upgrade, and standalone containers lose nothing while that release is
+// back, even 0.1.0, which knows none.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -6,7 +7,7 @@ import { eventually } from "../cluster/support/bound.ts";
 import { DEMO } from "../cluster/support/eyes.ts";
 import { MixedLab } from "./support/mixed-lab.ts";
 
-const mixed = await MixedLab.open({ name: "own", release: "74fe8e6", managers: 1, workers: 1 });
+const mixed = await MixedLab.open({ name: "own", managers: 1, workers: 1 });
 const run = (...words: readonly string[]): Promise<string> => mixed.current("w1", ...words);
 
 test("a task's container of the release is listed and entered", async () => {
@@ -21,7 +22,7 @@ test("a task's container of the release is listed and entered", async () => {
   assert.equal(await run("exec", id, "echo", "inside"), "inside\n");
 });
 
-test("people's containers run on under the release, and keep their files and volumes", async () => {
+test("standalone containers run on under the release, and keep their files and volumes", async () => {
   const count = "echo x >> /runs; echo x >> /data/runs; cat /runs /data/runs | wc -l";
   assert.equal(await run("run", "--name", "ended", "-v", "/data", DEMO, "sh", "-c", count), "2\n");
   await run("run", "-d", "--name", "runs", "-p", "8080:80", DEMO);
@@ -31,7 +32,7 @@ test("people's containers run on under the release, and keep their files and vol
   await mixed.replace("w1", "current");
   assert.equal(await run("inspect", "-f", "{{.State.Pid}}", "runs"), pid);
   assert.equal(await run("start", "-a", "ended"), "4\n");
-  // The release has taken the bridge away.
+  // 0.1.0 has taken the bridge away.
   await run("restart", "-t", "0", "runs");
   await eventually(
     () => mixed.lab.http("m1", `http://${mixed.lab.address("w1")}:8080/`),

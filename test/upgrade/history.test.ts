@@ -1,4 +1,4 @@
-// The history of managers beside a release that keeps none, and of one that goes back to it for a while.
+// The history of managers beside an earlier release (0.1.0 keeps none), and of one that goes back to it for a while.
 
 import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
@@ -8,7 +8,7 @@ import { eventually } from "../cluster/support/bound.ts";
 import { DEMO } from "../cluster/support/eyes.ts";
 import { MixedLab } from "./support/mixed-lab.ts";
 
-const mixed = await MixedLab.open({ name: "past", release: "74fe8e6", managers: 2, workers: 1 });
+const mixed = await MixedLab.open({ name: "past", managers: 2, workers: 1 });
 const CREATED =
   "events --since 1h --until 0s --filter type=service --filter event=create --format {{.Actor.Attributes.name}}";
 

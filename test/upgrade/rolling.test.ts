@@ -1,5 +1,5 @@
-// A cluster of 74fe8e6 is upgraded node by node while clients call its services: no call fails, no task is replaced, every spec reads the
-// same, and the cluster is worked with by both commands all the way.
+// A cluster of an earlier release is upgraded node by node while clients call its services: no call fails, no task is replaced, every spec
+// reads the same, and the cluster is worked with by both commands all the way.
 
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
@@ -10,8 +10,7 @@ import { savedTableLeadsTo } from "../cluster/support/saved-table.ts";
 import { Load } from "./support/load.ts";
 import { type Command, MixedLab } from "./support/mixed-lab.ts";
 
-const RELEASE = "74fe8e6";
-const mixed = await MixedLab.open({ name: "roll", release: RELEASE, managers: 3, workers: 1 });
+const mixed = await MixedLab.open({ name: "roll", managers: 3, workers: 1 });
 const { lab } = mixed;
 const ANSWERS_MIN = 1_000;
 const SERVICES = { web: 4, near: 4, host: 4, client: 4, kept: 1 } as const;
@@ -45,7 +44,7 @@ async function makeServices(): Promise<void> {
   await create("kept", ...limits, ...store, DEMO, "sh", "-c", "echo 1 >>/rows/starts; exec sleep 100000");
   await create(NIGHTLY, "--mode", "replicated-job", "--schedule", "* * * * *", DEMO, "true");
   for (const name of NAMES) await lab.untilRunning(name, SERVICES[name]);
-  // That release writes a change down two seconds later, and not when it is stopped (docs/UPGRADING.md).
+  // 0.1.0 writes a change down two seconds later, and not when it is stopped (docs/UPGRADING.md).
   const web = await lab.untilRunning("web", SERVICES.web);
   await eventually(
     () => (mixed.nodes.every((node) => savedTableLeadsTo(lab.lab, node, web)) ? true : undefined),
@@ -139,10 +138,12 @@ test("no client of a published port was let down, and none that called by name",
       ...{ node, name, error, fromMs: Number(from) * 1_000, toMs: Number(to) * 1_000 + 999 },
     }),
   );
-  // While a daemon of that version is away, or one comes back to it, its containers are told that there are no names.
+  // While a daemon of 0.1.0 is away, or one comes back to it, its containers are told that there are no names.
   const unexplained = calls.filter(
     (call) => !mixed.gaps.some((gap) => gap.node === call.node && call.fromMs <= gap.toMs && call.toMs >= gap.fromMs),
   );
-  t.diagnostic(`${calls.length - unexplained.length} calls by name met a daemon of ${RELEASE} that was away`);
+  t.diagnostic(
+    `${calls.length - unexplained.length} calls by name met a daemon of ${mixed.from.version} that was away`,
+  );
   assert.deepEqual(unexplained, [], JSON.stringify({ unexplained, gaps: mixed.gaps }));
 });

@@ -5,6 +5,7 @@ import { nodeOf } from "../../../deploy/lab/lab.ts";
 import { systemClock } from "../../../proto/base/clock.ts";
 import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import { type Release, buildRelease } from "../../releases/build.ts";
+import { type EarlierRelease, releasesNamed } from "../../releases/releases.ts";
 import { eventually } from "../../cluster/support/bound.ts";
 import { type Ran, runProgram } from "../../cluster/support/program.ts";
 import { type TestLab, openTestLab } from "../../cluster/support/test-lab.ts";
@@ -14,10 +15,12 @@ const UP_MS_MAX = 180_000;
 const HEARTBEAT = "20s";
 /** They ask a second and last time after 5 s: the daemon must have its containers in hand by then. */
 const RESOLVER_MS = 4_000;
+const HAND_OVERS_MAX = 5;
 
 export interface MixedLabOptions {
   readonly name: string;
-  readonly release: string;
+  /** Version or commit. Absent: the one that TSSWARM_UPGRADE_FROM names, else the newest. */
+  readonly release?: string;
   readonly managers: number;
   readonly workers: number;
 }
@@ -35,23 +38,28 @@ export class MixedLab {
   readonly lab: TestLab;
   /** When containers of a node may have been without names. */
   readonly gaps: Gap[] = [];
+  /** The release that made the lab. */
+  readonly from: EarlierRelease;
   readonly #release: Release;
 
-  private constructor(lab: TestLab, release: Release) {
+  private constructor(lab: TestLab, from: EarlierRelease, release: Release) {
     this.lab = lab;
+    this.from = from;
     this.#release = release;
   }
 
-  /** All of it made by the release's own command. `release` is its commit, `name` at most 6 letters. */
+  /** All of it made by the release's own command. `name` has at most 6 letters. */
   static async open(options: MixedLabOptions): Promise<MixedLab> {
     const { managers, name, workers } = options;
-    const release = await buildRelease(options.release);
+    const from = releasesNamed(options.release).at(-1);
+    assert.ok(from !== undefined);
+    const release = await buildRelease(from.commit);
     const up = async (lab: { readonly name: string }): Promise<void> => {
       const size = ["--managers", `${managers}`, "--workers", `${workers}`, "--dispatcher-heartbeat", HEARTBEAT];
       const words = [`${release.binDir}/tsswarm`, "lab", "up", "--name", lab.name, ...size];
       succeeded(words, await runProgram(words, { timeoutMs: UP_MS_MAX }));
     };
-    return new MixedLab(await openTestLab({ name, managers, workers, up }), release);
+    return new MixedLab(await openTestLab({ name, managers, workers, up }), from, release);
   }
 
   get nodes(): readonly string[] {
@@ -67,24 +75,31 @@ export class MixedLab {
 
   /** Replaces the node's daemon of the release by one of this version. */
   upgrade(node: string): Promise<void> {
-    return this.#gap(node, () => this.restart(node));
+    return this.#swap(node, "current");
   }
 
   /** The other way round. */
   takeBack(node: string): Promise<void> {
-    return this.#gap(node, async () => {
-      await this.replace(node, "earlier");
-      await this.#untilBack(node);
-    });
+    return this.#swap(node, "earlier");
   }
 
-  /** From this version to this version: a gap in names only where a busy machine takes longer than resolvers wait. */
-  async restart(node: string): Promise<void> {
-    const fromMs = systemClock.now();
-    await this.replace(node, "current");
-    const isLong = systemClock.now() - fromMs > RESOLVER_MS;
-    await this.#untilBack(node);
-    if (isLong) this.gaps.push({ node, fromMs, toMs: systemClock.now() });
+  /** From this version to this version. */
+  restart(node: string): Promise<void> {
+    return this.#swap(node, "current", { losesNames: false });
+  }
+
+  /** In a lab of two managers: makes this one the leader. A leader that is restarted hands over. */
+  async lead(node: string): Promise<void> {
+    const leader = async (): Promise<readonly string[]> => {
+      const format = "{{.ManagerStatus}} {{.Hostname}} {{.EngineVersion}}";
+      return /^Leader (\S+) (\S+)$/m.exec(await this.current(node, "node", "ls", "--format", format))?.slice(1) ?? [];
+    };
+    for (let tries = 0; tries < HAND_OVERS_MAX; tries += 1) {
+      const [name = node, version] = await leader();
+      if (name === node && version !== undefined) return;
+      if (version !== undefined) await this.#swap(name, version === this.from.version ? "earlier" : "current");
+    }
+    assert.fail(`${node} does not become the leader`);
   }
 
   /** Stops the node's daemon as a person does, and starts one on what it left; settles when it answers. */
@@ -95,10 +110,17 @@ export class MixedLab {
     succeeded(start, await runProgram(start));
   }
 
-  async #gap(node: string, body: () => Promise<void>): Promise<void> {
+  /** From 0.2.0 on, there is a gap in names only where a busy machine takes longer than resolvers wait. */
+  async #swap(
+    node: string,
+    by: "earlier" | "current",
+    { losesNames } = { losesNames: this.from.level < 2 },
+  ): Promise<void> {
     const fromMs = systemClock.now();
-    await body();
-    this.gaps.push({ node, fromMs, toMs: systemClock.now() });
+    await this.replace(node, by);
+    const isLong = systemClock.now() - fromMs > RESOLVER_MS;
+    await this.#untilBack(node);
+    if (losesNames || isLong) this.gaps.push({ node, fromMs, toMs: systemClock.now() });
   }
 
   /** The managers have heard of the node's new daemon, and a manager counts again. */

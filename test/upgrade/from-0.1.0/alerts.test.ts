@@ -1,12 +1,12 @@
-// Webhooks beside 74fe8e6: none while a manager runs it, and alerts of its workers afterwards.
+// Webhooks beside 0.1.0: none while a manager runs it, and alerts of its workers afterwards.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { eventually } from "../cluster/support/bound.ts";
-import { DEMO } from "../cluster/support/eyes.ts";
-import { MixedLab } from "./support/mixed-lab.ts";
+import { eventually } from "../../cluster/support/bound.ts";
+import { DEMO } from "../../cluster/support/eyes.ts";
+import { MixedLab } from "../support/mixed-lab.ts";
 
-const mixed = await MixedLab.open({ name: "alerts", release: "74fe8e6", managers: 2, workers: 1 });
+const mixed = await MixedLab.open({ name: "alerts", release: "0.1.0", managers: 2, workers: 1 });
 const ADD = ["swarm", "update", "--webhook", `http://${mixed.lab.address("w1")}:8080/`];
 
 test("a webhook is refused while a manager runs the release, and the way back stays open", async () => {

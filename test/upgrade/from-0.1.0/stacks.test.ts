@@ -2,11 +2,11 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { DEMO } from "../cluster/support/eyes.ts";
-import { MixedLab } from "./support/mixed-lab.ts";
-import { eventually } from "../cluster/support/bound.ts";
+import { DEMO } from "../../cluster/support/eyes.ts";
+import { MixedLab } from "../support/mixed-lab.ts";
+import { eventually } from "../../cluster/support/bound.ts";
 
-const mixed = await MixedLab.open({ name: "stacks", release: "74fe8e6", managers: 2, workers: 0 });
+const mixed = await MixedLab.open({ name: "stacks", release: "0.1.0", managers: 2, workers: 0 });
 const { lab } = mixed;
 const input = JSON.stringify({ services: { web: { image: DEMO, stop_grace_period: "1s" } } });
 const deploy = (node: string): ReturnType<typeof lab.tsswarm> =>

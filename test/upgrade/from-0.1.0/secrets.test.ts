@@ -2,10 +2,10 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { DEMO } from "../cluster/support/eyes.ts";
-import { MixedLab } from "./support/mixed-lab.ts";
+import { DEMO } from "../../cluster/support/eyes.ts";
+import { MixedLab } from "../support/mixed-lab.ts";
 
-const mixed = await MixedLab.open({ name: "hush", release: "74fe8e6", managers: 1, workers: 1 });
+const mixed = await MixedLab.open({ name: "hush", release: "0.1.0", managers: 1, workers: 1 });
 const { lab } = mixed;
 const typed = (line: string): ReturnType<typeof lab.tsswarm> => lab.tsswarm("m1", line.split(" "), { input: "hush" });
 

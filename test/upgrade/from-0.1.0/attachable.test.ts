@@ -2,11 +2,11 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { DEMO } from "../cluster/support/eyes.ts";
-import { Wired, hostnameIn } from "../cluster/support/wired.ts";
-import { MixedLab } from "./support/mixed-lab.ts";
+import { DEMO } from "../../cluster/support/eyes.ts";
+import { Wired, hostnameIn } from "../../cluster/support/wired.ts";
+import { MixedLab } from "../support/mixed-lab.ts";
 
-const mixed = await MixedLab.open({ name: "attach", release: "74fe8e6", managers: 1, workers: 1 });
+const mixed = await MixedLab.open({ name: "attach", release: "0.1.0", managers: 1, workers: 1 });
 const { lab } = mixed;
 
 test("its manager serves this command's network verbs, and refuses a container with the reason", async () => {

@@ -1,13 +1,13 @@
-// 74fe8e6 measures nothing: its nodes are named, and the ports that it published are counted after the upgrade.
+// 0.1.0 measures nothing: its nodes are named, and the ports that it published are counted after the upgrade.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { eventually } from "../cluster/support/bound.ts";
-import { DEMO } from "../cluster/support/eyes.ts";
-import { savedTableLeadsTo } from "../cluster/support/saved-table.ts";
-import { MixedLab } from "./support/mixed-lab.ts";
+import { eventually } from "../../cluster/support/bound.ts";
+import { DEMO } from "../../cluster/support/eyes.ts";
+import { savedTableLeadsTo } from "../../cluster/support/saved-table.ts";
+import { MixedLab } from "../support/mixed-lab.ts";
 
-const mixed = await MixedLab.open({ name: "stats", release: "74fe8e6", managers: 1, workers: 1 });
+const mixed = await MixedLab.open({ name: "stats", release: "0.1.0", managers: 1, workers: 1 });
 
 test("an upgraded node counts what comes in for a task on a node of the release", async () => {
   const { lab } = mixed;

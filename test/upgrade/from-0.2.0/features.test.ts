@@ -1,0 +1,96 @@
+// What came with 0.2.0 keeps working at each step of an upgrade: stacks, secrets and configs, standalone containers, attachable networks,
+// webhooks and figures. None of it closes the way back to 0.2.0.
+
+import assert from "node:assert/strict";
+import { writeFileSync } from "node:fs";
+import { test } from "node:test";
+import { eventually } from "../../cluster/support/bound.ts";
+import { DEMO } from "../../cluster/support/eyes.ts";
+import { type Command, MixedLab } from "../support/mixed-lab.ts";
+
+const mixed = await MixedLab.open({ name: "feat", release: "0.2.0", managers: 2, workers: 1 });
+const { current, earlier, lab } = mixed;
+const WEBHOOK = `http://${lab.address("w1")}:8080/`;
+
+function file(name: string, text: string): string {
+  writeFileSync(`${lab.scratch}/${name}`, text);
+  return `${lab.scratch}/${name}`;
+}
+
+/** Deploys the stack with a new secret and config, and reads both in its task on the worker. */
+async function deploy(by: Command, node: string, word: string): Promise<void> {
+  const web = {
+    ...{ image: DEMO, stop_signal: "SIGKILL", networks: ["open"] },
+    secrets: [{ source: word, target: "word" }],
+    configs: [{ source: word, target: "/word" }],
+    deploy: { placement: { constraints: ["node.role==worker"] }, update_config: { monitor: "100ms" } },
+  };
+  const files = { [word]: { file: file(word, word) } };
+  const compose = { services: { web }, secrets: files, configs: files, networks: { open: { external: true } } };
+  const path = file("compose.yml", JSON.stringify(compose));
+  await by(node, "stack", "deploy", "-q", "--resolve-image=never", "-c", path, "shop");
+  assert.equal(await by(node, "exec", "shop_web.1", "cat", "/run/secrets/word", "/word"), word + word);
+}
+
+/** The standalone container reaches the stack's service by its name. */
+async function reachesStack(by: Command): Promise<void> {
+  await eventually(
+    () => by("w1", "exec", "tool", "wget", "-qO-", "http://shop_web/").catch(() => undefined),
+    () => "the container reaches the service",
+  );
+}
+
+await earlier("m1", "network", "create", "--attachable", "open");
+await earlier("m1", "swarm", "update", "--webhook", WEBHOOK);
+await deploy(earlier, "m1", "first");
+await earlier("w1", "run", "-d", "--name", "tool", "--network", "open", "-p", "8080:80", DEMO);
+const pid = await earlier("w1", "inspect", "-f", "{{.State.Pid}}", "tool");
+
+test("an upgraded manager passes a deploy on to a leader of 0.2.0", async () => {
+  await mixed.upgrade("m2");
+  await mixed.lead("m1");
+  await deploy(current, "m2", "second");
+});
+
+test("an upgraded leader deploys secrets to a worker of 0.2.0, and gets its figures", async () => {
+  await mixed.lead("m2");
+  await deploy(earlier, "m1", "third");
+  await reachesStack(earlier);
+  const stats = await lab.tsswarm("m2", ["service", "stats", "--no-stream", "--format", "{{.Name}}"]);
+  assert.deepEqual([stats.stdout, stats.stderr], ["shop_web\n", ""]);
+  await earlier("w1", "run", "--rm", "--network", "open", DEMO, "true");
+});
+
+test("the upgraded manager goes back, and reads all that it stored", async () => {
+  await mixed.takeBack("m2");
+  assert.match(await earlier("m2", "secret", "ls"), /shop_third/);
+  assert.match(await earlier("m2", "events", "--since", "1h", "--until", "0s"), /secret create .*shop_third/);
+});
+
+test("after the upgrade, the container still runs, and the stack, its past and the webhook are there", async () => {
+  for (const node of mixed.nodes) await mixed.upgrade(node);
+  assert.equal(await current("w1", "inspect", "-f", "{{.State.Pid}}", "tool"), pid);
+  assert.ok(await lab.http("m1", WEBHOOK), "its published port answers");
+  assert.equal(await current("m1", "exec", "shop_web.1", "cat", "/run/secrets/word"), "third");
+  await deploy(current, "m1", "fourth");
+  await reachesStack(current);
+  assert.match(await current("m1", "events", "--since", "1h", "--until", "0s"), /secret create .*shop_first/);
+  assert.ok((await current("m1", "swarm", "webhook", "ls")).includes(new URL(WEBHOOK).origin));
+});
+
+test("a sealed backup of this version restores the secrets on 0.2.0, and the other way round", async () => {
+  const seal = ["--passphrase-file", file("passphrase", "a passphrase for the backup")];
+  const moves = [
+    { from: current, at: "m1", to: earlier, program: "earlier" },
+    { from: earlier, at: "w1", to: current, program: "current" },
+  ] as const;
+  for (const { at, from, program, to } of moves) {
+    const backup = `${lab.scratch}/for-${program}.backup`;
+    await from(at, "system", "backup", "--output", backup, ...seal);
+    await current("w1", "swarm", "leave", "--force");
+    await mixed.replace("w1", program);
+    await to("w1", "system", "restore", ...seal, backup);
+    await to("w1", "service", "create", "-q", "--name", program, "--secret", "shop_fourth", DEMO);
+    assert.equal(await to("w1", "exec", `${program}.1`, "cat", "/run/secrets/shop_fourth"), "fourth");
+  }
+});
