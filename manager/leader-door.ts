@@ -166,12 +166,29 @@ class LeaderDoor<S extends Service> {
     const leads = leadership.whileLeads(found.member, { parent: context.signal, graceMs: LATE_ANSWER_MS });
     try {
       const options = { signal: leads.signal, forwardedFor: context.caller };
-      yield* this.#client(name, link)(input, options) as AsyncIterable<unknown>;
+      yield* this.#client(name, link)(this.#checked(name, input, found.member), options) as AsyncIterable<unknown>;
     } catch (error) {
       throw !context.signal.aborted && (leads.signal.aborted || isLostConnection(error)) ? streamLost(error) : error;
     } finally {
       leads.release();
     }
+  }
+
+  /** The input of a stream, each message of which is checked before it is passed on. */
+  #checked(name: string, input: unknown, leader: Member): unknown {
+    const { checkPassed, service } = this.#options;
+    if (checkPassed === undefined || service[name]?.requestStream !== true) return input;
+    const source = (input as AsyncIterable<unknown>)[Symbol.asyncIterator]();
+    // Not a generator: its `return` would wait for a pending message, and the source would stay open.
+    const checked: AsyncIterator<unknown> = {
+      next: async () => {
+        const next = await source.next();
+        if (next.done !== true) checkPassed({ name, request: next.value }, leader);
+        return next;
+      },
+      return: async () => (await source.return?.()) ?? { done: true, value: undefined },
+    };
+    return { [Symbol.asyncIterator]: () => checked };
   }
 
   /** A connection over which a call would arrive: what fails before that has changed nothing. */

@@ -30,6 +30,7 @@ export type Service = Said<
     Record<"profiles" | "security_opt" | "tmpfs" | "volumes_from", Texts> &
     Record<"mem_swappiness" | "oom_score_adj" | "pids_limit" | "scale", number> &
     Record<"init" | "read_only" | "tty" | "x-pre-deploy", boolean> & {
+      "x-tsswarm": Said<{ on_volume_unavailable: "wait" | "empty" | "default" }>;
       build: Build;
       provider: unknown;
       command: Texts | null;

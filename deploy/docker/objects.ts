@@ -7,7 +7,8 @@ import {
   NodeStatus_State,
   UpdateStatus_State,
 } from "../../proto/gen/objects.ts";
-import { NodeRole, NodeSpec_Availability } from "../../proto/gen/specs.ts";
+import { type ClusterSpec, NodeRole, NodeSpec_Availability } from "../../proto/gen/specs.ts";
+import { inForce } from "../../proto/model/in-force.ts";
 import type { WholeNode, WholeService, WholeTask } from "../../proto/model/objects.ts";
 import { taskStateName } from "../../proto/model/task-state.ts";
 import { updateStateName } from "../../proto/model/update-plan.ts";
@@ -84,6 +85,19 @@ export function serviceJson(service: WholeService): Json {
   };
 }
 
+/** A field of an inspected service that Docker does not have. */
+export function inForceJson({ spec }: WholeService, cluster: ClusterSpec | undefined): Json {
+  const { drainOrder, rollbackOrder, updateOrder, volumePolicy } = inForce(spec, cluster);
+  return {
+    InForce: compact({
+      UpdateOrder: updateOrder,
+      RollbackOrder: rollbackOrder,
+      DrainOrder: drainOrder,
+      OnVolumeUnavailable: volumePolicy,
+    }),
+  };
+}
+
 export function taskJson(task: WholeTask): Json {
   const { container } = task.status;
   return {
@@ -114,6 +128,7 @@ export function taskJson(task: WholeTask): Json {
       PortStatus: compact({ Ports: task.status.ports.map(portJson) }),
     }),
     DesiredState: taskStateName(task.desiredState),
+    ...(task.volumes?.warning ? { VolumeWarning: task.volumes.warning } : {}),
     ...(task.networks.length === 0 ? {} : { NetworksAttachments: attachmentsJson(task.networks) }),
     ...(task.jobIteration === 0 ? {} : { JobIteration: { Index: task.jobIteration } }),
     ...(task.generic.length === 0 ? {} : { GenericResources: genericJson(task.generic) }),

@@ -28,8 +28,10 @@ import type { WholeServiceSpec, WholeTaskSpec } from "../../proto/model/objects.
 import { protocolName } from "../../proto/model/port.ts";
 import { imageText } from "../../proto/model/service-image.ts";
 import { isJob } from "../../proto/model/service-mode.ts";
+import { volumePolicyOf } from "../../proto/model/storage.ts";
 import { swapOf } from "../../proto/model/swap.ts";
 import { failureActionName, orderWord, planOf } from "../../proto/model/update-plan.ts";
+import { setsVolumePolicy } from "../../proto/model/volume-policy.ts";
 
 export type Json = string | number | boolean | null | readonly Json[] | { readonly [key: string]: Json };
 type Fields = Readonly<Record<string, Json | undefined>>;
@@ -86,6 +88,7 @@ export function serviceSpecJson(spec: WholeServiceSpec): Json {
       ? {}
       : { UpdateConfig: updateConfigJson(spec.update), RollbackConfig: updateConfigJson(spec.rollback) }),
     ...disconnectJson(spec.onDisconnect),
+    ...(setsVolumePolicy(spec) ? { OnVolumeUnavailable: volumePolicyOf(undefined, spec) } : {}),
     ...(spec.minAvailable === undefined ? {} : { MinAvailable: spec.minAvailable }),
     ...(spec.rebalance?.automatic === true
       ? { Rebalance: compact({ Automatic: true, MovesPerMinute: spec.rebalance.movesPerMinute }) }

@@ -5,6 +5,7 @@ import type { UpdateClusterRequest } from "../../proto/gen/control.ts";
 import type { Cluster, RootCa } from "../../proto/gen/objects.ts";
 import type { ClusterSpec } from "../../proto/gen/specs.ts";
 import type { WholeCluster } from "../../proto/model/objects.ts";
+import { withKeptVolumePolicy } from "../../proto/model/volume-policy.ts";
 import type { CallContext } from "../../proto/rpc/caller.ts";
 import type { Store } from "../store/store.ts";
 import type { ReadTx } from "../store/tx.ts";
@@ -38,7 +39,10 @@ export async function updateCluster(
     if (spec !== undefined) checkKept(cluster.spec, spec);
     tx.clusters.update({
       ...cluster,
-      spec: spec === undefined ? cluster.spec : { ...spec, name: spec.name || cluster.spec.name },
+      spec:
+        spec === undefined
+          ? cluster.spec
+          : { ...withKeptVolumePolicy(spec, cluster.spec), name: spec.name || cluster.spec.name },
       rootCa: rotateTokens(cluster.rootCa, [
         ...(rotateWorkerToken ? (["worker"] as const) : []),
         ...(rotateManagerToken ? (["manager"] as const) : []),

@@ -15,6 +15,7 @@ import { type WholeService, type WholeTask, wholeService } from "../../proto/mod
 import { specDifferences } from "../../proto/model/spec-diff.ts";
 import { taskName } from "../../proto/model/task-name.ts";
 import { TaskState, wantsToRun } from "../../proto/model/task-state.ts";
+import { withKeptVolumePolicy } from "../../proto/model/volume-policy.ts";
 import type { CallContext } from "../../proto/rpc/caller.ts";
 import type { Store } from "../store/store.ts";
 import { slotKey } from "../store/slot-name.ts";
@@ -41,7 +42,7 @@ export async function planService(
 ): Promise<PlanServiceResponse> {
   const view = deps.store.view();
   const before = request.id === "" ? undefined : findService(view, request.id);
-  const asked = withFileVersions(view, checkedSpec(request), before?.spec);
+  const asked = withFileVersions(view, withKeptVolumePolicy(checkedSpec(request), before?.spec), before?.spec);
   const spec = withNetworkIds(view, withKeptDigest(asked, { before: before?.spec, isResolved: true }));
   if (before === undefined && view.services.byName(spec.name).some(({ pendingDelete }) => !pendingDelete))
     throw new SwarmError(

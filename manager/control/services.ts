@@ -20,6 +20,7 @@ import { REDIS_DRIVER } from "../../proto/model/log-driver.ts";
 import { type WholeService, type WholeServiceSpec, wholeService, wholeServiceSpec } from "../../proto/model/objects.ts";
 import { isIngressPort } from "../../proto/model/port.ts";
 import { SERVICE_MODES, modeOf, replicasOf } from "../../proto/model/service-mode.ts";
+import { withKeptVolumePolicy } from "../../proto/model/volume-policy.ts";
 import type { CallContext } from "../../proto/rpc/caller.ts";
 import { addRevision, revisionsOf } from "../store/revisions.ts";
 import type { Store } from "../store/store.ts";
@@ -51,7 +52,7 @@ export async function createService(
   request: CreateServiceRequest,
   context: CallContext,
 ): Promise<CreateServiceResponse> {
-  const asked = checkedSpec(request);
+  const asked = withKeptVolumePolicy(checkedSpec(request), undefined);
   const id = newId(deps.random);
   const revisionId = newId(deps.random);
   await deps.store.update((tx) => {

@@ -8,6 +8,7 @@ import { newId } from "../../proto/model/ids.ts";
 import type { WholeService, WholeServiceSpec } from "../../proto/model/objects.ts";
 import { isJob, modeOf } from "../../proto/model/service-mode.ts";
 import { isPaused, isRollback, isUnderWay } from "../../proto/model/update-plan.ts";
+import { withKeptVolumePolicy } from "../../proto/model/volume-policy.ts";
 import type { CallContext } from "../../proto/rpc/caller.ts";
 import { addRevision, revisionsOf } from "../store/revisions.ts";
 import type { ReadTx } from "../store/tx.ts";
@@ -50,7 +51,12 @@ export async function updateService(
     const change =
       asked === undefined
         ? wayBack(tx, service, request)
-        : forward(withKeptDigest(asked, { before: service.spec, isResolved: request.imageResolved === true }));
+        : forward(
+            withKeptDigest(withKeptVolumePolicy(asked, service.spec), {
+              before: service.spec,
+              isResolved: request.imageResolved === true,
+            }),
+          );
     const meant =
       change.isRollback || request.knowsFiles === true ? change.spec : withKeptFiles(change.spec, service.spec);
     const spec = withKnownDigest(tx, withNetworkIds(tx, withFileVersions(tx, meant, service.spec)));

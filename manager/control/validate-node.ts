@@ -1,7 +1,13 @@
 // Whether a node's or the cluster's spec may be what it asks. Pure; what a change of role means is decided by its writer.
 
 import { printDuration } from "../../proto/base/units.ts";
-import { type ClusterSpec, type NodeSpec, NodeRole, NodeSpec_Availability } from "../../proto/gen/specs.ts";
+import {
+  type ClusterSpec,
+  type NodeSpec,
+  NodeRole,
+  NodeSpec_Availability,
+  VolumePolicy,
+} from "../../proto/gen/specs.ts";
 import { DEFAULTS } from "../../proto/model/defaults.ts";
 import { checkPools } from "./validate-pools.ts";
 import { checkEnum, checkNumber, refused } from "./validate.ts";
@@ -34,6 +40,8 @@ export function validateClusterSpec(spec: ClusterSpec): void {
   checkTime("node_prune_after", spec.nodePruneAfterMs, { min: PRUNE_AFTER_MIN_MS, max: TEN_YEARS_MS, never: 0 });
   checkTime("dispatcher_heartbeat", spec.heartbeatPeriodMs, { min: 100, max: 3_600_000 });
   checkTime("cert_expiry", spec.nodeCertExpiryMs, { min: DEFAULTS.nodeCertExpiryMinMs, max: TEN_YEARS_MS });
+  const { EMPTY, WAIT } = VolumePolicy;
+  checkEnum({ path: "on_volume_unavailable", value: spec.onVolumeUnavailable ?? WAIT }, { WAIT, EMPTY });
   checkPools({ path: "address_pools", value: spec.addressPools });
   if (spec.dataPathPort !== 0)
     checkNumber({ path: "data_path_port", value: spec.dataPathPort }, { min: 1_024, max: 49_151 });

@@ -7,6 +7,7 @@ import {
   PortConfig_PublishMode,
   type PortConfig,
   ServiceSpec,
+  VolumePolicy,
 } from "../../proto/gen/specs.ts";
 import type { WholeServiceSpec } from "../../proto/model/objects.ts";
 import { isIngressPort, printPort } from "../../proto/model/port.ts";
@@ -33,6 +34,7 @@ export function validateServiceSpec(spec: WholeServiceSpec): void {
   checkPlaces({ path: "task.networks", value: spec.task.networks }, spec);
   checkUpdateConfig({ path: "update", value: spec.update }, "update");
   checkUpdateConfig({ path: "rollback", value: spec.rollback }, "rollback");
+  checkEnum({ path: "on_volume_unavailable", value: spec.onVolumeUnavailable ?? VolumePolicy.DEFAULT }, VolumePolicy);
   const bytes = ServiceSpec.encode(spec).finish().byteLength;
   if (bytes > SPEC_BYTES_MAX)
     throw refused("", `the service's spec takes ${bytes} bytes; ${SPEC_BYTES_MAX} are allowed: shorten env or labels`);

@@ -3,7 +3,7 @@
 import type { Clock } from "../../proto/base/clock.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
 import { ControlService } from "../../proto/gen/control.ts";
-import { NodeStatus_State } from "../../proto/gen/objects.ts";
+import { Cluster, NodeStatus_State } from "../../proto/gen/objects.ts";
 import type { ReadPastRequest, ReadPastResponse } from "../../proto/gen/past.ts";
 import type { CallContext } from "../../proto/rpc/caller.ts";
 import { unhurried } from "../../proto/rpc/pages.ts";
@@ -32,6 +32,7 @@ export async function* readAt(
     clock: { now: () => atMs, sleep: clock.sleep.bind(clock) },
   };
   const reads = {
+    getCluster: () => [{ ...Cluster.create(), spec: view.clusters.all()[0]?.spec }],
     listNodes: (asked) => listNodes(then, asked, []),
     getNode: ({ ref }) => [getNode(then, ref)],
     listNetworks: (asked) => listNetworks(view, asked),

@@ -14,6 +14,7 @@ import {
   type ServiceSpec,
   UpdateConfig_FailureAction,
   UpdateConfig_Order,
+  VolumePolicy,
 } from "../gen/specs.ts";
 import { referenceTexts } from "./files.ts";
 import { imageText, imageTitle } from "./service-image.ts";
@@ -41,6 +42,7 @@ const ENUMS: Readonly<Record<string, Readonly<Record<string, number>>>> = {
   condition: RestartPolicy_Condition,
   failureAction: UpdateConfig_FailureAction,
   mode: EndpointSpec_Mode,
+  onVolumeUnavailable: VolumePolicy,
   order: UpdateConfig_Order,
   protocol: PortConfig_Protocol,
   publishMode: PortConfig_PublishMode,

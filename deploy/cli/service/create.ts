@@ -5,6 +5,7 @@ import { systemRandom } from "../../../proto/base/random.ts";
 import { ContainerSpec, ServiceSpec, TaskSpec } from "../../../proto/gen/specs.ts";
 import { wholeServiceSpec } from "../../../proto/model/objects.ts";
 import { type Context, print, warn } from "../context.ts";
+import { checkVolumePolicyKnown } from "../volume-policy.ts";
 import { type Given, applyFlags } from "./flags.ts";
 import { modeNamed } from "./flags-mode.ts";
 import { shareLogin } from "../registry/cluster-logins.ts";
@@ -41,6 +42,7 @@ export async function createService(
   if (given["name"] === "")
     throw new SwarmError("InvalidArgument", "--name must not be empty; leave it out for a name made up");
   const bare = createSpec({ ...request, shell: context.env });
+  await checkVolumePolicyKnown(context, [bare]);
   const spec = withPinned(bare, await pinnedImage(context, request.image, given));
   if (given["plan"] === true) return showPlan(context, { id: "", spec });
   if (given["withRegistryAuth"] === true) await shareLogin(context, request.image);

@@ -3,6 +3,7 @@
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { RebalancePolicy } from "../../../proto/gen/specs.ts";
 import { wholeNumber } from "../options.ts";
+import { SERVICE_POLICIES, VOLUME_POLICY_FLAG, parseVolumePolicy } from "../volume-policy.ts";
 import type { Flag } from "./flags.ts";
 
 function policyOf(text: string): RebalancePolicy {
@@ -39,5 +40,11 @@ export const MOVE_FLAGS: readonly Flag[] = [
     flag: "--rebalance <string>",
     help: 'Move tasks to nodes that have fewer without being asked ("off", "auto", "auto=MOVES" a minute) (default "off")',
     set: (spec, value) => ({ ...spec, rebalance: policyOf(value) }),
+  },
+  {
+    flag: VOLUME_POLICY_FLAG,
+    help: `What a task does when the node with its volume is unavailable ("wait", "empty", or "default" for the cluster's setting)`,
+    choices: SERVICE_POLICIES,
+    set: (spec, value) => ({ ...spec, onVolumeUnavailable: parseVolumePolicy(value, SERVICE_POLICIES) }),
   },
 ];

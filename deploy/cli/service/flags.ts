@@ -22,6 +22,8 @@ export interface Flag {
   /** As commander writes it: "--limit-cpu <decimal>". */
   readonly flag: string;
   readonly help: string;
+  /** The values that the shell completes. */
+  readonly choices?: readonly string[];
   readonly set: Change;
 }
 
@@ -169,9 +171,10 @@ export type Given = Readonly<Record<string, unknown>>;
 export type Verb = "create" | "update";
 
 export function addFlags(command: Command, verb: Verb): Command {
-  for (const { flag, help, set } of VALUE_FLAGS) {
-    const text = verb === "create" ? help : withoutDefault(help);
-    command.addOption(new Option(flag, text).argParser((value) => checked(value, set)));
+  for (const { choices, flag, help, set } of VALUE_FLAGS) {
+    const option = new Option(flag, verb === "create" ? help : withoutDefault(help));
+    if (choices !== undefined) option.choices(choices);
+    command.addOption(option.argParser((value) => checked(value, set)));
   }
   for (const { flag, help } of SWITCHES) addSwitch(command, { flag, help });
   return addContainerFlags(command);

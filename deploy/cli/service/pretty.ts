@@ -3,6 +3,7 @@
 import { humanDuration, printBytes, printCpus, printDuration } from "../../../proto/base/units.ts";
 import { UpdateStatus_State } from "../../../proto/gen/objects.ts";
 import {
+  type ClusterSpec,
   EndpointSpec_Mode,
   type HealthConfig,
   type Mount,
@@ -14,7 +15,8 @@ import {
 import { DEFAULTS } from "../../../proto/model/defaults.ts";
 import { referenceTexts } from "../../../proto/model/files.ts";
 import { printResource } from "../../../proto/model/generic-resource.ts";
-import type { WholeService } from "../../../proto/model/objects.ts";
+import { type InForce, inForce } from "../../../proto/model/in-force.ts";
+import type { WholeService, WholeServiceSpec } from "../../../proto/model/objects.ts";
 import { isGlobal, isJob, restartPolicyOf } from "../../../proto/model/service-mode.ts";
 import {
   type UpdatePlan,
@@ -25,7 +27,9 @@ import {
 } from "../../../proto/model/update-plan.ts";
 import { portsInForce, protocolName } from "../../../proto/model/port.ts";
 import { imageText } from "../../../proto/model/service-image.ts";
+import { storageKindOf } from "../../../proto/model/storage.ts";
 import { swapOf } from "../../../proto/model/swap.ts";
+import { setsVolumePolicy } from "../../../proto/model/volume-policy.ts";
 import { labelTexts } from "../format/labels.ts";
 import { type Section, pretty } from "../format/pretty.ts";
 import { disconnectText } from "./flags-failure.ts";
@@ -40,8 +44,9 @@ function mountText({ readOnly, source, target, type }: Mount): string {
   return `${source === "" ? unnamed : source} -> ${target}${readOnly ? " (ro)" : ""}`;
 }
 
-export function prettyService(service: WholeService, nowMs: number): string {
+export function prettyService(service: WholeService, nowMs: number, cluster?: ClusterSpec): string {
   const { spec, updateStatus } = service;
+  const real = inForce(spec, cluster);
   const { container, placement, limits, reservations } = spec.task;
   const restart = restartPolicyOf(spec);
   const sections: readonly Section[] = [
@@ -90,8 +95,13 @@ export function prettyService(service: WholeService, nowMs: number): string {
     ["Min available", spec.minAvailable === undefined ? "" : String(spec.minAvailable)],
     ["Rebalance", spec.rebalance?.automatic === true ? rebalanceText(spec.rebalance) : ""],
     ["On disconnect", isGlobal(spec) ? "" : disconnectText(spec.onDisconnect)],
-    ["UpdateConfig", isJob(spec) ? "" : updateSections(planOf(spec.update), "Update order")],
-    ["RollbackConfig", isJob(spec) ? "" : updateSections(planOf(spec.rollback), "Rollback order")],
+    ["On volume unavailable", volumePolicyText(spec, real)],
+    ["Drain order", real.drainOrder ?? ""],
+    ["UpdateConfig", isJob(spec) ? "" : updateSections(planOf(spec.update), ["Update order", real.updateOrder])],
+    [
+      "RollbackConfig",
+      isJob(spec) ? "" : updateSections(planOf(spec.rollback), ["Rollback order", real.rollbackOrder]),
+    ],
     [
       "ContainerSpec",
       [
@@ -139,15 +149,27 @@ export function prettyService(service: WholeService, nowMs: number): string {
   return pretty(sections);
 }
 
+/** Nothing for a service that stores no data and sets no policy. */
+function volumePolicyText(spec: WholeServiceSpec, real: InForce): string {
+  const volumePolicy = real.volumePolicy ?? "";
+  if (setsVolumePolicy(spec)) return volumePolicy;
+  const hasData = spec.task.container.mounts.some((mount) => storageKindOf(mount) !== "none");
+  return hasData ? `${volumePolicy} (cluster default)`.trimStart() : "";
+}
+
 /** Docker's words, and the deadline that docker does not have. */
-function updateSections(plan: UpdatePlan, orderName: string): readonly Section[] {
+function updateSections(
+  plan: UpdatePlan,
+  [orderName, order = ""]: readonly [string, string | undefined],
+): readonly Section[] {
+  const asked = orderWord(plan);
   return [
     ["Parallelism", plan.parallelism === Infinity ? "0" : String(plan.parallelism)],
     ["Delay", plan.delayMs === 0 ? "" : printDuration(plan.delayMs)],
     ["On failure", failureActionName(plan.failureAction)],
     ["Monitoring Period", printDuration(plan.monitorMs)],
     ["Max failure ratio", String(plan.maxFailureRatio)],
-    [orderName, orderWord(plan)],
+    [orderName, order === asked ? order : `${order} (${asked} is not possible with fixed addresses)`],
     ["Progress deadline", plan.progressDeadlineMs === Infinity ? "none" : printDuration(plan.progressDeadlineMs)],
   ];
 }

@@ -3,12 +3,14 @@
 import type { Command } from "commander";
 import { type WholeService, wholeService } from "../../../proto/model/objects.ts";
 import { gather } from "../../../proto/rpc/pages.ts";
-import { serviceJson } from "../../docker/objects.ts";
+import { inForceJson, serviceJson } from "../../docker/objects.ts";
+import { extended } from "../../docker/swarm/api-json.ts";
 import { type Context, print } from "../context.ts";
 import { inspectObjects } from "../inspect.ts";
 import { FORMAT_HELP, collectFilter, filtersOf } from "../options.ts";
 import { forEachRef } from "../refs.ts";
 import { addStats } from "../stats/flags.ts";
+import { clusterSettings } from "../system/settings.ts";
 import { createService } from "./create.ts";
 import { type Given, addFlags } from "./flags.ts";
 import { networkNaming } from "./flags-network.ts";
@@ -98,15 +100,16 @@ export function addService(command: Command, context: Context): void {
     .action(async (refs: readonly string[], options: { format?: string; pretty?: boolean }) => {
       const control = await context.control();
       const named = options.pretty === true ? await networkNaming(context) : undefined;
+      const cluster = await clusterSettings(context);
       await inspectObjects<WholeService>(context, {
         refs,
         format: options.format,
         get: async (ref) => wholeService(await control.getService({ ref }, { signal })),
-        json: serviceJson,
+        json: (service) => extended(serviceJson(service), inForceJson(service, cluster)),
         pretty:
           named === undefined
             ? undefined
-            : (service) => prettyService({ ...service, spec: named(service.spec) }, context.now()),
+            : (service) => prettyService({ ...service, spec: named(service.spec) }, context.now(), cluster),
       });
     });
 

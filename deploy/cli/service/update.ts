@@ -6,6 +6,7 @@ import { type WholeServiceSpec, wholeService } from "../../../proto/model/object
 import { type Context, print, warn } from "../context.ts";
 import { wholeNumber } from "../options.ts";
 import { shareLogin } from "../registry/cluster-logins.ts";
+import { SERVICE_POLICIES, checkVolumePolicyKnown, parseVolumePolicy } from "../volume-policy.ts";
 import { changeService } from "./change.ts";
 import { withNetworkIds } from "./flags-network.ts";
 import { type Given, applyFlags, inContainer, splitWords } from "./flags.ts";
@@ -31,6 +32,9 @@ export function updatedSpec(spec: WholeServiceSpec, given: Given, shell: Context
 export async function updateService(context: Context, ref: string, asked: Given): Promise<void> {
   const given = await withNetworkIds(context, asked);
   if (given["rollback"] === true) return goBack(context, ref, given);
+  const { onVolumeUnavailable: policy } = given;
+  if (typeof policy === "string")
+    await checkVolumePolicyKnown(context, [{ onVolumeUnavailable: parseVolumePolicy(policy, SERVICE_POLICIES) }]);
   if (given["plan"] === true) return planUpdate(context, ref, given);
   const canary = canaryOf(given);
   if (given["withRegistryAuth"] === true) await shareLogin(context, await imageAfter(context, ref, given));

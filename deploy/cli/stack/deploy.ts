@@ -8,6 +8,7 @@ import { Action } from "../../../proto/model/stack.ts";
 import { gather } from "../../../proto/rpc/pages.ts";
 import { stackMessages } from "../../../proto/rpc/stack-messages.ts";
 import { type Context, print, warn } from "../context.ts";
+import { checkVolumePolicyKnown } from "../volume-policy.ts";
 import type { Flags } from "./deploy-flags.ts";
 import { readStack } from "./files.ts";
 import { followDeployment } from "./follow.ts";
@@ -45,6 +46,10 @@ async function plan(context: Context, name: string, flags: Flags): Promise<reado
 
 async function prepare(context: Context, name: string, flags: Flags): Promise<StackSpec> {
   const { spec, builds } = await readStack(context, name, flags);
+  await checkVolumePolicyKnown(
+    context,
+    spec.services.map((service) => service.spec),
+  );
   const built =
     builds.length === 0 ? undefined : await (await import("./build.ts")).buildImages(context, builds, flags);
   return withDigests(context, spec, flags.resolveImage, built);

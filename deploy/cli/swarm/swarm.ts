@@ -7,11 +7,12 @@ import { ClusterSpec, NodeRole, NodeSpec_Availability } from "../../../proto/gen
 import { type Context, print } from "../context.ts";
 import { helpText, terminalWidth } from "../help.ts";
 import { collect, readableBy } from "../options.ts";
+import { checkVolumePolicyKnown } from "../volume-policy.ts";
 import { addAbsentVerbs } from "./absent.ts";
 import { joinTokenText, showJoinToken } from "./join-token.ts";
 import { type PoolOptions, addPoolFlags, poolsOf } from "./pools.ts";
 import { addRedisFlags } from "./redis.ts";
-import { type SwarmUpdateOptions, addSettings, changedCluster, updateSwarm } from "./update.ts";
+import { type SwarmUpdateOptions, addSettings, changeSettings, changedCluster, updateSwarm } from "./update.ts";
 import { addWebhookVerbs } from "./webhook.ts";
 import { changeWebhooks, readWebhooks } from "./webhook-flags.ts";
 
@@ -76,6 +77,7 @@ export function addSwarm(command: Command, context: Context): void {
       const local = await context.local();
       const spec = { ...changedCluster(ClusterSpec.create({ name: "default" }), options), ...poolsOf(options) };
       const { listenAddr, advertiseAddr, dataPathAddr, forceNewCluster = false } = options;
+      await checkVolumePolicyKnown(context, [spec]);
       const made = await local.swarmInit(
         {
           listenAddr,
@@ -93,6 +95,9 @@ export function addSwarm(command: Command, context: Context): void {
         context,
         "To add a manager to this swarm, run 'tsswarm swarm join-token manager' and follow the instructions.\n",
       );
+      // A cluster that is made from existing state keeps its settings.
+      const { onVolumeUnavailable } = options;
+      if (forceNewCluster && onVolumeUnavailable !== undefined) await changeSettings(context, { onVolumeUnavailable });
       await changeWebhooks(context, webhooks);
     });
 

@@ -1,12 +1,13 @@
 // `tsswarm swarm update`: the cluster's settings. What the managers refuse, they refuse; here only texts become figures.
 
-import type { Command } from "commander";
+import { type Command, Option } from "commander";
 import { parseBytes, parseDuration } from "../../../proto/base/units.ts";
-import { ClusterSpec } from "../../../proto/gen/specs.ts";
+import { ClusterSpec, type VolumePolicy } from "../../../proto/gen/specs.ts";
 import { ABSENT_SETTINGS } from "./absent.ts";
 import { type Context, print, warn } from "../context.ts";
 import { onNewest } from "../on-newest.ts";
 import { addAbsentFlags, readableBy, wholeNumber } from "../options.ts";
+import { CLUSTER_POLICIES, VOLUME_POLICY_FLAG, checkVolumePolicyKnown, parseVolumePolicy } from "../volume-policy.ts";
 import { type WebhookOptions, addWebhookFlags, changeWebhooks, readWebhooks } from "./webhook-flags.ts";
 import { type RedisOptions, redisRequest } from "./redis.ts";
 
@@ -23,6 +24,14 @@ export function addSettings(command: Command): Command {
       "Dispatcher heartbeat period (ns|us|ms|s|m|h) (default 5s)",
       readableBy(parseDuration),
     )
+    .addOption(
+      new Option(
+        VOLUME_POLICY_FLAG,
+        'What a task does when the node with its volume is unavailable, unless its service sets it ("wait", "empty") (default "wait" in new clusters)',
+      )
+        .choices(CLUSTER_POLICIES)
+        .argParser(readableBy(clusterPolicy)),
+    )
     .option("--task-history-limit <int>", "Task history retention limit (default 5)", readableBy(historyLimit));
 }
 
@@ -33,12 +42,13 @@ export interface SwarmUpdateOptions extends WebhookOptions, RedisOptions {
   readonly taskHistoryBytes?: string;
   readonly taskHistoryAge?: string;
   readonly nodePruneAfter?: string;
+  readonly onVolumeUnavailable?: string;
 }
 
 /** The settings with those that the flags name changed. Throws InvalidArgument for a text that is no figure. */
 export function changedCluster(spec: ClusterSpec, options: SwarmUpdateOptions): ClusterSpec {
   const { certExpiry, dispatcherHeartbeat, taskHistoryLimit, taskHistoryBytes } = options;
-  const { taskHistoryAge, nodePruneAfter } = options;
+  const { taskHistoryAge, nodePruneAfter, onVolumeUnavailable } = options;
   return {
     ...spec,
     ...(certExpiry === undefined ? {} : { nodeCertExpiryMs: parseDuration(certExpiry) }),
@@ -47,11 +57,13 @@ export function changedCluster(spec: ClusterSpec, options: SwarmUpdateOptions): 
     ...(taskHistoryBytes === undefined ? {} : { taskHistoryBytes: parseBytes(taskHistoryBytes) }),
     ...(taskHistoryAge === undefined ? {} : { taskHistoryAgeMs: parseDuration(taskHistoryAge) }),
     ...(nodePruneAfter === undefined ? {} : { nodePruneAfterMs: parseDuration(nodePruneAfter) }),
+    ...(onVolumeUnavailable === undefined ? {} : { onVolumeUnavailable: clusterPolicy(onVolumeUnavailable) }),
   };
 }
 
 export async function updateSwarm(context: Context, options: SwarmUpdateOptions): Promise<void> {
   const { signal } = context;
+  await checkVolumePolicyKnown(context, [changedCluster(ClusterSpec.create(), options)]);
   const webhooks = await readWebhooks(context, options);
   const control = await context.control();
   const redis = await redisRequest(context, options);
@@ -63,7 +75,7 @@ export async function updateSwarm(context: Context, options: SwarmUpdateOptions)
       applied.push(...flags.filter((flag) => flag.startsWith("--redis")));
     }
     const settings = flags.filter((flag) => !/^--(redis|webhook)/.test(flag));
-    if (settings.length > 0) await onNewest(() => changeSettings(context, options));
+    if (settings.length > 0) await changeSettings(context, options);
     applied.push(...settings);
     // These say by themselves what is done.
     await changeWebhooks(context, webhooks);
@@ -74,15 +86,21 @@ export async function updateSwarm(context: Context, options: SwarmUpdateOptions)
   print(context, "Swarm updated.");
 }
 
-async function changeSettings(context: Context, options: SwarmUpdateOptions): Promise<void> {
+export async function changeSettings(context: Context, options: SwarmUpdateOptions): Promise<void> {
   const { signal } = context;
   const control = await context.control();
-  const { meta, spec } = await control.getCluster({}, { signal });
-  const changed = changedCluster(spec ?? ClusterSpec.create(), options);
-  await control.updateCluster(
-    { version: meta?.version ?? 0, spec: changed, rotateWorkerToken: false, rotateManagerToken: false },
-    { signal },
-  );
+  await onNewest(async () => {
+    const { meta, spec } = await control.getCluster({}, { signal });
+    const changed = changedCluster(spec ?? ClusterSpec.create(), options);
+    await control.updateCluster(
+      { version: meta?.version ?? 0, spec: changed, rotateWorkerToken: false, rotateManagerToken: false },
+      { signal },
+    );
+  });
+}
+
+function clusterPolicy(text: string): VolumePolicy {
+  return parseVolumePolicy(text, CLUSTER_POLICIES);
 }
 
 function historyLimit(text: string): number {

@@ -4,6 +4,7 @@ import { isSwarmError } from "../../../proto/base/errors.ts";
 import { printBytes, printDuration } from "../../../proto/base/units.ts";
 import type { ClusterSpec } from "../../../proto/gen/specs.ts";
 import { DEFAULTS } from "../../../proto/model/defaults.ts";
+import { volumePolicyOf } from "../../../proto/model/storage.ts";
 import type { Context } from "../context.ts";
 import type { Section } from "../format/pretty.ts";
 
@@ -17,7 +18,9 @@ export async function clusterSettings(context: Context): Promise<ClusterSpec | u
     const control = await context.control();
     return (await control.getCluster({}, { signal: context.signal, timeoutMs: WAIT_MS })).spec;
   } catch (error) {
-    if (isSwarmError(error, "Unavailable", "DeadlineExceeded", "NotLeader", "FailedPrecondition")) return undefined;
+    // InvalidArgument: with --at, the history of an older daemon does not answer this call.
+    if (isSwarmError(error, "Unavailable", "DeadlineExceeded", "NotLeader", "FailedPrecondition", "InvalidArgument"))
+      return undefined;
     throw error;
   }
 }
@@ -52,6 +55,7 @@ export function settingsSections(spec: ClusterSpec): readonly Section[] {
         ["Task History Bytes", printBytes(settings.taskHistoryBytes)],
         ["Task History Age", printDuration(settings.taskHistoryAgeMs)],
         ["Node Prune After", nodePruneAfterMs === 0 ? "never" : printDuration(nodePruneAfterMs)],
+        ["On Volume Unavailable", volumePolicyOf({ spec })],
       ],
     ],
     ["Dispatcher", [["Heartbeat Period", printDuration(settings.heartbeatPeriodMs)]]],
@@ -69,6 +73,7 @@ export function settingsJson(spec: ClusterSpec): Record<string, unknown> {
       TaskHistoryBytes: settings.taskHistoryBytes,
       TaskHistoryAge: settings.taskHistoryAgeMs * NS_PER_MS,
       NodePruneAfter: settings.nodePruneAfterMs * NS_PER_MS,
+      OnVolumeUnavailable: volumePolicyOf({ spec }),
     },
     Dispatcher: { HeartbeatPeriod: settings.heartbeatPeriodMs * NS_PER_MS },
     CAConfig: { NodeCertExpiry: settings.nodeCertExpiryMs * NS_PER_MS },

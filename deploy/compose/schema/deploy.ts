@@ -2,7 +2,7 @@
 // Words such as the mode are checked when a stack is made of them, as Docker does.
 
 import type { Deploy } from "../types.ts";
-import { type Reader, composeOnly, fields, list } from "./field.ts";
+import { type Reader, composeOnly, fields, list, wrong } from "./field.ts";
 import { anything, count, duration, integer, labels, number, oneOf, quantity, size, text } from "./values.ts";
 
 const updateConfig = fields({
@@ -36,4 +36,7 @@ export const deploy: Reader<Deploy> = fields({
     max_replicas_per_node: count,
   }),
   endpoint_mode: text,
+  "x-tsswarm": (field): never => {
+    throw wrong(field, "must be a key of the service itself, beside deploy");
+  },
 });

@@ -58,8 +58,8 @@ function has(node: Node, [step, ...rest]: readonly string[]): boolean {
   if (step === undefined) return true;
   if (node.kind === "list") return step === "*" && node.items.some((item) => has(item, rest));
   if (node.kind !== "mapping") return false;
-  // Adding x-pre-deploy changes nothing else of a file.
+  // Adding x-pre-deploy or x-tsswarm changes nothing else of a file.
   const fits = (key: string): boolean =>
-    step === "x-" ? /^x-(?!pre-deploy$)/.test(key) : step === "*" || key === step;
+    step === "x-" ? /^x-(?!(pre-deploy|tsswarm)$)/.test(key) : step === "*" || key === step;
   return [...node.entries].some(([key, value]) => fits(key) && has(value, rest));
 }

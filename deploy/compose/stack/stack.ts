@@ -3,6 +3,7 @@
 
 import { ServiceSpec } from "../../../proto/gen/specs.ts";
 import { StackSpec } from "../../../proto/gen/stacks.ts";
+import { VOLUME_POLICIES } from "../../../proto/model/volume-policy.ts";
 import type { Project } from "../load.ts";
 import { Notes } from "../notes.ts";
 import { sortedBy } from "../place.ts";
@@ -68,6 +69,8 @@ function serviceSpec(
       placement: placementOf(service, mode.$case.startsWith("global")),
       networks: placesOf({ key, service, isReplicated: mode.$case === "replicated" }, scope),
     },
+    // Never absent, which would keep what the service has.
+    onVolumeUnavailable: VOLUME_POLICIES[service["x-tsswarm"]?.on_volume_unavailable ?? "default"],
     endpoint: endpointOf(service, scope),
     update: isJob ? updateOf({}) : updateOf(service, deploy.update_config),
     rollback: isJob ? updateOf({}) : updateOf(service, deploy.rollback_config),

@@ -8,6 +8,7 @@ import { registryOfImage } from "../../../proto/model/image-reference.ts";
 import { type WholeServiceSpec, wholeService } from "../../../proto/model/objects.ts";
 import { randomName } from "../../../proto/model/random-name.ts";
 import { imageText } from "../../../proto/model/service-image.ts";
+import { inForceJson } from "../../docker/objects.ts";
 import type { Json } from "../../docker/spec.ts";
 import { apiServiceJson, extended } from "../../docker/swarm/api-json.ts";
 import { serviceWarnings } from "../../docker/swarm/read-container.ts";
@@ -30,7 +31,9 @@ export const SERVICE_ROUTES: Routes = {
     ),
   "GET /services/{ref}": async (request, backend) => {
     const service = withoutPastUpdate(await settledService(request, backend));
-    return json(apiServiceJson(service, { withDefaults: request.query.boolean("insertDefaults") }));
+    const { spec: cluster } = await backend.control.getCluster({}, request);
+    const shown = apiServiceJson(service, { withDefaults: request.query.boolean("insertDefaults") });
+    return json(extended(shown, inForceJson(service, cluster)));
   },
   "POST /services/create": changing(create),
   "POST /services/{ref}/update": changing((request, backend) =>

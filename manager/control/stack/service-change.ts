@@ -10,6 +10,7 @@ import { specDifferences } from "../../../proto/model/spec-diff.ts";
 import { Action } from "../../../proto/model/stack.ts";
 import { wantsToRun } from "../../../proto/model/task-state.ts";
 import { isPaused, isUnderWay } from "../../../proto/model/update-plan.ts";
+import { withKeptVolumePolicy } from "../../../proto/model/volume-policy.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { equalValues } from "../equal.ts";
 import { findNetwork } from "../networks.ts";
@@ -33,7 +34,7 @@ export interface ServiceChange extends Ordered {
 export function changeOf(draft: Draft, asked: Ordered): ServiceChange {
   const { view, stack } = draft;
   const before = serviceNamed(view, asked.spec.name);
-  const meant = labelled(asked.spec, stack);
+  const meant = withKeptVolumePolicy(labelled(asked.spec, stack), before?.spec);
   validateServiceSpec(meant);
   checkExternal(view, meant);
   if (before !== undefined) checkSuccessor(before.spec, { spec: meant, stack });

@@ -39,6 +39,7 @@ test("what is set, and what is in force where nothing is set, is shown", () => {
       " Task History Bytes: 1MiB",
       " Task History Age: 168h0m0s",
       " Node Prune After: never",
+      " On Volume Unavailable: empty",
       "Dispatcher:",
       " Heartbeat Period: 5s",
       "CA Configuration:",
@@ -54,5 +55,6 @@ test("what is set, and what is in force where nothing is set, is shown", () => {
     TaskHistoryBytes: 1_048_576,
     TaskHistoryAge: 604_800_000_000_000,
     NodePruneAfter: 1_000_000_000,
+    OnVolumeUnavailable: "empty",
   });
 });

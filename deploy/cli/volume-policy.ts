@@ -1,0 +1,38 @@
+// The flag --on-volume-unavailable, which services and the cluster share: its values, and the check that the daemon knows it.
+
+import { SwarmError } from "../../proto/base/errors.ts";
+import type { ServiceSpec, VolumePolicy } from "../../proto/gen/specs.ts";
+import { VOLUME_POLICY } from "../../proto/model/features.ts";
+import { levelOfVersion, releaseOf } from "../../proto/model/levels.ts";
+import { VOLUME_POLICIES, setsVolumePolicy } from "../../proto/model/volume-policy.ts";
+import type { Context } from "./context.ts";
+
+type PolicyName = keyof typeof VOLUME_POLICIES;
+
+export const VOLUME_POLICY_FLAG = "--on-volume-unavailable <string>";
+export const CLUSTER_POLICIES: readonly PolicyName[] = ["wait", "empty"];
+export const SERVICE_POLICIES: readonly PolicyName[] = [...CLUSTER_POLICIES, "default"];
+
+/** Throws InvalidArgument for a word that is not among `choices`. */
+export function parseVolumePolicy(text: string, choices: readonly PolicyName[]): VolumePolicy {
+  const name = choices.find((choice) => choice === text.toLowerCase());
+  if (name !== undefined) return VOLUME_POLICIES[name];
+  throw new SwarmError(
+    "InvalidArgument",
+    `invalid --on-volume-unavailable "${text}": it must be one of ${choices.join(", ")}`,
+  );
+}
+
+/** An older daemon drops the setting without an error. Throws FailedPrecondition if one of the specs has it and the daemon is too old. */
+export async function checkVolumePolicyKnown(
+  context: Context,
+  specs: readonly (Pick<ServiceSpec, "onVolumeUnavailable"> | undefined)[],
+): Promise<void> {
+  if (!specs.some(setsVolumePolicy)) return;
+  const { version } = await (await context.local()).version({}, { signal: context.signal });
+  if (levelOfVersion(version) >= VOLUME_POLICY.level) return;
+  throw new SwarmError(
+    "FailedPrecondition",
+    `${VOLUME_POLICY.what} needs tsswarm ${releaseOf(VOLUME_POLICY.level)} or later, and the daemon of this machine runs ${version}: upgrade it first`,
+  );
+}

@@ -1,0 +1,35 @@
+// How a service's tasks are really replaced, which its specification alone does not show: `inspect` prints this.
+
+import { type ClusterSpec, type UpdateConfig, UpdateConfig_Order } from "../gen/specs.ts";
+import { movesStopFirst } from "./move-plan.ts";
+import type { WholeServiceSpec } from "./objects.ts";
+import { isJob, replicasOf } from "./service-mode.ts";
+import { type VolumePolicyName, hasExclusiveData, volumePolicyOf } from "./storage.ts";
+import { orderWord, planOf } from "./update-plan.ts";
+import { setsVolumePolicy } from "./volume-policy.ts";
+
+/** Orders are "start-first" or "stop-first". Jobs have none, and only replicated services are moved by a drain. */
+export interface InForce {
+  readonly updateOrder: string | undefined;
+  readonly rollbackOrder: string | undefined;
+  readonly drainOrder: string | undefined;
+  /** Undefined if it is the cluster's, and that is not known. */
+  readonly volumePolicy: VolumePolicyName | undefined;
+}
+
+export function inForce(spec: WholeServiceSpec, cluster: ClusterSpec | undefined): InForce {
+  const replicas = replicasOf(spec);
+  // Two tasks cannot have one address.
+  const hasAddresses = spec.task.networks.some(({ addresses }) => addresses.length >= Math.max(1, replicas ?? 0));
+  const orderOf = (config: UpdateConfig): string | undefined =>
+    isJob(spec) ? undefined : orderWord({ startFirst: planOf(config).startFirst && !hasAddresses });
+  const stopsFirst =
+    movesStopFirst(spec) || (hasExclusiveData(spec) && spec.update.order !== UpdateConfig_Order.START_FIRST);
+  return {
+    updateOrder: orderOf(spec.update),
+    rollbackOrder: orderOf(spec.rollback),
+    drainOrder: replicas === undefined ? undefined : orderWord({ startFirst: !stopsFirst && !hasAddresses }),
+    volumePolicy:
+      cluster === undefined && !setsVolumePolicy(spec) ? undefined : volumePolicyOf(cluster && { spec: cluster }, spec),
+  };
+}
