@@ -13,7 +13,7 @@ import { DATA, type VolumeRecord } from "./record.ts";
 
 /** Longest that a file server may take to answer. */
 const MOUNT_MS_MAX = 60_000;
-/** What was copied whole and is not in place yet (native/volume/fill.c). */
+/** What was copied whole and is not in place yet (native/volume/staging.c). */
 const FILLED = ".tsswarm-filled";
 /** Their option addr may be a name, which the kernel does not look up. */
 const OF_SERVERS: readonly string[] = ["nfs", "nfs4", "cifs"];

@@ -192,17 +192,18 @@ static const char *next_name(DIR *entries) {
     return found == NULL ? NULL : found->d_name;
 }
 
-int holds_only(int folder, const char *but, struct error *err) {
+int each_name(int folder, int (*visit)(const char *name, void *context), void *context) {
     DIR *entries = entries_of(folder);
     if (entries == NULL)
-        return error_make(err, errno, "reading the volume");
+        return -1;
     const char *name;
-    do
-        name = next_name(entries);
-    while (name != NULL && strcmp(name, but) == 0);
-    int result = name != NULL ? 0 : errno != 0 ? error_make(err, errno, "reading the volume") : 1;
+    int result = 0;
+    while (result == 0 && (name = next_name(entries)) != NULL)
+        result = visit(name, context);
+    int status = errno;
     closedir(entries);
-    return result;
+    errno = status;
+    return result == 0 && status != 0 ? -1 : result;
 }
 
 static int copy_entries(struct copy *copy, int from, int to, const char *path, int depth, struct error *err) {
@@ -219,46 +220,17 @@ static int copy_entries(struct copy *copy, int from, int to, const char *path, i
     return result;
 }
 
-static int folder_attributes(int from, int to, struct error *err) {
+int folder_attributes(int from, int to, struct error *err) {
     struct stat st;
     return fstat(from, &st) < 0 || copy_attributes(from, to, &st) < 0 ? error_make(err, errno, "attributes of a folder")
                                                                       : 0;
 }
 
 int copy_folder(int from, int to, struct error *err) {
-    /* The process ends after it, and its memory with it. */
+    /* The process ends soon after it, and its memory with it. */
     static struct copy copy;
-    copy.target = to;
+    copy = (struct copy){.target = to};
     return copy_entries(&copy, from, to, "", 0, err) < 0 ? -1 : folder_attributes(from, to, err);
-}
-
-/* Not every file system can refuse by itself to replace what is there. */
-static int move_entry(int from, int to, const char *name) {
-    struct stat st;
-    if (renameat2(from, name, to, name, RENAME_NOREPLACE) == 0 || errno == EEXIST)
-        return 0;
-    if (errno != EINVAL)
-        return -1;
-    if (fstatat(to, name, &st, AT_SYMLINK_NOFOLLOW) == 0)
-        return 0;
-    return errno == ENOENT ? renameat(from, name, to, name) : -1;
-}
-
-int move_folder(int from, int to, struct error *err) {
-    if (folder_attributes(from, to, err) < 0)
-        return -1;
-    DIR *entries = entries_of(from);
-    if (entries == NULL)
-        return error_make(err, errno, "reading what is to be moved");
-    const char *name;
-    int result = 0;
-    while (result == 0 && (name = next_name(entries)) != NULL)
-        if (move_entry(from, to, name) < 0)
-            result = error_make(err, errno, "moving %s", name);
-    if (result == 0 && errno != 0)
-        result = error_make(err, errno, "reading what is to be moved");
-    closedir(entries);
-    return result;
 }
 
 static int remove_tree(int dir, const char *name, int depth) {

@@ -14,10 +14,11 @@
 #include "../src/separate.h"
 #include "../src/util.h"
 #include "copy.h"
+#include "lease.h"
+#include "staging.h"
 
-/* What is being copied, and what was copied whole and is not in place yet: agent/volume/content.ts knows that name. */
-#define FILLING ".tsswarm-filling"
-#define FILLED ".tsswarm-filled"
+/* How often a step may be overtaken by another node before its error counts. */
+#define TRIES_MAX 10
 #define PAYLOAD_MAX (1u << 20)
 
 int open_folder(int dir, const char *path, struct error *err) {
@@ -44,8 +45,22 @@ static int mount_image(const struct fill *fill, struct error *err) {
     return overlay_mount(&record, false, err);
 }
 
-/* 1 when it was copied, 0 when the image has nothing there. */
-static int copy_from_image(const struct fill *fill, int target, struct error *err) {
+static int any_name(const char *name, void *context) {
+    (void)name;
+    (void)context;
+    return 1;
+}
+
+/* What the image has at the path. It is looked at only once the volume is known to be empty. */
+struct source {
+    bool is_known, has_files;
+    int folder; /* -1: the image has none */
+};
+
+static int open_source(const struct fill *fill, struct source *source, struct error *err) {
+    if (source->is_known || fill->path[0] == '\0')
+        return 0;
+    source->is_known = true;
     cleanup_close int root = mount_image(fill, err);
     if (root < 0)
         return -1;
@@ -55,35 +70,76 @@ static int copy_from_image(const struct fill *fill, int target, struct error *er
         return err->status == ENOENT || err->status == ENOTDIR ? 0 : -1;
     if (fstat(found, &st) < 0 || !S_ISDIR(st.st_mode))
         return error_make(err, 0, "%s is a file in the image, and a volume is a folder", fill->path);
-    cleanup_close int from = open_folder(found, ".", err);
-    return from < 0 || copy_folder(from, target, err) < 0 ? -1 : 1;
+    if ((source->folder = open_folder(found, ".", err)) < 0)
+        return -1;
+    int has_files = each_name(source->folder, any_name, NULL);
+    source->has_files = has_files > 0;
+    return has_files < 0 ? error_make(err, errno, "reading %s in the image", fill->path) : 0;
 }
 
-/* 1 when a whole copy is there. Without one nothing stays: a full disk is not to stay full. */
-static int make_copy(const struct fill *fill, struct error *err) {
-    if (remove_entry(fill->beside, FILLING, err) < 0)
+/* Publishes a complete copy, unless the volume has content by now. After a failure nothing of it stays. */
+static int make_copy(const struct fill *fill, int from, struct error *err) {
+    char name[STAGING_NAME_MAX];
+    cleanup_close int copy = staging_begin(fill, name, err);
+    if (copy < 0)
         return -1;
-    if (mkdirat(fill->beside, FILLING, 0755) < 0)
-        return error_make(err, errno, "making a folder in the volume");
-    cleanup_close int filling = open_folder(fill->beside, FILLING, err);
-    int result = filling < 0 ? -1 : copy_from_image(fill, filling, err);
-    if (result > 0 && ((fill->lasting && syncfs(filling) < 0) ||
-                       renameat(fill->beside, FILLING, fill->beside, FILLED) < 0))
-        result = error_make(err, errno, "writing the volume to the disk");
-    struct error ignored;
-    if (result <= 0)
-        remove_entry(fill->beside, FILLING, &ignored);
+    /* Only now: whoever publishes after this look finds our folder and discards it. */
+    struct survey found;
+    int result = staging_survey(fill, &found, err);
+    if (result == 0 && !found.has_content && !found.is_published) {
+        result = copy_folder(from, copy, err);
+        if (result == 0 && fill->lasting && syncfs(copy) < 0)
+            result = error_make(err, errno, "writing the volume to the disk");
+        if (result == 0 && (result = staging_publish(fill, name, err)) == 0)
+            return 0;
+    }
+    close_fd(&copy);
+    staging_discard(fill, name);
     return result;
 }
 
+/* Clears away what an interrupted fill left, copies if there is reason to, and moves a published copy into place. */
+static int work(const struct fill *fill, const struct source *source, struct error *err) {
+    if (staging_complete(fill, err) < 0)
+        return -1;
+    if (!source->has_files)
+        return 0;
+    return make_copy(fill, source->folder, err) < 0 ? -1 : staging_complete(fill, err);
+}
+
+static bool is_refusal(int status) { return status == EACCES || status == EPERM || status == EROFS; }
+
+/* What a step fails with when another node has moved or removed its folders. */
+static bool is_overtaken(int status) {
+    return status == ENOENT || status == ESTALE || status == EEXIST || status == ENOTEMPTY;
+}
+
+/* An empty folder of the image has only its owner and mode to give. A share that refuses them is used as it is. */
+static int adopt_attributes(const struct fill *fill, int from, struct error *err) {
+    return folder_attributes(from, fill->data, err) < 0 && !(fill->shared && is_refusal(err->status)) ? -1 : 0;
+}
+
 int fill_folder(const struct fill *fill, struct error *err) {
-    struct stat st;
-    if (fstatat(fill->beside, FILLED, &st, AT_SYMLINK_NOFOLLOW) < 0) {
-        int wanted = fill->path[0] == '\0' ? 0 : holds_only(fill->data, FILLING, err);
-        int copied = wanted <= 0 ? wanted : make_copy(fill, err);
-        if (copied <= 0)
-            return copied;
+    struct source source = {.folder = -1};
+    for (int tries = 1;;) {
+        struct survey found;
+        if (staging_survey(fill, &found, err) < 0 || (!found.has_content && open_source(fill, &source, err) < 0))
+            return -1;
+        bool is_needed = found.is_published || (!found.has_content && source.has_files);
+        struct lease lease = LEASE_NONE;
+        if (is_needed || found.has_leftovers) {
+            int taken = fill->shared ? lease_take(fill, &lease, err) : 1;
+            if (taken == 0)
+                continue;
+            if (taken < 0 && (is_needed || !is_refusal(err->status)))
+                return -1;
+            int result = taken < 0 ? 0 : work(fill, &source, err);
+            lease_release(fill, &lease);
+            if (result < 0 && fill->shared && is_overtaken(err->status) && tries++ < TRIES_MAX)
+                continue;
+            if (result < 0 || is_needed)
+                return result;
+        }
+        return found.has_content || source.folder < 0 ? 0 : adopt_attributes(fill, source.folder, err);
     }
-    cleanup_close int filled = open_folder(fill->beside, FILLED, err);
-    return filled < 0 || move_folder(filled, fill->data, err) < 0 ? -1 : remove_entry(fill->beside, FILLED, err);
 }

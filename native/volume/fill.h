@@ -12,10 +12,12 @@ struct fill {
     char **layers;       /* topmost first, NULL at the end */
     int data;            /* what is filled */
     int beside;          /* a folder of the same file system for what is not whole yet; may be `data` itself */
+    bool shared;         /* `beside` is `data`: a mounted file system, which other nodes may be filling too */
     bool lasting;        /* it is to outlast a power cut */
 };
 
-/* Others may write to `data` meanwhile: what they have there by the same name stays. */
+/* Returns once the folder is complete, whichever node filled it. Writes nothing when there is nothing to copy. Others
+ * may write to `data` meanwhile: what they have there by the same name stays. */
 int fill_folder(const struct fill *fill, struct error *err);
 
 /* A folder that is no link. */

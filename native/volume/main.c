@@ -26,6 +26,7 @@ static int fill(char **args, struct error *err) {
     const struct fill fill = {
         .data = data,
         .beside = beside,
+        .shared = strcmp(args[0], args[1]) == 0,
         .lasting = args[2][0] == '1',
         .scratch = args[3],
         .path = args[4],
