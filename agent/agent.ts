@@ -261,6 +261,7 @@ export class Agent {
             client: link.client,
             sessionId,
             describe: () => executor.describe(),
+            isDiskNearlyFull: executor.isDiskNearlyFull,
             worker: this.#worker,
             reporter: this.#reporter,
             networks,

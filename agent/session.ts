@@ -33,6 +33,8 @@ const ANSWER_MS_MAX = 5_000;
 /** The manager answers sooner: it does not wait for nodes that are silent. */
 const WITHDRAW_MS_MAX = 5_000;
 const DESCRIBE_EVERY_MS = 20_000;
+/** A disk can fill in seconds, and the scheduler must hear of it before it sends more tasks. */
+const DISK_EVERY_MS = 1_000;
 /** A manager may not make its agents beat faster or slower than this. */
 const BEAT_MS_MIN = 100;
 const BEAT_MS_MAX = 600_000;
@@ -44,6 +46,8 @@ export interface SessionOptions {
   /** Of a session to go on with; empty: a new one. */
   readonly sessionId: string;
   readonly describe: () => Promise<NodeDescription>;
+  /** Cheap enough to ask often. Absent: it changes with the rest of the description. */
+  readonly isDiskNearlyFull?: (() => Promise<boolean>) | undefined;
   readonly worker: Pick<Worker, "assign">;
   readonly reporter: Reporter;
   readonly clock: Clock;
@@ -141,6 +145,7 @@ export async function runSession(options: SessionOptions, signal: AbortSignal): 
       options.reporter.run((updates, until) => report(options, { sessionId, updates }, until), stop),
     );
     group.spawn((stop) => watchDescription(options, { description, group }, stop));
+    group.spawn((stop) => watchDisk(options, { description, group }, stop));
     await group.join();
     signal.throwIfAborted();
     return { kind: "redescribe", sessionId };
@@ -268,6 +273,17 @@ async function watchDescription(
     registered.group.stop();
     return;
   }
+}
+
+async function watchDisk(
+  { clock, isDiskNearlyFull }: SessionOptions,
+  registered: { readonly description: NodeDescription; readonly group: Group },
+  signal: AbortSignal,
+): Promise<void> {
+  if (isDiskNearlyFull === undefined) return;
+  do await clock.sleep(DISK_EVERY_MS, signal);
+  while ((await isDiskNearlyFull()) === registered.description.diskNearlyFull);
+  registered.group.stop();
 }
 
 function encoded(description: NodeDescription): string {

@@ -12,6 +12,8 @@ export type ReadTaskFiles = (taskId: string, signal: AbortSignal) => AsyncIterab
 export interface Executor {
   /** What this machine is and has. */
   describe(): Promise<NodeDescription>;
+  /** That part of the description alone, which costs little. */
+  readonly isDiskNearlyFull?: (() => Promise<boolean>) | undefined;
   /**
    * The controller of one task, bound to what already exists of it (container running, ended or half-made), so that the same
    * call serves a new task and one that is adopted after a restart. Never starts anything by itself.

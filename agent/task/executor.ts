@@ -28,9 +28,11 @@ const REMOVE_MS_MAX = 30_000;
 export interface ContainerExecutorOptions extends TaskParts {
   /** What this machine is and has (agent/describe.ts). */
   readonly describe: () => Promise<NodeDescription>;
+  readonly isDiskNearlyFull?: () => Promise<boolean>;
 }
 
 export class ContainerExecutor implements Executor {
+  readonly isDiskNearlyFull: Executor["isDiskNearlyFull"];
   readonly #options: ContainerExecutorOptions;
   readonly #controllers = new Set<ContainerController>();
   readonly #making = new Slots(MAKING_MAX);
@@ -40,6 +42,7 @@ export class ContainerExecutor implements Executor {
 
   constructor(options: ContainerExecutorOptions) {
     this.#options = options;
+    this.isDiskNearlyFull = options.isDiskNearlyFull;
     this.#files = new TaskFiles(options);
   }
 

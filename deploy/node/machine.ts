@@ -1,5 +1,6 @@
 // What this machine runs containers with, cluster or not: the runtime, the images, the network and the executor over them.
 
+import { statfs } from "node:fs/promises";
 import { hostname } from "node:os";
 import { join } from "node:path";
 import {
@@ -167,7 +168,7 @@ export async function openMachine(surroundings: Surroundings, signal: AbortSigna
     keptLayers: () => records.layers(),
     cleaning: options.imageCleaning,
   });
-  const fullness = new Fullness(images);
+  const fullness = new Fullness(() => statfs(join(stateDir, "images")));
   const peers = new ImagePeers({ held: images, images: () => images.digests(), clock, logger: logger.child("images") });
   const registryLogger = logger.child("registries");
   const registries: RegistryClient = new RegistryClient({
@@ -230,6 +231,7 @@ export async function openMachine(surroundings: Surroundings, signal: AbortSigna
     capsules: new CapsuleFolder({ dir: join(stateDir, "capsules"), clock, logger: logger.child("capsules") }),
     node: { hostname: nodeHostname, platform: { architecture: architecture(), os: "linux" } },
     describe,
+    isDiskNearlyFull: () => fullness.look(),
   });
   await records.open();
   await images.open(signal);

@@ -1,6 +1,7 @@
 // The nodes divided by the placement preferences, as SwarmKit's tree: the first preference divides all of them, the second each part,
 // and so on; nodes without the label are a part of their own. Every task goes down to the part with the fewest tasks of the service
 // that still has a node for it. Within the last parts the strategy orders the nodes; with binpack and no preference there is one.
+// Nodes whose disk is nearly full are used only when no part has another.
 
 import type { PlacementPreference } from "../../proto/gen/specs.ts";
 import { Placement_Strategy } from "../../proto/gen/specs.ts";
@@ -30,28 +31,22 @@ interface Branch {
 }
 
 export class Branches implements Chooser {
-  readonly looks: number;
   readonly #choice: Choice;
-  readonly #root: Branch;
+  #looks = 0;
+  #root: Branch;
+  /** What happens to nodes whose disk is nearly full. */
+  #fullDisks: "none seen" | "passed over" | "used" = "none seen";
   /** The parts that the node was found in, from the root on, and the node. */
   #path: readonly Branch[] = [];
   #current: Candidate | undefined;
 
   constructor(choice: Choice) {
     this.#choice = choice;
-    const { wish, book, now } = choice;
-    const { serviceId } = wish.task;
-    const isPacked = wish.placement.strategy === Placement_Strategy.BINPACK;
-    const candidates: Candidate[] = [];
-    for (const load of book.all())
-      candidates.push({
-        load,
-        faulty: load.isFaulty(serviceId, now),
-        tasks: load.tasksOf(serviceId),
-        fullness: isPacked ? load.fullness : 0,
-      });
-    this.looks = candidates.length;
-    this.#root = this.#branch("", candidates, subjectsOf(wish.placement.preferences));
+    this.#root = this.#tree();
+  }
+
+  get looks(): number {
+    return this.#looks;
   }
 
   next(): NodeLoad | undefined {
@@ -59,6 +54,11 @@ export class Branches implements Chooser {
       const path: Branch[] = [];
       this.#current = this.#find(this.#root, path);
       this.#path = path;
+    }
+    if (this.#current === undefined && this.#fullDisks === "passed over") {
+      this.#fullDisks = "used";
+      this.#root = this.#tree();
+      return this.next();
     }
     return this.#current?.load;
   }
@@ -83,7 +83,7 @@ export class Branches implements Chooser {
     path.push(branch);
     const { parts, nodes } = branch;
     if (parts === undefined) {
-      while (nodes.best !== undefined && !acceptsAll(this.#choice.filters, nodes.best.load)) nodes.drop();
+      while (nodes.best !== undefined && !this.#accepts(nodes.best.load)) nodes.drop();
       return nodes.best;
     }
     for (let part = parts.best; part !== undefined; part = parts.best) {
@@ -94,6 +94,29 @@ export class Branches implements Chooser {
       parts.drop();
     }
     return undefined;
+  }
+
+  #accepts(load: NodeLoad): boolean {
+    if (!acceptsAll(this.#choice.filters, load)) return false;
+    if (!load.node.description.diskNearlyFull || this.#fullDisks === "used") return true;
+    this.#fullDisks = "passed over";
+    return false;
+  }
+
+  #tree(): Branch {
+    const { wish, book, now } = this.#choice;
+    const { serviceId } = wish.task;
+    const isPacked = wish.placement.strategy === Placement_Strategy.BINPACK;
+    const candidates: Candidate[] = [];
+    for (const load of book.all())
+      candidates.push({
+        load,
+        faulty: load.isFaulty(serviceId, now),
+        tasks: load.tasksOf(serviceId),
+        fullness: isPacked ? load.fullness : 0,
+      });
+    this.#looks += candidates.length;
+    return this.#branch("", candidates, subjectsOf(wish.placement.preferences));
   }
 
   #branch(value: string, candidates: readonly Candidate[], subjects: readonly Subject[]): Branch {

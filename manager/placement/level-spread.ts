@@ -12,13 +12,13 @@ export class LevelSpread implements Chooser {
   #walk: Iterator<NodeLoad>;
   /** Nodes met in this walk that were not refused: the next walk is over these. */
   #left = new Set<NodeLoad>();
-  /** Tasks of the service on the nodes that are taken now. Invariant: no node that is accepted and not faulty has fewer. */
+  /** Tasks of the service on the nodes that are taken now. Invariant: no node that is accepted and of this rank has fewer. */
   #level = 0;
   /** The least that an accepted node beyond the level was seen to have. */
   #nextLevel = Number.POSITIVE_INFINITY;
-  /** Nodes where the service keeps failing are passed over, until no others are left. */
-  #faultyTurn = false;
-  #faultySeen = false;
+  /** Nodes of a later rank (`rankOf`) are passed over until no others are left. */
+  #rank = 0;
+  #nextRank = Number.POSITIVE_INFINITY;
   #current: NodeLoad | undefined;
 
   constructor(choice: Choice) {
@@ -60,8 +60,9 @@ export class LevelSpread implements Chooser {
       this.#left.add(load);
       return false;
     }
-    if (load.isFaulty(serviceId, now) !== this.#faultyTurn) {
-      this.#faultySeen ||= !this.#faultyTurn;
+    const rank = rankOf(load, load.isFaulty(serviceId, now));
+    if (rank !== this.#rank) {
+      if (rank > this.#rank) this.#nextRank = Math.min(this.#nextRank, rank);
       return false;
     }
     if (!acceptsAll(filters, load)) {
@@ -78,8 +79,9 @@ export class LevelSpread implements Chooser {
     if (this.#nextLevel !== Number.POSITIVE_INFINITY) {
       this.#level = this.#nextLevel;
       this.#walk = [...this.#left].sort((a, b) => a.tasks - b.tasks).values();
-    } else if (this.#faultySeen && !this.#faultyTurn) {
-      this.#faultyTurn = true;
+    } else if (this.#nextRank !== Number.POSITIVE_INFINITY) {
+      this.#rank = this.#nextRank;
+      this.#nextRank = Number.POSITIVE_INFINITY;
       this.#level = 0;
       this.#walk = this.#choice.book.byTasks();
     } else return false;
@@ -87,4 +89,9 @@ export class LevelSpread implements Chooser {
     this.#left = new Set();
     return true;
   }
+}
+
+/** Nodes where the service keeps failing come late, and nodes whose disk is nearly full come last. */
+function rankOf({ node }: NodeLoad, isFaulty: boolean): number {
+  return (node.description.diskNearlyFull ? 2 : 0) + (isFaulty ? 1 : 0);
 }

@@ -47,8 +47,10 @@ export function nextMove(
   const { placement } = service.spec.task;
   const filters = filtersFor({ task: { ...sample, nodeId: "" }, placement });
   let target: NodeLoad | undefined;
-  for (const load of book.all())
+  for (const load of book.all()) {
+    if (load.node.description.diskNearlyFull) continue;
     if ((target === undefined || fuller(load, target) > 0) && acceptsAll(filters, load)) target = load;
+  }
   const [source] = sources;
   if (source === undefined || target === undefined || source === target) return undefined;
   const reason = reasonOf(service, { source, target });

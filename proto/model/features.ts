@@ -72,7 +72,7 @@ const NEARLY_FULL: Feature = {
   level: 2,
   what: "a node whose disk is nearly full",
   fields: ["Node.description.diskNearlyFull"],
-  otherwise: "leave out",
+  otherwise: "leave out at first",
 };
 
 const FILES: Feature = {

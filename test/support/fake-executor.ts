@@ -91,6 +91,8 @@ export class FakeExecutor implements Executor {
     this.machine = machine;
   }
 
+  readonly isDiskNearlyFull = (): Promise<boolean> => Promise.resolve(this.description.diskNearlyFull);
+
   describe(): Promise<NodeDescription> {
     return Promise.resolve(this.description);
   }

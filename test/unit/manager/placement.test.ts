@@ -6,6 +6,7 @@ import { test } from "node:test";
 import { fc } from "../../support/fast-check.ts";
 import { placeFor } from "../../../manager/placement/choose.ts";
 import { LoadBook } from "../../../manager/placement/load-book.ts";
+import { planMoves } from "../../../manager/placement/rebalance.ts";
 import { verdictsOf } from "../../../manager/placement/verdicts.ts";
 import type { GenericResource } from "../../../proto/gen/specs.ts";
 import {
@@ -128,6 +129,38 @@ test("a second preference divides each part of the first, and a full part leaves
   assert.equal((found["n2"] ?? 0) + (found["n3"] ?? 0), 3);
   assert.equal(found["n5"], 1, "there is room for no more");
   assert.equal(found["n4"], 5);
+});
+
+function fillDisk(fake: FakeCluster, node: string): void {
+  fake.changeNode(node, (found) => ({ ...found, description: { ...found.description, diskNearlyFull: true } }));
+}
+
+test("a node whose disk is nearly full gets only the tasks that no other has room for", () => {
+  for (const strategy of [Placement_Strategy.SPREAD, Placement_Strategy.BINPACK])
+    for (const preferences of [spreadOver(), spreadOver("zone")])
+      for (const replicas of [4, 6]) {
+        const fake = new FakeCluster();
+        for (const id of ["n1", "n2", "n3"]) {
+          fake.addNode(id, { nanoCpus: 2e9 });
+          label(fake, id, { zone: id });
+        }
+        fillDisk(fake, "n1");
+        fake.createService("s1", spec({ replicas, cpus: 1, placement: { strategy, ...preferences } }));
+        fake.settle();
+        assert.deepEqual(counts(fake, "s1", byNode), { n1: replicas - 4, n2: 2, n3: 2 });
+      }
+});
+
+test("rebalancing moves nothing onto a node whose disk is nearly full", () => {
+  const fake = new FakeCluster();
+  fake.addNode("n1");
+  fake.createService("s1", spec({ replicas: 4 }));
+  fake.settle();
+  fake.addNode("n2");
+  fake.addNode("n3");
+  fillDisk(fake, "n2");
+  const asked = { book: LoadBook.of(fake.view), services: [...fake.view.services.all()], max: 10 };
+  assert.deepEqual(planMoves(fake.view, asked).map(({ to }) => to.id), ["n3", "n3"]);
 });
 
 function hasRoom(fake: FakeCluster, nodeId: string, cpus: number): boolean {
