@@ -50,7 +50,7 @@ export interface ContainerNetwork {
   reconcile(containerIds: ReadonlySet<string>, signal: AbortSignal): Promise<void>;
 }
 
-export type ContainerVolumes = Pick<LocalVolumes, "hold" | "release" | "forget" | "reconcile">;
+export type ContainerVolumes = Pick<LocalVolumes, "optionsOf" | "hold" | "release" | "forget" | "reconcile">;
 
 export interface ContainerImages {
   /**

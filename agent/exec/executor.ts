@@ -31,8 +31,9 @@ export interface Controller {
   /** Takes a newer task object (same id). Only `desired_state` may differ. */
   update(task: WholeTask): void;
   /**
-   * Makes the container. Rejects with SwarmError: "AlreadyExists" when it was made before, else the task is rejected. `say` takes what goes on
-   * meanwhile, for the message of the task's status, as often as it likes.
+   * Gets the image and makes the container; one with a volume on a block device is made by `start`. Rejects with SwarmError:
+   * "AlreadyExists" when it was made before, else the task is rejected. `say` takes what goes on meanwhile,
+   * for the message of the task's status, as often as it likes.
    */
   prepare(signal: AbortSignal, say?: (message: string) => void): Promise<void>;
   /** Runs it. Settles when it serves (with a health check: when it is healthy) or ended before. "AlreadyExists" when it serves. */

@@ -29,6 +29,7 @@ import { CLEANUP_MS_MAX, ContainerUnit, notDone } from "../container/unit.ts";
 import type { GuestContainer } from "../engine/guest.ts";
 import { healthView } from "../engine/view.ts";
 import type { Controller } from "../exec/executor.ts";
+import { untilUnmounted, usesBlockDevice } from "./block-volumes.ts";
 import { capsuleOf } from "./capsule.ts";
 import { guestOf } from "./guest.ts";
 import type { TaskFiles } from "./files/task-files.ts";
@@ -54,6 +55,8 @@ export class ContainerController implements Controller {
   readonly healthLog: HealthLog = new HealthLog();
   /** No traffic is led to it any more. */
   #withdrawn = false;
+  /** Of a task that is prepared, and whose container is made only when it starts (block-volumes.ts). */
+  #readyImage: ContainerImage | undefined;
 
   constructor(options: {
     readonly parts: TaskParts;
@@ -100,7 +103,7 @@ export class ContainerController implements Controller {
 
   /** The image it keeps in use; undefined before it has one and after it has ended. */
   get imageId(): string | undefined {
-    return this.#unit.imageId;
+    return this.#unit.imageId ?? this.#readyImage?.id;
   }
 
   /** What it takes of the disk; undefined where there is nothing of it. */
@@ -123,47 +126,20 @@ export class ContainerController implements Controller {
       throw new SwarmError("AlreadyExists", `the container of task ${this.#task.id} was made before`);
     }
     const image = await this.#image(say, signal);
-    const check = await this.#files.provide(
-      this.#task,
-      { make: (request) => this.#unit.make(request, image, signal), say },
-      signal,
-    );
-    this.#health = check === undefined ? undefined : { check, startedAtMs: 0 };
+    if (usesBlockDevice(this.#parts, this.#task)) this.#readyImage = image;
+    else await this.#make(image, say, signal);
   }
 
-  async start(signal: AbortSignal): Promise<void> {
-    const { existing } = this.#unit;
-    const checked = this.#health !== undefined && this.#task.status.state < TaskState.RUNNING;
-    if (checked && existing.kind === "running") return this.#untilHealthy(signal);
-    if (checked && existing.kind === "ended" && existing.exit !== undefined) return this.#unit.settle();
-    if (existing.kind === "running" || existing.kind === "ended") {
-      throw new SwarmError("AlreadyExists", `the container of task ${this.#task.id} was started before`);
-    }
-    if (existing.kind === "created") await this.#noteStart();
-    await this.#unit.start(signal);
-    await this.#untilHealthy(signal);
+  start(signal: AbortSignal): Promise<void> {
+    return this.#thenUnmounted(this.#start(signal), signal);
   }
 
-  async wait(signal: AbortSignal): Promise<void> {
-    const { existing } = this.#unit;
-    if (existing.kind === "running") await this.#watch({ container: existing.container, until: "ended" }, signal);
-    else await this.#unit.ended(signal);
+  wait(signal: AbortSignal): Promise<void> {
+    return this.#thenUnmounted(this.#wait(signal), signal);
   }
 
-  async shutdown(signal: AbortSignal): Promise<void> {
-    const { existing } = this.#unit;
-    switch (existing.kind) {
-      case "none":
-        return;
-      case "ended":
-        return this.#unit.settle();
-      case "half":
-      case "created":
-      case "lost":
-        return this.#unit.release({ kind: "ended", exit: undefined });
-      case "running":
-        await this.#stop(existing.container, signal);
-    }
+  shutdown(signal: AbortSignal): Promise<void> {
+    return this.#thenUnmounted(this.#shutdown(signal), signal);
   }
 
   async remove(signal: AbortSignal): Promise<void> {
@@ -210,6 +186,66 @@ export class ContainerController implements Controller {
     this.#parts.shipper?.release(this.#unit.dir);
     this.#unit.close();
     this.#onClose(this);
+  }
+
+  /** Whichever way a step ends the task, its successor may mount the device as soon as that is reported. */
+  async #thenUnmounted(step: Promise<void>, signal: AbortSignal): Promise<void> {
+    try {
+      await step;
+    } finally {
+      this.#readyImage = undefined;
+      const { kind } = this.#unit.existing;
+      if (kind !== "running" && kind !== "created" && usesBlockDevice(this.#parts, this.#task))
+        await untilUnmounted(this.#parts, this.#task.id, signal);
+    }
+  }
+
+  async #make(image: ContainerImage, say: (message: string) => void, signal: AbortSignal): Promise<void> {
+    const check = await this.#files.provide(
+      this.#task,
+      { make: (request) => this.#unit.make(request, image, signal), say },
+      signal,
+    );
+    this.#health = check === undefined ? undefined : { check, startedAtMs: 0 };
+  }
+
+  async #start(signal: AbortSignal): Promise<void> {
+    const isUnmade = this.#unit.existing.kind === "none" || this.#unit.existing.kind === "half";
+    // A daemon that restarted since the task was prepared has no #readyImage.
+    if (isUnmade && (this.#readyImage !== undefined || usesBlockDevice(this.#parts, this.#task)))
+      await this.#make(this.#readyImage ?? (await this.#image(ignored, signal)), ignored, signal);
+    const { existing } = this.#unit;
+    const checked = this.#health !== undefined && this.#task.status.state < TaskState.RUNNING;
+    if (checked && existing.kind === "running") return this.#untilHealthy(signal);
+    if (checked && existing.kind === "ended" && existing.exit !== undefined) return this.#unit.settle();
+    if (existing.kind === "running" || existing.kind === "ended") {
+      throw new SwarmError("AlreadyExists", `the container of task ${this.#task.id} was started before`);
+    }
+    if (existing.kind === "created") await this.#noteStart();
+    await this.#unit.start(signal);
+    await this.#untilHealthy(signal);
+  }
+
+  async #wait(signal: AbortSignal): Promise<void> {
+    const { existing } = this.#unit;
+    if (existing.kind === "running") await this.#watch({ container: existing.container, until: "ended" }, signal);
+    else await this.#unit.ended(signal);
+  }
+
+  async #shutdown(signal: AbortSignal): Promise<void> {
+    const { existing } = this.#unit;
+    switch (existing.kind) {
+      case "none":
+        return;
+      case "ended":
+        return this.#unit.settle();
+      case "half":
+      case "created":
+      case "lost":
+        return this.#unit.release({ kind: "ended", exit: undefined });
+      case "running":
+        await this.#stop(existing.container, signal);
+    }
   }
 
   /** Outside the bound on containers in the making: one that waits for a slow line holds no other up. */

@@ -1,14 +1,15 @@
 // What is in a volume: the file system that its options name, and at first what the image has where it is mounted.
 
 import { lookup } from "node:dns/promises";
-import { lstat, opendir } from "node:fs/promises";
+import { lstat, mkdir, opendir, rename } from "node:fs/promises";
 import { isIP } from "node:net";
 import { join } from "node:path";
 import type { ImageFolder, VolumeTool } from "../../native/index.ts";
 import { withDeadline } from "../../proto/base/abort.ts";
 import type { Clock } from "../../proto/base/clock.ts";
+import { diskErrorCode } from "../../proto/base/disk.ts";
 import { SwarmError, errorText } from "../../proto/base/errors.ts";
-import { MS_RDONLY, type VolumeMount, volumeMount } from "../../proto/model/volume.ts";
+import { MS_RDONLY, type VolumeMount, isBlockDevice, volumeMount } from "../../proto/model/volume.ts";
 import { DATA, type VolumeRecord } from "./record.ts";
 
 /** Longest that a file server may take to answer. */
@@ -48,7 +49,9 @@ export class VolumeContent {
 
   /** After it nothing that happens to the volume's folder can reach another file system. */
   async unmount(record: VolumeRecord, path: string, signal: AbortSignal): Promise<void> {
-    if (volumeMount(record.options) !== undefined) await this.#tool.unmount(join(path, DATA), signal);
+    if (volumeMount(record.options) === undefined) return;
+    await this.#tool.unmount(join(path, DATA), signal);
+    if (isBlockDevice(record.options)) await replaceMountPoint(join(path, DATA));
   }
 
   /** Copies what the image has there into a volume that is empty and can be written. Without an image it ends what a crash cut short. */
@@ -66,6 +69,20 @@ export class VolumeContent {
     if (!isMounted && !(await exists(join(path, FILLED))) && (image === undefined || !(await isEmpty(data)))) return;
     const beside = isMounted ? data : path;
     await this.#tool.fill({ data, beside, scratch, lasting: record.containerId === "" }, image, signal);
+  }
+}
+
+/**
+ * A container that binds a folder above the volume, as monitoring agents bind "/", has a copy of the mount, which keeps the file system
+ * alive. The kernel drops all copies when their mount point is deleted.
+ */
+async function replaceMountPoint(folder: string): Promise<void> {
+  try {
+    await mkdir(`${folder}.new`, { recursive: true, mode: 0o755 });
+    await rename(`${folder}.new`, folder);
+  } catch (error) {
+    // The disk is full, or somebody has put files under the mount. Neither may keep a task from ending.
+    if (!["ENOSPC", "EDQUOT", "ENOTEMPTY"].includes(diskErrorCode(error))) throw error;
   }
 }
 

@@ -144,6 +144,11 @@ export class LocalVolumes {
     }
   }
 
+  /** Undefined: there is no such volume. */
+  optionsOf(name: string): VolumeRecord["options"] | undefined {
+    return this.#volumes.get(name)?.options;
+  }
+
   /** What containers see of a volume. */
   folderOf(name: string): string {
     return join(this.#path(name), DATA);
@@ -174,11 +179,12 @@ export class LocalVolumes {
   async release(containerId: string, signal: AbortSignal): Promise<void> {
     const user = this.#users.get(containerId);
     if (user === undefined || user.hasEnded) return;
+    this.#users.leave(containerId);
     for (const name of new Set(user.volumes)) {
       const letGo = async (): Promise<void> => {
         const record = this.#volumes.get(name);
-        const isUsed = this.#users.of(name).some((other) => other.containerId !== containerId && !other.hasEnded);
-        if (record !== undefined && !isUsed) await this.#content.unmount(record, this.#path(name), signal);
+        if (record !== undefined && !this.#users.needsMounted(name))
+          await this.#content.unmount(record, this.#path(name), signal);
       };
       await this.#inTurn(name, letGo, signal);
     }

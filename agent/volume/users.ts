@@ -3,6 +3,7 @@
 
 import { mkdir, readFile, readdir, rename, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
+import { isDiskFull } from "../../proto/base/disk-full.ts";
 
 export interface VolumeUser {
   readonly containerId: string;
@@ -18,6 +19,9 @@ export class VolumeUsers {
   readonly #users = new Map<string, VolumeUser>();
   /** Ids of those whose owner has records of its own, and tells of them at every start: they have no file. */
   readonly #kept = new Set<string>();
+
+  /** Ids of those whose volumes are being unmounted: two that end at once must not each leave that to the other. */
+  readonly #leaving = new Set<string>();
 
   constructor(dir: string) {
     this.#dir = dir;
@@ -36,10 +40,26 @@ export class VolumeUsers {
   /** In place of what was noted of it before. Counts at once, and is on the disk when it settles. */
   async put(user: VolumeUser): Promise<void> {
     this.#users.set(user.containerId, user);
+    this.#leaving.delete(user.containerId);
     if (this.#kept.has(user.containerId)) return;
     const path = join(this.#dir, user.containerId);
-    await writeFile(`${path}.tmp`, JSON.stringify(user), { mode: 0o600 });
-    await rename(`${path}.tmp`, path);
+    try {
+      await writeFile(`${path}.tmp`, JSON.stringify(user), { mode: 0o600 });
+      await rename(`${path}.tmp`, path);
+    } catch (error) {
+      await rm(`${path}.tmp`, { force: true });
+      // A full disk must not prevent a removal. The next daemon finds out by itself that the container has ended.
+      if (!user.hasEnded || !isDiskFull(error)) throw error;
+    }
+  }
+
+  /** It needs nothing mounted any more, until the next `put`. */
+  leave(containerId: string): void {
+    this.#leaving.add(containerId);
+  }
+
+  needsMounted(volume: string): boolean {
+    return this.of(volume).some(({ containerId, hasEnded }) => !hasEnded && !this.#leaving.has(containerId));
   }
 
   keep(user: VolumeUser): void {

@@ -93,6 +93,13 @@ export function volumeMount(options: Readonly<Record<string, string>>): VolumeMo
   return { type, device, flags, data: words.filter((word) => flagOf(word) === undefined).join(",") };
 }
 
+/** Whether the options mount a file system that only one machine may have mounted. Throws InvalidArgument for invalid ones. */
+export function isBlockDevice(options: Readonly<Record<string, string>>): boolean {
+  const mount = volumeMount(options);
+  if (mount === undefined || (mount.flags & MS_BIND) !== 0 || mount.type.startsWith("nfs")) return false;
+  return /^\/[^/]/.test(mount.device);
+}
+
 function flagOf(word: string): number | undefined {
   return Object.hasOwn(FLAGS, word) ? FLAGS[word] : undefined;
 }

@@ -28,6 +28,7 @@ let executor: ContainerExecutor;
 const live = new AbortController().signal;
 
 const noVolumes: ContainerVolumes = {
+  optionsOf: () => undefined,
   hold: () => Promise.resolve([]),
   release: () => Promise.resolve(),
   forget: () => Promise.resolve(),

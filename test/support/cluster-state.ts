@@ -22,21 +22,25 @@ import {
   type WholeServiceSpec,
 } from "../../proto/model/objects.ts";
 import { TaskState } from "../../proto/model/task-state.ts";
+import type { LevelGate } from "../../manager/store/level-gate.ts";
 import { Store } from "../../manager/store/store.ts";
 
 /** Changes commit on the next turn, after they went through their encoding as on a real log. */
-export function memoryStore(clock: Clock): Store {
+export function memoryStore(clock: Clock, gate?: LevelGate): Store {
   let index = 0;
   const store = new Store({ now: () => clock.now() });
-  store.attach({
-    propose: async (changes, onCommit) => {
-      StoreChanges.decode(StoreChanges.encode(changes).finish());
-      await Promise.resolve();
-      index += 1;
-      onCommit(index);
-      return { kind: "committed", index };
+  store.attach(
+    {
+      propose: async (changes, onCommit) => {
+        StoreChanges.decode(StoreChanges.encode(changes).finish());
+        await Promise.resolve();
+        index += 1;
+        onCommit(index);
+        return { kind: "committed", index };
+      },
     },
-  });
+    gate,
+  );
   return store;
 }
 

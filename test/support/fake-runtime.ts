@@ -101,6 +101,7 @@ export class FakeGround {
         };
       },
       volumes: {
+        optionsOf: () => undefined,
         hold: ({ containerId, uses }) => {
           this.holding.add(containerId);
           return Promise.resolve(uses.map(({ name }) => `/volumes/${name}`));

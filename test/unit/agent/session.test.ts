@@ -237,10 +237,10 @@ test("a machine that changed is described anew under the same session", async ()
 test("a disk that fills up is reported within a second", async () => {
   await withAgent(async ({ clock, executor, manager }) => {
     await eventually(() => manager.beats.length > 0);
-      executor.description = { ...executor.description, diskNearlyFull: true };
-      await clock.advance(1_000);
-      await eventually(() => manager.sessions.length === 2);
-      assert.equal(manager.sessions.at(-1)?.description?.diskNearlyFull, true);
+    executor.description = { ...executor.description, diskNearlyFull: true };
+    await clock.advance(1_000);
+    await eventually(() => manager.sessions.length === 2);
+    assert.equal(manager.sessions.at(-1)?.description?.diskNearlyFull, true);
   });
 });
 

@@ -7,6 +7,8 @@ import { Fullness } from "../../../deploy/node/fullness.ts";
 import { ListNodesResponse } from "../../../proto/gen/control.ts";
 import { InfoResponse } from "../../../proto/gen/local.ts";
 import { Node } from "../../../proto/gen/objects.ts";
+import { addCluster, addNode, memoryStore } from "../../support/cluster-state.ts";
+import { ManualClock } from "../../support/manual-clock.ts";
 import { runCommand } from "../../support/run-command.ts";
 
 test("a disk is nearly full from 90 % on, until it is under 85 again", async () => {
@@ -23,6 +25,17 @@ test("a disk with free space and few free inodes is nearly full", async () => {
   const look = (ffree: number): Promise<boolean> =>
     new Fullness(() => Promise.resolve({ blocks: 100, bfree: 90, bavail: 90, files: 1_000, ffree })).look();
   assert.deepEqual([await look(101), await look(100)], [false, true]);
+});
+
+test("managers store it in a cluster that uses nothing else of its level", async () => {
+  const store = memoryStore(new ManualClock());
+  await addCluster(store);
+  await addNode(store, "n1");
+  await store.update((tx) => {
+    for (const node of tx.nodes.all())
+      tx.nodes.update({ ...node, description: { ...node.description, diskNearlyFull: true } });
+  });
+  assert.equal(store.view().nodes.get("n1")?.description.diskNearlyFull, true);
 });
 
 test("node ls names them", async () => {

@@ -17,6 +17,7 @@ import {
 } from "../../../proto/gen/dispatcher.ts";
 import { NodeDescription, NodeStatus_State, RegistryCredential, TaskStatus } from "../../../proto/gen/objects.ts";
 import { DisconnectPolicy_Action, NodeSpec, NodeSpec_Availability, RegistryLogin } from "../../../proto/gen/specs.ts";
+import type { LevelGate } from "../../../manager/store/level-gate.ts";
 import { REGISTRY_LOGINS } from "../../../proto/model/features.ts";
 import { VERSION } from "../../../proto/model/levels.ts";
 import { wholeRegistryCredential } from "../../../proto/model/objects.ts";
@@ -36,9 +37,12 @@ interface World {
   readonly finish: () => Promise<void>;
 }
 
-async function world(prepare: (store: Store) => Promise<void> = async (store) => addNode(store, "n1")): Promise<World> {
+async function world(
+  prepare: (store: Store) => Promise<void> = async (store) => addNode(store, "n1"),
+  gate?: LevelGate,
+): Promise<World> {
   const clock = new ManualClock();
-  const store = memoryStore(clock);
+  const store = memoryStore(clock, gate);
   await addCluster(store);
   await prepare(store);
   const random = seededRandom(11);
@@ -477,11 +481,13 @@ test("a node of the first release is told of no logins", async () => {
 });
 
 test("a full disk that the store had to leave out is written as soon as it may be", async () => {
-  const { clock, dispatcher, finish, store } = await world();
+  let refusal: string | undefined = "a manager is too old";
+  const { clock, dispatcher, finish, store } = await world(undefined, { refusal: () => refusal });
   const request = { description: { ...DESCRIPTION, diskNearlyFull: true }, sessionId: "" };
   const session = new Reader(dispatcher.handlers.session(request, as("n1")));
   assert.equal((await session.next()).node?.description?.diskNearlyFull, false);
   assert.ok(await session.idle());
+  refusal = undefined;
   await store.update((tx) => tx.require(REGISTRY_LOGINS));
   await clock.advance(200);
   assert.equal(store.view().nodes.get("n1")?.description.diskNearlyFull, true);

@@ -160,7 +160,10 @@ test("rebalancing moves nothing onto a node whose disk is nearly full", () => {
   fake.addNode("n3");
   fillDisk(fake, "n2");
   const asked = { book: LoadBook.of(fake.view), services: [...fake.view.services.all()], max: 10 };
-  assert.deepEqual(planMoves(fake.view, asked).map(({ to }) => to.id), ["n3", "n3"]);
+  assert.deepEqual(
+    planMoves(fake.view, asked).map(({ to }) => to.id),
+    ["n3", "n3"],
+  );
 });
 
 function hasRoom(fake: FakeCluster, nodeId: string, cpus: number): boolean {

@@ -1,0 +1,50 @@
+// Volumes on block devices. A file system such as ext4 on iSCSI is corrupted when two nodes mount it, even read-only, so a task has it
+// mounted only between its start and the report of its end.
+
+import { withDeadline } from "../../proto/base/abort.ts";
+import { AssertionError } from "../../proto/base/assert.ts";
+import { errorText, isSwarmError } from "../../proto/base/errors.ts";
+import { Mount_Type } from "../../proto/gen/specs.ts";
+import type { WholeTask } from "../../proto/model/objects.ts";
+import { isBlockDevice } from "../../proto/model/volume.ts";
+import { containerIdOf } from "../container/record.ts";
+import { CLEANUP_MS_MAX } from "../container/unit.ts";
+import { filledIn } from "./fill-in.ts";
+import type { TaskParts } from "./parts.ts";
+
+const RETRY_MS = 2_000;
+
+/** A volume that exists on this node has the options that it was created with, whatever the service says. */
+export function usesBlockDevice({ node, volumes }: TaskParts, task: WholeTask): boolean {
+  if (!task.spec.container.mounts.some(({ type }) => type === Mount_Type.VOLUME)) return false;
+  try {
+    return filledIn(task, node).spec.container.mounts.some(
+      ({ source, type, volumeOptions }) =>
+        type === Mount_Type.VOLUME && isBlockDevice(volumes.optionsOf(source) ?? volumeOptions),
+    );
+  } catch (error) {
+    // Such a task is rejected before anything is mounted.
+    if (isSwarmError(error, "InvalidArgument")) return false;
+    throw error;
+  }
+}
+
+/** Settles once the volumes of a task that has ended are unmounted, or held by other containers only. Tries until `signal` aborts. */
+export async function untilUnmounted(parts: TaskParts, taskId: string, signal: AbortSignal): Promise<void> {
+  const { clock, logger, volumes } = parts;
+  const bound = { clock, ms: CLEANUP_MS_MAX, what: "unmounting a volume", parent: signal };
+  for (;;) {
+    try {
+      await withDeadline(bound, (soon) => volumes.release(containerIdOf(taskId), soon));
+      return;
+    } catch (error) {
+      signal.throwIfAborted();
+      if (error instanceof AssertionError) throw error;
+      logger.warn("the end of a task is not reported until its block device is unmounted", {
+        task: taskId,
+        error: errorText(error),
+      });
+    }
+    await clock.sleep(RETRY_MS, signal);
+  }
+}
