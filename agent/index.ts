@@ -23,6 +23,7 @@ export type * from "./image/store-calls.ts";
 export { type ImageHandlers, createImageDoor } from "./image/image-door.ts";
 export { ImageStore, type ImageStoreOptions, type ResolvedImage } from "./image/image-store.ts";
 export type { ImportOptions } from "./image/intake.ts";
+export { type ClusterNeedsOptions, clusterNeeds } from "./image/cluster-needs.ts";
 export { ImagePeers } from "./image/peers/peers.ts";
 export { receiveImage } from "./image/peers/receive.ts";
 export { RegistryClient, type RegistryClientOptions } from "./image/registry/registries.ts";

@@ -99,6 +99,7 @@ export const ACCESS: AccessTable = {
     tell: NODES,
     find: NODES,
     mayRead: NODES,
+    needed: NODES,
   },
   nodeCa: {
     getRootCaCertificate: ANYONE,

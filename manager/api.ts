@@ -7,6 +7,7 @@ import type { Logger } from "../proto/base/log.ts";
 import type { Random } from "../proto/base/random.ts";
 import type { NodeSpec_Availability } from "../proto/gen/specs.ts";
 import type { Archive } from "../proto/model/archive.ts";
+import type { HeldImage, NeededImage } from "../proto/gen/blobs.ts";
 import type { MetricFamily } from "../proto/model/metrics.ts";
 import type { EventSource } from "../proto/model/events.ts";
 import type { RpcChannel } from "../proto/rpc/channel.ts";
@@ -98,6 +99,8 @@ export interface GroupManager extends EventSource {
   status(): ManagerState;
   /** Asks no other manager. */
   metrics(signal: AbortSignal): Promise<readonly MetricFamily[]>;
+  /** Which of the images services need. Undefined unless this is the only manager and has applied its log; needs no leader. */
+  neededImages(images: readonly HeldImage[]): readonly NeededImage[] | undefined;
   /** Calls the listener when `status` may have changed. The answer ends it. */
   subscribe(listener: () => void): () => void;
   /** Adds all that a manager serves. The server may be listening already. */

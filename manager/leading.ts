@@ -25,6 +25,7 @@ import { recordElection } from "./events/election.ts";
 import { shipEvents } from "./events/ship.ts";
 import type { GroupLog } from "./group-log.ts";
 import type { History } from "./history/types.ts";
+import { ImageCopier } from "./image-copier.ts";
 import { Leader } from "./leader.ts";
 import { linearControl, linearRefusals } from "./linear.ts";
 import { memberFacts } from "./member-facts.ts";
@@ -62,6 +63,7 @@ export class Leading {
   readonly membership: Handlers<RaftMembershipService>;
   readonly #options: LeadingOptions;
   readonly #leader: Leader;
+  readonly #imageCopier: ImageCopier;
   readonly #over: AbortController = new AbortController();
   /** Nodes whose membership a join is changing. */
   readonly #joining = new Set<string>();
@@ -79,7 +81,11 @@ export class Leading {
       ...{ store, clock, random, streams, ownAddr, logger: logger.child("dispatcher") },
       ...(probeHost === undefined ? {} : { hosts: { probe: probeHost, ownNodeId: log.self.nodeId } }),
     });
-    this.imageSources = new ImageSources({ store });
+    this.imageSources = new ImageSources({ store, onNews: () => this.#imageCopier.wake() });
+    this.#imageCopier = new ImageCopier({
+      ...{ store, streams, clock, random, logger: logger.child("images") },
+      sources: this.imageSources,
+    });
     const control = createControl({
       store: signing,
       clock,
@@ -93,6 +99,7 @@ export class Leading {
       programPorts: () => this.dispatcher.programPorts(),
       imageGates: this.imageSources,
       imageRights: this.imageSources,
+      whyImageIsLost: (container) => this.imageSources.locations.whyLost(container),
       rotateTokens: (rootCa, roles) => rotateTokens(rootCa, roles, random),
     });
     this.control = linearControl(withAuthors(control), { log, store });
@@ -128,6 +135,7 @@ export class Leading {
     group.spawn((stop) => this.#leader.run(stop));
     group.spawn((stop) => this.dispatcher.run(stop));
     group.spawn((stop) => roles.run(stop));
+    group.spawn((stop) => this.#imageCopier.run(stop));
     const { archive, history } = this.#options;
     if (archive !== undefined)
       group.spawn((stop) => shipEvents({ archive, history, store, clock, random, logger }, stop));

@@ -3,7 +3,7 @@
 
 import { SwarmError, errorText, isSwarmError } from "../proto/base/errors.ts";
 import { Group } from "../proto/base/group.ts";
-import { ImageSourcesService } from "../proto/gen/blobs.ts";
+import { type HeldImage, ImageSourcesService, type NeededImage } from "../proto/gen/blobs.ts";
 import { NodeCaService } from "../proto/gen/ca.ts";
 import { ControlService } from "../proto/gen/control.ts";
 import { DispatcherService } from "../proto/gen/dispatcher.ts";
@@ -49,6 +49,7 @@ import type { Member } from "./replication/membership.ts";
 import type { RaftStorage } from "./replication/raft-storage.ts";
 import { ReplicatedLog } from "./replication/replicated-log.ts";
 import { restoreGroup } from "./restore.ts";
+import { neededAmong } from "./store/image-needs.ts";
 import { Store, type StoreEvent } from "./store/store.ts";
 
 /** Entries of the log between two snapshots (SwarmKit's). */
@@ -58,6 +59,8 @@ interface Parts {
   readonly network: ManagerNetwork;
   readonly store: Store;
   readonly log: ReplicatedLog;
+  /** Of the log when it was opened. */
+  readonly lastIndex: number;
   readonly keeper: HistoryKeeper;
   readonly raft: RaftTransport;
   readonly clusterId: string;
@@ -74,6 +77,7 @@ export class Manager implements GroupManager {
   readonly #network: ManagerNetwork;
   readonly #store: Store;
   readonly #log: ReplicatedLog;
+  readonly #lastIndexAtStart: number;
   readonly #keeper: HistoryKeeper;
   readonly #live: LiveEvents;
   readonly #raft: RaftTransport;
@@ -92,6 +96,7 @@ export class Manager implements GroupManager {
     this.#network = network;
     this.#store = store;
     this.#log = log;
+    this.#lastIndexAtStart = parts.lastIndex;
     this.#keeper = parts.keeper;
     this.history = parts.keeper.history;
     this.#live = new LiveEvents(this.history, store, options.clock);
@@ -253,7 +258,15 @@ export class Manager implements GroupManager {
       );
       store.attach(log, new Levels({ log, store }));
       if (raft === undefined) throw new Error("the log took no transport");
-      return new Manager(options, { network, store, log, keeper, raft, clusterId: storage.meta.clusterId });
+      return new Manager(options, {
+        network,
+        store,
+        log,
+        keeper,
+        raft,
+        clusterId: storage.meta.clusterId,
+        lastIndex: storage.lastIndex(),
+      });
     } catch (error) {
       raft?.close();
       await storage.close();
@@ -277,6 +290,11 @@ export class Manager implements GroupManager {
   metrics(signal: AbortSignal): Promise<readonly MetricFamily[]> {
     const { leading } = this.#leadership;
     return managerMetrics({ log: this.#log, view: this.#store.view(), leading, clock: this.#options.clock }, signal);
+  }
+
+  neededImages(images: readonly HeldImage[]): readonly NeededImage[] | undefined {
+    const isCurrent = this.#log.members().length === 1 && this.#log.appliedIndex >= this.#lastIndexAtStart;
+    return isCurrent && !this.#log.isRemoved ? neededAmong(this.#store.view(), images) : undefined;
   }
 
   events(): EventReader {

@@ -7,7 +7,9 @@ import { printDecimalBytes } from "../../proto/base/units.ts";
 import type { ImageRoot } from "./image-facts.ts";
 import type { StoredImage } from "./image-index.ts";
 import { findImage } from "./naming.ts";
-import { originOf, type Sender } from "./sendable.ts";
+import { RegistryCheck } from "./registry-check.ts";
+import type { Sender } from "./sendable.ts";
+import type { ServiceImages } from "./service-images.ts";
 
 /** From `fromPercent` of the disk in use down to `toPercent`. From 100: never. */
 export interface CleaningLimits {
@@ -25,6 +27,7 @@ export interface CleanerOptions extends Sender {
   readonly inUse: () => ReadonlyMap<string, number>;
   /** What specifications that this node knows of call their images: also of tasks that ended, which an update may go back to. */
   readonly named: () => Iterable<string>;
+  readonly services: Pick<ServiceImages, "irreplaceable">;
   /** Blocks of the file system; a test has its own. */
   readonly measure?: () => Promise<Measured>;
 }
@@ -43,8 +46,6 @@ const NOTE_MS = 10 * 60_000;
 export class Cleaner {
   readonly #options: CleanerOptions;
   #notedAtMs = 0;
-  /** Registries that could not be reached in this cleaning: each try may take long. */
-  readonly #silent = new Set<string>();
 
   constructor(options: CleanerOptions) {
     this.#options = options;
@@ -94,21 +95,23 @@ export class Cleaner {
   }
 
   async #free(wanted: number, signal: AbortSignal): Promise<void> {
-    const { parts } = this.#options;
+    const { parts, registryOf, services } = this.#options;
     const before = await this.disk();
     let left = wanted;
-    this.#silent.clear();
-    for (const image of this.#longestUnused()) {
+    const registries = new RegistryCheck({ registryOf, clock: parts.clock });
+    const kept = await services.irreplaceable(this.#longestUnused(), registries, signal);
+    const candidates = (): readonly StoredImage[] => this.#longestUnused().filter(({ id }) => !kept.has(id));
+    for (const image of candidates()) {
       if (left <= 0) break;
       signal.throwIfAborted();
-      left -= await this.#dropCopies(image, signal);
+      left -= await this.#dropCopies(image, { registries, kept }, signal);
     }
     parts.onChange();
     let removed = 0;
-    for (const image of this.#longestUnused()) {
+    for (const image of candidates()) {
       if (left <= 0) break;
       signal.throwIfAborted();
-      const freed = await this.#removeUnneeded(image, signal);
+      const freed = await this.#removeUnneeded(image, registries, signal);
       if (freed === undefined) continue;
       left -= freed;
       removed++;
@@ -128,26 +131,44 @@ export class Cleaner {
   }
 
   /** Takes the compressed layers of an image that can be fetched again. Answers the bytes. */
-  async #dropCopies(image: StoredImage, signal: AbortSignal): Promise<number> {
-    const { content, images } = this.#options.parts;
-    const roots = await this.#inRegistry(image, signal);
+  async #dropCopies(
+    image: StoredImage,
+    { kept, registries }: { readonly registries: RegistryCheck; readonly kept: ReadonlyMap<string, string> },
+    signal: AbortSignal,
+  ): Promise<number> {
+    const { content } = this.#options.parts;
+    if (!image.roots.some((root) => root.layers.some(({ digest }) => content.has(digest)))) return 0;
+    const roots = await this.#inRegistry(image, registries, signal);
     if (roots.length === 0) return 0;
+    const layers = new Set(roots.flatMap((root) => root.layers.map(({ digest }) => digest)));
+    // Images share layers: one that cannot be pulled again keeps all of its own.
+    for (const other of this.#options.parts.images.values()) {
+      for (const root of other.roots) {
+        if (!root.layers.some(({ digest }) => layers.has(digest))) continue;
+        if (root.isInRegistry && !kept.has(other.id) && (await registries.hasRoot(root, signal))) continue;
+        for (const { digest } of root.layers) layers.delete(digest);
+      }
+    }
     const isOnlyHere = (digest: string): boolean =>
-      [...images.values()].some((other) =>
+      [...this.#options.parts.images.values()].some((other) =>
         other.roots.some((root) => !root.isInRegistry && root.layers.some((layer) => layer.digest === digest)),
       );
-    return content.remove(new Set(roots.flatMap(({ layers }) => layers.map(({ digest }) => digest))), isOnlyHere);
+    return content.remove(layers, isOnlyHere);
   }
 
   /** Undefined: it stays. */
-  async #removeUnneeded(image: StoredImage, signal: AbortSignal): Promise<number | undefined> {
+  async #removeUnneeded(
+    image: StoredImage,
+    registries: RegistryCheck,
+    signal: AbortSignal,
+  ): Promise<number | undefined> {
     const { inUse, parts } = this.#options;
     const isFree = (now: StoredImage): boolean =>
       !inUse().has(now.id) &&
       !this.#isNamed(now) &&
       now.tags.every((tag) => now.pulledTags.includes(tag)) &&
       parts.clock.now() - now.cameAtMs >= YOUNG_MS;
-    if (!isFree(image) || (await this.#inRegistry(image, signal)).length === 0) return undefined;
+    if (!isFree(image) || (await this.#inRegistry(image, registries, signal)).length === 0) return undefined;
     const before = (await this.#measure()).freeBytes;
     await parts.change((images) => {
       const now = images.get(image.id);
@@ -164,31 +185,22 @@ export class Cleaner {
     return [...named()].some((ref) => findImage(parts.images, ref)?.image.id === image.id);
   }
 
-  /** The forms of it that a registry has. One that other nodes gave is asked for, once. */
-  async #inRegistry(image: StoredImage, signal: AbortSignal): Promise<readonly ImageRoot[]> {
-    const known = image.roots.filter(({ isInRegistry }) => isInRegistry);
-    if (known.length > 0) return known;
-    for (const root of image.roots) {
-      const digest = root.manifests.at(-1)?.digest;
-      const origin = originOf(this.#options, { ...root, isInRegistry: true });
-      if (origin === undefined || digest === undefined || this.#silent.has(origin.name)) continue;
-      try {
-        await origin.manifest(digest, signal);
-      } catch (error) {
-        signal.throwIfAborted();
-        if (!isSwarmError(error)) throw error;
-        if (isSwarmError(error, "Unavailable", "DeadlineExceeded")) this.#silent.add(origin.name);
-        continue;
-      }
-      const seen = { ...root, isInRegistry: true };
-      await this.#options.parts.change((images) => {
-        const now = images.get(image.id);
-        const roots = now?.roots.map((one) => (one.manifests.at(-1)?.digest === digest ? seen : one)) ?? [];
-        return now === undefined ? images : new Map(images).set(image.id, { ...now, roots });
-      });
-      return [seen];
-    }
-    return [];
+  /** The forms of it that a registry has now: one that had it may have deleted it since. */
+  async #inRegistry(image: StoredImage, registries: RegistryCheck, signal: AbortSignal): Promise<readonly ImageRoot[]> {
+    const found: ImageRoot[] = [];
+    for (const root of image.roots) if (await registries.hasRoot(root, signal)) found.push(root);
+    if (found.every(({ isInRegistry }) => isInRegistry)) return found;
+    // Other nodes sent it. `save` and `push` must know where to fetch the layers that are about to be removed.
+    const digests = new Set(found.map(({ manifests }) => manifests.at(-1)?.digest));
+    await this.#options.parts.change((images) => {
+      const now = images.get(image.id);
+      if (now === undefined) return images;
+      const roots = now.roots.map((root) =>
+        digests.has(root.manifests.at(-1)?.digest) ? { ...root, isInRegistry: true } : root,
+      );
+      return new Map(images).set(image.id, { ...now, roots });
+    });
+    return found;
   }
 
   /** An image in use is used now. */

@@ -73,8 +73,8 @@ export function createImageDoor({ images, registries, transfers }: ImageDoorPart
     pruneImages: async ({ all, filters, untilMs }, { signal }) => {
       const matchesLabels = compileFilters(filters, PRUNE_FILTERS);
       const until = untilMs === 0 ? {} : { until: untilMs };
-      const { deleted, freedBytes, untagged } = await images.prune({ all, matchesLabels, ...until }, signal);
-      return { deleted, untagged, reclaimedBytes: freedBytes };
+      const { deleted, freedBytes, kept, untagged } = await images.prune({ all, matchesLabels, ...until }, signal);
+      return { deleted, kept, untagged, reclaimedBytes: freedBytes };
     },
     searchImages: async ({ limit, login, term }, { signal }) => {
       if (term === "" || term.length > TERM_LENGTH_MAX)

@@ -6,6 +6,7 @@ import type { DurableFile } from "../../proto/base/durable.ts";
 import { errorText, isSwarmError } from "../../proto/base/errors.ts";
 import type { Logger } from "../../proto/base/log.ts";
 import { newerFile } from "../../proto/base/newer-file.ts";
+import type { InventoryImage } from "../../proto/gen/blobs.ts";
 import type { Descriptor } from "./content.ts";
 import { parseJson, record } from "./image-config.ts";
 
@@ -37,6 +38,8 @@ export interface ImageFacts {
 export const NO_FACTS: ImageFacts = { roots: [], pulledTags: [], cameAtMs: 0, lastUsedAtMs: 0 };
 
 const VERSION = 1;
+/** The leader accepts no more for one image. */
+const PUBLISHED_IN_MAX = 10;
 
 export class FactsFile {
   readonly #path: string;
@@ -83,6 +86,17 @@ export class FactsFile {
 /** All that must be kept for an image to go out as it came. */
 export function contentOf(root: ImageRoot): readonly Descriptor[] {
   return [...root.manifests, root.config, ...root.layers, ...root.beside];
+}
+
+/** One entry for each digest that a service can pin the image by. */
+export function inventoryOf({ roots }: ImageFacts): readonly InventoryImage[] {
+  return roots.flatMap(({ isInRegistry, manifests, repositories }) =>
+    manifests.map(({ digest }) => ({
+      digest,
+      publishedIn: isInRegistry ? repositories.slice(0, PUBLISHED_IN_MAX) : [],
+      isLocal: !isInRegistry && repositories.length === 0,
+    })),
+  );
 }
 
 /** "sha256:<hex>" that names stand for; "": not known. */

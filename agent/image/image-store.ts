@@ -10,6 +10,7 @@ import { removeTree } from "../../native/index.ts";
 import type { Clock } from "../../proto/base/clock.ts";
 import type { Logger } from "../../proto/base/log.ts";
 import type { Random } from "../../proto/base/random.ts";
+import type { InventoryImage } from "../../proto/gen/blobs.ts";
 import { Image, type ImageProgress } from "../../proto/gen/local.ts";
 import { familiarRepository, type ImageReference, parseImageReference } from "../../proto/model/image-reference.ts";
 import { BuildStore } from "./build-store.ts";
@@ -19,7 +20,7 @@ import { Cleaner, type CleaningLimits, type DiskUse } from "./cleaner.ts";
 import type { ManifestBytes, Origin, Outgoing } from "./content.ts";
 import { type Derivation, deriveImage } from "./derive.ts";
 import { DOCUMENT_BYTES_MAX, type ImageDocument } from "./image-config.ts";
-import { digestOf } from "./image-facts.ts";
+import { digestOf, inventoryOf } from "./image-facts.ts";
 import type { StoredImage } from "./image-index.ts";
 import { ImageParts, type ImagePartsOptions } from "./image-parts.ts";
 import { ImageIntake, type ImportOptions } from "./intake.ts";
@@ -29,8 +30,10 @@ import { fitting, type Platform, type Wanted } from "./platform.ts";
 import { outgoing } from "./outgoing.ts";
 import { prunable } from "./prune.ts";
 import { pullImage } from "./pull.ts";
+import { RegistryCheck } from "./registry-check.ts";
 import { saveImages } from "./save.ts";
 import type { Sender } from "./sendable.ts";
+import { type ClusterNeeds, ServiceImages } from "./service-images.ts";
 import type {
   FoundImage,
   HistoryLine,
@@ -55,6 +58,8 @@ export interface ImageStoreOptions extends Pick<ImagePartsOptions, "keptLayers">
   readonly onChange?: () => void;
   /** What the tasks of this node call their images, those that ended included; absent: there are none. */
   readonly named?: () => Iterable<string>;
+  /** Which images the cluster's services need; absent: none. */
+  readonly needed?: ClusterNeeds;
   /** Where pulled images are, to fetch again what was removed when the disk was full; absent: nobody is asked. */
   readonly registryOf?: (repository: string) => Origin | undefined;
   /** When the disk is cleaned; absent: never. */
@@ -82,6 +87,7 @@ export class ImageStore implements ImageCalls {
   readonly #intake: ImageIntake;
   readonly #sender: Sender;
   readonly #cleaner: Cleaner;
+  readonly #services: ServiceImages;
 
   constructor(options: ImageStoreOptions) {
     this.#options = options;
@@ -95,7 +101,9 @@ export class ImageStore implements ImageCalls {
       registryOf = () => undefined,
     } = options;
     this.#sender = { parts: this.#parts, registryOf };
-    const cleaner = new Cleaner({ ...this.#sender, inUse, named, limits: cleaning });
+    const services = new ServiceImages(options.needed ?? (() => Promise.resolve([])));
+    this.#services = services;
+    const cleaner = new Cleaner({ ...this.#sender, inUse, named, services, limits: cleaning });
     this.#cleaner = cleaner;
     const makeRoom: MakeRoom = (bytes, signal) => cleaner.makeRoom(bytes, signal);
     this.#intake = new ImageIntake({ parts: this.#parts, machine: this.#machine, makeRoom });
@@ -176,6 +184,11 @@ export class ImageStore implements ImageCalls {
       .flatMap(({ manifests }) => manifests[0]?.digest ?? []);
   }
 
+  /** For the leader: every image, and whether it came from a registry. */
+  inventory(): readonly InventoryImage[] {
+    return [...this.#parts.images.values()].flatMap(inventoryOf);
+  }
+
   /** Rejects with NotFound. `ref` is a name, an id or the start of one. */
   inspect(ref: string): Promise<Image> {
     return Promise.try(() => this.#describe(needImage(this.#parts.images, ref).image));
@@ -230,14 +243,20 @@ export class ImageStore implements ImageCalls {
     return saveImages(this.#sender, refs, signal);
   }
 
-  /** Removes images that no container uses: those without a name, or all. */
+  /** Removes images that no container uses: those without a name, or all. Keeps what services need and no registry has. */
   async prune(options: PruneOptions, signal: AbortSignal): Promise<Pruned> {
     signal.throwIfAborted();
     const containers = (id: string): number => this.#options.inUse().get(id) ?? 0;
+    const candidates = prunable(this.#parts.images, { ...options, containers });
+    const kept = await this.#services.irreplaceable(candidates, this.#registryCheck(), signal);
+    // An image that arrived or got a name in the meantime was not checked.
+    const checked = new Map(candidates.filter(({ id }) => !kept.has(id)).map(({ id, tags }) => [id, tags]));
+    const isChecked = ({ id, tags }: StoredImage): boolean =>
+      checked.has(id) && tags.every((tag) => checked.get(id)?.includes(tag));
     const before = await this.usage();
     let pruned: readonly StoredImage[] = [];
     await this.#parts.change((images) => {
-      pruned = prunable(images, { ...options, containers });
+      pruned = prunable(images, { ...options, containers }).filter(isChecked);
       const ids = new Set(pruned.map(({ id }) => id));
       return ids.size === 0 ? images : new Map([...images].filter(([id]) => !ids.has(id)));
     });
@@ -247,6 +266,7 @@ export class ImageStore implements ImageCalls {
       untagged: pruned.flatMap((image) => [...image.tags, ...repoDigests(image)]),
       deleted: [...pruned.map(({ id }) => id), ...layers],
       freedBytes: Math.max(0, before.sizeBytes - after.sizeBytes),
+      kept: [...kept.values()],
     };
   }
 
@@ -296,7 +316,7 @@ export class ImageStore implements ImageCalls {
 
   /**
    * Takes a name away, and the image with its layers when that was its last. Answers names, and digests of the image and its
-   * layers. Rejects with NotFound, or FailedPrecondition while a container uses it.
+   * layers. Rejects with NotFound, or FailedPrecondition while a container uses it or, unless forced, a service needs it.
    */
   async remove(
     ref: string,
@@ -305,6 +325,15 @@ export class ImageStore implements ImageCalls {
   ): Promise<{ readonly untagged: readonly string[]; readonly deleted: readonly string[] }> {
     signal.throwIfAborted();
     const containers = (id: string): number => this.#options.inUse().get(id) ?? 0;
+    if (!options.force) {
+      const { images } = this.#parts;
+      const removal = planRemoval(images, { ref, force: false, containers });
+      await this.#services.checkRemoval(
+        needImage(images, ref).image,
+        { removal, registries: this.#registryCheck() },
+        signal,
+      );
+    }
     let untagged: readonly string[] = [];
     let deleted: readonly string[] = [];
     const before = this.#parts.images;
@@ -317,6 +346,10 @@ export class ImageStore implements ImageCalls {
     if (deleted.length === 0) return { untagged, deleted };
     const layers = await this.#parts.discard(deleted.flatMap((id) => before.get(id) ?? []));
     return { untagged, deleted: [...deleted, ...layers] };
+  }
+
+  #registryCheck(): RegistryCheck {
+    return new RegistryCheck({ registryOf: this.#sender.registryOf, clock: this.#options.clock });
   }
 
   #describe(image: StoredImage): Image {

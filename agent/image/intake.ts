@@ -44,6 +44,8 @@ export interface Arrival {
   readonly from: "registry" | "here";
   /** Where it is called by its digest: "docker.io/library/nginx". */
   readonly repositories: readonly string[];
+  /** See PullRequest. */
+  readonly isReplica?: boolean;
   readonly feed: ProgressFeed;
   /** The origins need not have the layers that lie here unpacked. */
   readonly lacksBase?: boolean;
@@ -104,14 +106,14 @@ export class ImageIntake {
         const taking = {
           chosen,
           origins,
-          isAll: isLocal && arrival.lacksBase !== true,
+          isAll: (isLocal && arrival.lacksBase !== true) || arrival.isReplica === true,
           feed: arrival.feed,
           makeRoom: this.#makeRoom,
         };
         const { configBytes } = await takeImage(parts, taking, pins.layers, signal);
         await fetchBeside(parts, { blobs: arrival.beside, origins }, signal);
         // Who brought it goes home: a power cut must not take it back. What a registry has can be pulled again.
-        if (isLocal && arrival.isRepeatable !== true) await parts.settle(signal);
+        if ((isLocal && arrival.isRepeatable !== true) || arrival.isReplica === true) await parts.settle(signal);
         signal.throwIfAborted();
         const now = parts.clock.now();
         const isInRegistry = [...used].some(({ repository }) => repository !== undefined);

@@ -4,7 +4,12 @@
 import { SwarmError, isSwarmError } from "../../proto/base/errors.ts";
 import { Slots } from "../../proto/base/slots.ts";
 import type { ContainerSpec, RegistryLogin } from "../../proto/gen/specs.ts";
-import { type ImageReference, fullReference, parseImageReference } from "../../proto/model/image-reference.ts";
+import {
+  type ImageReference,
+  familiarRepository,
+  fullReference,
+  parseImageReference,
+} from "../../proto/model/image-reference.ts";
 import { noSuchImage, withDemoHint } from "../../proto/model/no-such-image.ts";
 import { pullingMessage } from "../../proto/model/pulling.ts";
 import { imageDigestOf } from "../../proto/model/service-image.ts";
@@ -24,6 +29,8 @@ export interface PeerOrigins {
   begin(digest: string): () => void;
   /** None where no other node has it. */
   origins(digest: string, signal: AbortSignal): Promise<readonly Origin[]>;
+  /** Why `origins` found none: "only m1 has it, and m1 is down". Empty: not known. */
+  whyNoSource(digest: string): string;
 }
 
 export interface ImageProviderOptions {
@@ -109,6 +116,12 @@ export class ImageProvider {
       const request = { reference: wanted, root, origins: [...near, registry] };
       const progress = new PullProgress();
       for await (const line of images.pull(request, signal)) tell(progress.add(line));
+    } catch (error) {
+      const reason = peers.whyNoSource(digest);
+      if (reason === "" || !isSwarmError(error)) throw error;
+      const name = familiarRepository(wanted);
+      const text = `image ${name} is unavailable: ${reason}. Start that node, or load the image on another one (pulling it failed: ${error.message})`;
+      throw new SwarmError(error.code, text, { cause: error, details: error.details });
     } finally {
       end();
     }

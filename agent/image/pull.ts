@@ -54,6 +54,7 @@ async function pull(
   }
   const arrival: Arrival = {
     ...{ chosen, origins, feed, beside: [], from: "registry" as const },
+    isReplica: request.isReplica === true,
     tags: reference.digest === undefined ? [nameOf(reference)] : [],
     repositories: [`${reference.domain}/${reference.path}`],
   };

@@ -14,6 +14,8 @@ export interface PullRequest {
   readonly origins: readonly Origin[];
   /** "linux/arm/v7". Absent: this machine's. */
   readonly platform?: string;
+  /** Also fetch layers that are here only in unpacked form, so that this node can send the image to others. */
+  readonly isReplica?: boolean;
 }
 
 export interface FoundImage {
@@ -54,6 +56,8 @@ export interface Pruned {
   /** Digests of images and layers. */
   readonly deleted: readonly string[];
   readonly freedBytes: number;
+  /** One sentence for each image that was kept for the cluster's services. */
+  readonly kept: readonly string[];
 }
 
 /** What an image takes of the disk, its layers unpacked and as they came. */

@@ -96,6 +96,10 @@ export class ContainerController implements Controller {
     this.#shipLog();
   }
 
+  get serviceName(): string {
+    return this.#task.serviceName;
+  }
+
   /** What its service says of it, also when it has ended. */
   get spec(): ContainerSpec {
     return this.#task.spec.container;

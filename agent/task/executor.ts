@@ -10,6 +10,7 @@ import { Slots } from "../../proto/base/slots.ts";
 import type { ContainerUsage } from "../../proto/gen/local.ts";
 import type { NodeDescription } from "../../proto/gen/objects.ts";
 import type { Capsule, CapsulesOpen } from "../../proto/gen/streams.ts";
+import type { ImageNeed } from "../../proto/model/image-needs.ts";
 import type { WholeTask } from "../../proto/model/objects.ts";
 import { imageDigestOf } from "../../proto/model/service-image.ts";
 import type { Controller, Executor, ReadTaskFiles } from "../exec/executor.ts";
@@ -96,6 +97,15 @@ export class ContainerExecutor implements Executor {
   imagesNamed(): ReadonlySet<string> {
     const specs = [...this.#controllers].map(({ spec }) => spec);
     return new Set(specs.flatMap((spec) => [spec.image, imageDigestOf(spec) ?? spec.image]));
+  }
+
+  /** The same, with the services that the tasks belong to. */
+  taskImages(): readonly ImageNeed[] {
+    return [...this.#controllers].map(({ serviceName, spec }) => ({
+      service: serviceName,
+      container: spec,
+      forRollback: false,
+    }));
   }
 
   /** What each container takes of the disk, those that have ended too. */

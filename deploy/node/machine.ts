@@ -1,5 +1,6 @@
 // What this machine runs containers with, cluster or not: the runtime, the images, the network and the executor over them.
 
+import { existsSync } from "node:fs";
 import { statfs } from "node:fs/promises";
 import { hostname } from "node:os";
 import { join } from "node:path";
@@ -8,6 +9,7 @@ import {
   CacheRecords,
   CapsuleFolder,
   ClusterLogins,
+  type ClusterNeedsOptions,
   ContainerEngine,
   ContainerExecutor,
   ContainerFiles,
@@ -34,6 +36,7 @@ import {
   Transfers,
   architecture,
   VirtualAddresses,
+  clusterNeeds,
   createCompose,
   createSampler,
   describeNode,
@@ -97,7 +100,10 @@ export interface Machine {
   readonly describe: () => Promise<NodeDescription>;
 }
 
-export async function openMachine(surroundings: Surroundings, signal: AbortSignal): Promise<Machine> {
+export async function openMachine(
+  surroundings: Surroundings & Required<Pick<ClusterNeedsOptions, "askSoleManager">>,
+  signal: AbortSignal,
+): Promise<Machine> {
   const { options, clock, random, logger } = surroundings;
   const { stateDir, runDir, cgroupParent } = options;
   const archive = RedisArchive.open({
@@ -164,12 +170,24 @@ export async function openMachine(surroundings: Surroundings, signal: AbortSigna
     inUse: () => executor.imagesInUse(engine.imagesInUse()),
     onChange: () => peers.news.changed(),
     named: () => executor.imagesNamed(),
+    needed: clusterNeeds({
+      isMember: () => existsSync(join(stateDir, "node")),
+      askSoleManager: surroundings.askSoleManager,
+      askLeader: (held, until) => peers.news.needed(held, until),
+      tasks: () => executor.taskImages(),
+    }),
     registryOf: (repository) => registryOrigin({ registries, reference: parseImageReference(repository), loginsFor }),
     keptLayers: () => records.layers(),
     cleaning: options.imageCleaning,
   });
   const fullness = new Fullness(() => statfs(join(stateDir, "images")));
-  const peers = new ImagePeers({ held: images, images: () => images.digests(), clock, logger: logger.child("images") });
+  const peers: ImagePeers = new ImagePeers({
+    held: images,
+    images: () => images.digests(),
+    inventory: () => images.inventory(),
+    clock,
+    logger: logger.child("images"),
+  });
   const registryLogger = logger.child("registries");
   const registries: RegistryClient = new RegistryClient({
     ...(await registryOptions({ flags: options, environment: process.env }, registryLogger)),

@@ -49,8 +49,14 @@ async function serve(options: DaemonOptions): Promise<void> {
   const metrics =
     metricsAddr &&
     (await (await import("./metrics/metrics.ts")).openMetrics(surroundings, metricsAddr, stopping.signal));
-  const machine = await openMachine(surroundings, stopping.signal);
-  const node = new SwarmNode({
+  const machine = await openMachine(
+    {
+      ...surroundings,
+      askSoleManager: (images) => (node.role() === "manager" ? node.manager().neededImages(images) : undefined),
+    },
+    stopping.signal,
+  );
+  const node: SwarmNode = new SwarmNode({
     ...surroundings,
     machine,
     onFailure: (error) => {

@@ -4,6 +4,7 @@ import { SwarmError, errorText } from "../../proto/base/errors.ts";
 import { Merge } from "../../proto/base/merge.ts";
 import { SendImageMessage, type SendImageRequest } from "../../proto/gen/control.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
+import type { ImageOpen } from "../../proto/gen/streams.ts";
 import { familiarReference, parseImageReference } from "../../proto/model/image-reference.ts";
 import type { WholeNode } from "../../proto/model/objects.ts";
 import type { CallContext } from "../../proto/rpc/caller.ts";
@@ -42,7 +43,7 @@ export async function* sendImage(
 ): AsyncGenerator<SendImageMessage, void, undefined> {
   if (!DIGEST.test(digest)) throw refused("digest", "it must be sha256: and 64 digits");
   if (nodeRefs.length > REFS_MAX) throw refused("nodeRefs", `${REFS_MAX} nodes can be named at a time`);
-  const image = { digest, name: familiarReference(parseImageReference(name)) };
+  const image = { digest, name: familiarReference(parseImageReference(name)), isReplica: false };
   const view = deps.store.view();
   const isUp = ({ status }: WholeNode): boolean => status.state === NodeStatus_State.READY;
   const nodes = nodeRefs.length === 0 ? [...view.nodes.all()].filter(isUp) : nodeRefs.map((ref) => findNode(view, ref));
@@ -56,9 +57,10 @@ export async function* sendImage(
   yield* merge;
 }
 
-async function* sendTo(
+/** Sends the image to one node. The last message says how it ended. */
+export async function* sendTo(
   { imageRights, streams }: SendImageDeps,
-  { image, node }: { readonly image: { readonly digest: string; readonly name: string }; readonly node: WholeNode },
+  { image, node }: { readonly image: ImageOpen; readonly node: WholeNode },
   signal: AbortSignal,
 ): AsyncGenerator<SendImageMessage, void, undefined> {
   const of = { nodeId: node.id, nodeName: nodeName(node) };

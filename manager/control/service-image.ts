@@ -1,9 +1,12 @@
 // What a spec that comes in says of its image's digest. A digest belongs to the name beside it: clients that know of none give the same name
 // back without it, or, where they keep what they do not know, another name with it.
 
+import { SwarmError } from "../../proto/base/errors.ts";
 import { IMAGE_DIGEST } from "../../proto/model/features.ts";
 import type { WholeServiceSpec } from "../../proto/model/objects.ts";
+import { imageDigestOf, imageText } from "../../proto/model/service-image.ts";
 import type { WriteTx } from "../store/tx.ts";
+import type { ServiceDeps } from "./services.ts";
 
 /** The spec as it is meant by who changes `before`. `isResolved`: the digest was looked up for the name beside it. */
 export function withKeptDigest(
@@ -20,6 +23,21 @@ export function withKeptDigest(
 /** Without the digest while some manager would drop it. */
 export function withKnownDigest(tx: WriteTx, spec: WholeServiceSpec): WholeServiceSpec {
   return spec.task.container.imageDigest === undefined || tx.allows(IMAGE_DIGEST) ? spec : withDigest(spec, undefined);
+}
+
+/** Throws FailedPrecondition for a rollback that would replace tasks with ones that cannot get their image. */
+export function checkRollbackImage(
+  { whyImageIsLost }: Pick<ServiceDeps, "whyImageIsLost">,
+  { from, to }: { readonly from: WholeServiceSpec; readonly to: WholeServiceSpec },
+): void {
+  const { container } = to.task;
+  if (imageDigestOf(container) === imageDigestOf(from.task.container)) return;
+  const reason = whyImageIsLost?.(container);
+  if (reason === undefined) return;
+  throw new SwarmError(
+    "FailedPrecondition",
+    `service ${to.name} cannot roll back to image ${imageText(container)}: it was not pushed to a registry and ${reason}. Load or pull that image on a running node, or choose another with "tsswarm service update --image"`,
+  );
 }
 
 function withDigest(spec: WholeServiceSpec, of: WholeServiceSpec | undefined): WholeServiceSpec {

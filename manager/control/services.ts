@@ -44,6 +44,8 @@ export interface ServiceDeps {
   readonly random: Random;
   /** The group of managers at this moment. */
   readonly members: () => readonly MemberFacts[];
+  /** Why no node can get the image, when that is certain. */
+  readonly whyImageIsLost?: (container: WholeServiceSpec["task"]["container"]) => string | undefined;
 }
 
 /** Throws InvalidArgument for a spec that cannot be, AlreadyExists for a name that is taken. */

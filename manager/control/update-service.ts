@@ -17,7 +17,7 @@ import { equalValues } from "./equal.ts";
 import { withFileVersions, withKeptFiles } from "./files/references.ts";
 import { checkHostSysctls } from "./host-sysctls.ts";
 import { type ServiceDeps, checkedSpec, findService, warningsOf } from "./services.ts";
-import { withKeptDigest, withKnownDigest } from "./service-image.ts";
+import { checkRollbackImage, withKeptDigest, withKnownDigest } from "./service-image.ts";
 import { checkConflicts, withNetworkIds } from "./service-networks.ts";
 import { resumed } from "./steer-update.ts";
 import { checkNumber, refused } from "./validate.ts";
@@ -62,7 +62,8 @@ export async function updateService(
     const spec = withKnownDigest(tx, withNetworkIds(tx, withFileVersions(tx, meant, service.spec)));
     checkKept(service, spec, request);
     checkConflicts(tx, id, spec);
-    if (!change.isRollback) checkHostSysctls(tx, spec, service.spec);
+    if (change.isRollback) checkRollbackImage(deps, { from: service.spec, to: spec });
+    else checkHostSysctls(tx, spec, service.spec);
     const changed = changedService(service, { ...change, spec }, { canary: request.canary ?? 0, atMs: tx.atMs });
     if (changed === service) return;
     if (equalValues(changed.spec, service.spec)) tx.services.update(changed);

@@ -98,6 +98,12 @@ export class ImageDirectory {
     return sources;
   }
 
+  /** Ids of the nodes that can send all of the image, or of those that are fetching it. */
+  nodesWith(digest: string, kind: Holding["kind"]): readonly string[] {
+    const holders = this.#images.get(digest)?.holders ?? [];
+    return [...holders].flatMap(([nodeId, holding]) => (holding.kind === kind ? [nodeId] : []));
+  }
+
   forget(nodeId: string): void {
     for (const digest of [...(this.#ofNode.get(nodeId) ?? [])]) this.#drop(nodeId, digest);
   }

@@ -4,7 +4,12 @@
 import { isIPv6 } from "node:net";
 import { SwarmError } from "../../proto/base/errors.ts";
 import { plainLine } from "../../proto/base/plain-text.ts";
-import type { FindImageRequest, ImageSource, ImageSourcesService, TellImagesRequest } from "../../proto/gen/blobs.ts";
+import type {
+  FindImageRequest,
+  FindImageResponse,
+  ImageSourcesService,
+  TellImagesRequest,
+} from "../../proto/gen/blobs.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import type { WholeNode } from "../../proto/model/objects.ts";
 import { imageDigestOf } from "../../proto/model/service-image.ts";
@@ -13,6 +18,9 @@ import type { Caller } from "../../proto/rpc/caller.ts";
 import type { Handlers } from "../../proto/rpc/methods.ts";
 import type { Store } from "../store/store.ts";
 import { IMAGES_OF_NODE_MAX, ImageDirectory } from "./image-directory.ts";
+import { ImageInventories, checkInventory } from "./image-inventories.ts";
+import { ImageLocations } from "./image-locations.ts";
+import { neededAmong } from "../store/image-needs.ts";
 
 const DIGEST = /^sha256:[0-9a-f]{64}$/;
 const PORT_MAX = 65_535;
@@ -29,15 +37,21 @@ interface Gate {
 export class ImageSources {
   /** What the RPC server calls. */
   readonly handlers: Handlers<ImageSourcesService>;
+  readonly locations: ImageLocations;
   readonly #store: Store;
+  readonly #onNews: (() => void) | undefined;
+  readonly #inventories = new ImageInventories();
   readonly #directory = new ImageDirectory();
   /** By node. */
   readonly #gates = new Map<string, Gate>();
   /** Images that are being sent to nodes without a task that names them: "node digest", and by how many. */
   readonly #sent = new Map<string, number>();
 
-  constructor({ store }: { readonly store: Store }) {
+  /** `onNews`: a node has reported its images. */
+  constructor({ onNews, store }: { readonly store: Store; readonly onNews?: () => void }) {
     this.#store = store;
+    this.#onNews = onNews;
+    this.locations = new ImageLocations({ store, directory: this.#directory, inventories: this.#inventories });
     this.handlers = {
       tell: (request, { caller }) => Promise.try(() => this.#tell(this.#node(caller), request)),
       find: (request, { caller }) => Promise.try(() => this.#find(this.#node(caller), request)),
@@ -45,6 +59,13 @@ export class ImageSources {
         Promise.try(() => {
           this.#node(caller);
           return { allowed: this.#mayHave(nodeId, digest) };
+        }),
+      needed: ({ images }, { caller }) =>
+        Promise.try(() => {
+          this.#node(caller);
+          if (images.length > IMAGES_OF_NODE_MAX)
+            throw new SwarmError("InvalidArgument", `a node asks about at most ${IMAGES_OF_NODE_MAX} images at a time`);
+          return { needs: neededAmong(store.view(), images) };
         }),
     };
   }
@@ -81,19 +102,24 @@ export class ImageSources {
   }
 
   #tell({ id }: WholeNode, request: TellImagesRequest): Record<string, never> {
-    const { complete, fetching, gone, has, port, problem } = request;
+    const { complete, fetching, gone, has, inventory, port, problem } = request;
     const lists = [fetching, gone, has];
     if (lists.some((list) => list.length > IMAGES_OF_NODE_MAX))
       throw new SwarmError("InvalidArgument", `a node tells of ${IMAGES_OF_NODE_MAX} images at a time`);
     lists.flat().forEach(checkDigest);
+    if (inventory !== undefined) checkInventory(inventory);
+    for (const { digest } of inventory?.images ?? []) checkDigest(digest);
     if (port > PORT_MAX) throw new SwarmError("InvalidArgument", `port ${port} is over ${PORT_MAX}`);
     if (complete) this.#forgetRemoved();
     this.#gates.set(id, { port, problem: plainLine(problem.slice(0, PROBLEM_LENGTH_MAX)) });
     this.#directory.tell(id, { complete, fetching, gone, has });
+    if (inventory !== undefined) this.#inventories.replace(id, inventory);
+    else if (complete) this.#inventories.forget(id);
+    this.#onNews?.();
     return {};
   }
 
-  #find(asker: WholeNode, { digest, failed }: FindImageRequest): { readonly sources: readonly ImageSource[] } {
+  #find(asker: WholeNode, { digest, failed }: FindImageRequest): FindImageResponse {
     checkDigest(digest);
     if (failed.length > FAILED_MAX) throw new SwarmError("InvalidArgument", `more than ${FAILED_MAX} nodes failed`);
     if (!this.#mayHave(asker.id, digest))
@@ -107,6 +133,7 @@ export class ImageSources {
     };
     const found = this.#directory.find(asker.id, { digest, failed, reach });
     return {
+      unavailable: found.length === 0 ? this.locations.whyNoSource(digest, asker.id) : "",
       sources: found.flatMap((nodeId) => {
         const node = nodes.get(nodeId);
         const addr = node === undefined ? undefined : this.addressOf(node);
@@ -141,6 +168,7 @@ export class ImageSources {
       if (nodes.get(nodeId) !== undefined) continue;
       this.#gates.delete(nodeId);
       this.#directory.forget(nodeId);
+      this.#inventories.forget(nodeId);
     }
   }
 }

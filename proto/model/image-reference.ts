@@ -1,7 +1,7 @@
 // Names of images: Docker's grammar (distribution/reference), its defaults (docker.io, library/, latest) and its familiar
 // short form, so that `web:1` goes in as docker.io/library/web:1 and comes out as `web:1`. Knows no image and no registry.
 
-import { SwarmError } from "../base/errors.ts";
+import { SwarmError, isSwarmError } from "../base/errors.ts";
 
 /** A checked and completed name. */
 export interface ImageReference {
@@ -83,6 +83,28 @@ export function familiarRepository(reference: ImageReference): string {
   return path.startsWith("library/") && !path.slice("library/".length).includes("/")
     ? path.slice("library/".length)
     : path;
+}
+
+/** The repository that an image name points to: "docker.io/library/web". Undefined for an id and for an invalid name. */
+export function repositoryOfImage(image: string): string | undefined {
+  const reference = referenceOfImage(image);
+  return reference === undefined ? undefined : `${reference.domain}/${reference.path}`;
+}
+
+/** The tag that an image name points to, as nodes list it: "web:latest". Undefined for an id, a digest and an invalid name. */
+export function tagOfImage(image: string): string | undefined {
+  const reference = referenceOfImage(image);
+  return reference === undefined || reference.digest !== undefined ? undefined : familiarReference(reference);
+}
+
+function referenceOfImage(image: string): ImageReference | undefined {
+  if (image.startsWith("sha256:")) return undefined;
+  try {
+    return parseImageReference(image);
+  } catch (error) {
+    if (isSwarmError(error, "InvalidArgument")) return undefined;
+    throw error;
+  }
 }
 
 /** The whole name as people write it: "web:1", "web@sha256:...". Parsing it again gives the same reference. */

@@ -8,6 +8,7 @@ import { type TestContext, test } from "node:test";
 import type { ImageStoreOptions, Origin } from "../../agent/index.ts";
 import { systemClock } from "../../proto/base/clock.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
+import { matchNeeds } from "../../proto/model/image-needs.ts";
 import { FakeOrigin } from "../support/fake-origin.ts";
 import {
   assertClean,
@@ -42,7 +43,7 @@ test("prune takes what has no name, or all that no container uses, as the filter
   const labelled = { layers: [base], tags: ["keep:1"], config: { Labels: { keep: "yes" } } };
   await load(store, dockerArchive([webOne, webTwo, labelled]));
   const old = (await store.inspect("web:1")).id;
-  assert.deepEqual(await store.prune({ all: false }, signal), { untagged: [], deleted: [], freedBytes: 0 });
+  assert.deepEqual(await store.prune({ all: false }, signal), { untagged: [], deleted: [], freedBytes: 0, kept: [] });
   await store.tag("web:2", "web:1");
   const before = (await store.usage()).sizeBytes;
   const dangling = await store.prune({ all: false }, signal);
@@ -159,6 +160,40 @@ test("an image that other nodes gave goes only where its registry has it too", a
     (await bytesOf(store.blob((await store.inspect("alone:1")).digest, { from: 0 }, signal))).length > 0,
     true,
   );
+});
+
+test("a cleaning asks the registry again, and keeps all of an image that it has deleted since the pull", async (t) => {
+  const registry = new FakeOrigin();
+  const { store, time, names } = await smallDisk(t, { registryOf: () => registry });
+  const shared = layerOf("shared", noise("shared"));
+  const [deleted, there] = ["deleted", "there"].map((name) =>
+    registry.image([shared, layerOf(name, noise(name, 2_500_000))]),
+  );
+  assert.ok(deleted !== undefined && there !== undefined);
+  await pull(store, { root: deleted, origins: [registry], name: "deleted:1" });
+  await pull(store, { root: there, origins: [registry], name: "there:1" });
+  registry.blobs.delete(deleted.digest);
+  time.hours += 2;
+  await store.clean(signal);
+  assert.deepEqual(await names(), ["deleted:1"]);
+  assert.deepEqual(store.digests(), [deleted.digest], "it can still be sent to other nodes");
+});
+
+test("a cleaning keeps a pulled image that a service pins under a name that no registry has", async (t) => {
+  const registry = new FakeOrigin();
+  const root = registry.image([layerOf("base", noise("base", 6_000_000))]);
+  const needs = [{ service: "web", container: { image: "mine:1", imageDigest: root.digest }, forRollback: true }];
+  const { store, time, names } = await smallDisk(t, {
+    registryOf: () => registry,
+    needed: (held) => Promise.resolve(matchNeeds(needs, held)),
+  });
+  await pull(store, { root, origins: [registry], name: "base:1" });
+  time.hours += 2;
+  await store.clean(signal);
+  assert.deepEqual([await names(), store.digests()], [["base:1"], [root.digest]]);
+  needs.length = 0;
+  await store.clean(signal);
+  assert.deepEqual(store.digests(), []);
 });
 
 test("a registry that cannot be reached is asked once in a cleaning, not for each image", async (t) => {

@@ -7,7 +7,7 @@ import type { BlobsService } from "../../../proto/gen/blobs.ts";
 import type { Handlers } from "../../../proto/rpc/methods.ts";
 import type { Origin } from "../content.ts";
 import { BlobDoor, type HeldParts } from "./blob-door.ts";
-import { ImageNews } from "./image-news.ts";
+import { ImageNews, type ImageNewsOptions } from "./image-news.ts";
 import { knock } from "./knock.ts";
 import { PeerOrigin } from "./peer-origin.ts";
 import { ANSWER_MS, type PartReaderOptions } from "./read-part.ts";
@@ -16,7 +16,7 @@ import { Rights } from "./rights.ts";
 /** How long nobody is asked after none of several nodes answered. */
 const ALONE_MS = 60_000;
 
-export interface ImagePeersOptions {
+export interface ImagePeersOptions extends Pick<ImageNewsOptions, "inventory"> {
   readonly held: HeldParts;
   /** Digests of images that are whole here. */
   readonly images: () => readonly string[];
@@ -54,6 +54,11 @@ export class ImagePeers {
   /** The image is on its way here, and others may get it from here meanwhile, until the answer is called: also when it failed. */
   begin(image: string): () => void {
     return this.news.begin(image);
+  }
+
+  /** Why no other node can send an image that is being fetched; empty: not known. */
+  whyNoSource(image: string): string {
+    return this.news.whyNoSource(image);
   }
 
   /** The nodes that have the image or are fetching it, as one origin; none where the registry has to give it, or nobody can say. */

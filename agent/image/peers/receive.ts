@@ -24,13 +24,14 @@ const STEP_MS = 250;
 /** Ends with an exit frame when the image is here under its name, which counts as given here: no registry is asked what it means. */
 export async function* receiveImage(
   options: ReceiveOptions,
-  { digest, name }: ImageOpen,
+  { digest, isReplica, name }: ImageOpen,
   signal: AbortSignal,
 ): AsyncGenerator<StreamFrame, void, undefined> {
   const { store } = options;
   const reference = parseImageReference(name);
   const before = await store.find(digest);
-  if (before === undefined || before.isForeign === true) yield* fetch(options, { ...reference, digest }, signal);
+  if (before === undefined || before.isForeign === true || isReplica)
+    yield* fetch(options, { reference: { ...reference, digest }, isReplica }, signal);
   const found = await store.find(digest);
   if (reference.digest === undefined) await store.tag(found?.id ?? digest, name);
   yield { frame: { $case: "exit", value: { code: 0 } } };
@@ -38,7 +39,10 @@ export async function* receiveImage(
 
 async function* fetch(
   { clock, peers, store }: ReceiveOptions,
-  reference: ImageReference & { readonly digest: string },
+  {
+    isReplica,
+    reference,
+  }: { readonly reference: ImageReference & { readonly digest: string }; readonly isReplica: boolean },
   signal: AbortSignal,
 ): AsyncGenerator<StreamFrame, void, undefined> {
   const { digest } = reference;
@@ -55,7 +59,7 @@ async function* fetch(
     const root = { digest, mediaType, sizeBytes: bytes.length };
     const progress = new PullProgress();
     let toldMs = -Infinity;
-    for await (const news of store.pull({ reference, root, origins }, signal)) {
+    for await (const news of store.pull({ reference, root, origins, isReplica }, signal)) {
       const { done: doneBytes, total: totalBytes } = progress.add(news);
       if (totalBytes === 0 || clock.monotonicMs() - toldMs < STEP_MS) continue;
       toldMs = clock.monotonicMs();

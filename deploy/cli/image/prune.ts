@@ -4,7 +4,7 @@ import type { Command } from "commander";
 import { printDecimalBytes } from "../../../proto/base/units.ts";
 import { pruneRequest } from "../../docker/image-requests.ts";
 import { confirmed } from "../confirm.ts";
-import { type Context, print } from "../context.ts";
+import { type Context, print, warn } from "../context.ts";
 import { collectFilter, filtersOf } from "../options.ts";
 
 export interface PruneOptions {
@@ -35,11 +35,12 @@ export function addPrune(command: Command, context: Context): void {
 export async function pruneImages(context: Context, { all, filter }: PruneOptions): Promise<number> {
   const request = pruneRequest(filtersOf([...(filter ?? []), `dangling=${all !== true}`]), context.now());
   const local = await context.local();
-  const { deleted, reclaimedBytes, untagged } = await local.pruneImages(request, {
+  const { deleted, kept, reclaimedBytes, untagged } = await local.pruneImages(request, {
     signal: context.signal,
     timeoutMs: PRUNE_MS,
   });
   const lines = [...untagged.map((name) => `untagged: ${name}`), ...deleted.map((digest) => `deleted: ${digest}`)];
   if (lines.length > 0) print(context, `Deleted Images:\n${lines.join("\n")}\n\n`);
+  for (const sentence of kept) warn(context, sentence);
   return reclaimedBytes;
 }

@@ -315,7 +315,8 @@ test("a leader hears all that is here at first, then what changed, and of a fetc
       told.push({ ...TellImagesRequest.create(), ...request });
       return Promise.resolve({});
     },
-    find: () => Promise.resolve({ sources: [source("n2")] }),
+    find: () => Promise.resolve({ sources: [source("n2")], unavailable: "" }),
+    needed: () => Promise.resolve({ needs: [] }),
     mayRead: () => Promise.resolve({ allowed: true }),
   };
   await assert.rejects(news.find("sha256:1", [], never), { code: "Unavailable" });

@@ -26,6 +26,7 @@ class Ground {
   /** Usernames that asked the registry; "": nobody. */
   readonly callers: string[] = [];
   near: readonly Origin[] = [];
+  noSource = "";
   logins: readonly RegistryLogin[] = [];
   refused: readonly string[] = [];
   /** A pull waits for it. */
@@ -40,7 +41,11 @@ class Ground {
         pull: (request, signal) => this.#pull(request, signal),
       },
       registries: { resolve: (_, login) => Promise.try(() => this.#root(login)), origin: () => this.#origin() },
-      peers: { begin: (digest) => () => void this.ended.push(digest), origins: () => Promise.resolve(this.near) },
+      peers: {
+        begin: (digest) => () => void this.ended.push(digest),
+        origins: () => Promise.resolve(this.near),
+        whyNoSource: () => this.noSource,
+      },
       loginsFor: () => Promise.resolve(this.logins),
     } satisfies ImageProviderOptions);
   }
@@ -101,6 +106,17 @@ test("an image of another platform, which somebody pulled, is not run in place o
   assert.equal(await ground.provide("web:1", ONE), ID);
   ground.here.set(ONE, { id: "arm", digest: ONE, from: "registry", isForeign: true });
   assert.equal(await ground.provide(`web:1@${ONE}`), ID);
+});
+
+test("a task whose image is on a node that is down says so before what the registry said", async () => {
+  const ground = new Ground();
+  ground.refused = [""];
+  await assert.rejects(ground.provide("web:1", ONE), { code: "Unauthenticated", message: /^no such user/ });
+  ground.noSource = "only m1 has it, and m1 is down";
+  await assert.rejects(ground.provide("web:1", ONE), {
+    code: "Unauthenticated",
+    message: /^image web is unavailable: only m1 has it, and m1 is down\. .*pulling it failed: no such user/,
+  });
 });
 
 test("tasks of one image wait for one pull, and it ends with the last of them", async () => {

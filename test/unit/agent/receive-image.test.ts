@@ -51,9 +51,17 @@ function node(
   return { options, done };
 }
 
-async function receive(options: ReceiveOptions, name = "app:1"): Promise<readonly StreamFrame["frame"][]> {
+async function receive(
+  options: ReceiveOptions,
+  name = "app:1",
+  isReplica = false,
+): Promise<readonly StreamFrame["frame"][]> {
   const frames: StreamFrame["frame"][] = [];
-  for await (const { frame } of receiveImage(options, { digest: IMAGE.digest, name }, new AbortController().signal))
+  for await (const { frame } of receiveImage(
+    options,
+    { digest: IMAGE.digest, name, isReplica },
+    new AbortController().signal,
+  ))
     frames.push(frame);
   return frames;
 }
@@ -68,6 +76,12 @@ test("an image that is sent comes from the others once, and gets its name each t
   assert.equal((await receive(options, "web")).length, 1);
   await receive(options, `web@${IMAGE.digest}`);
   assert.deepEqual(done, ["begin", "pull", "end", "tag app:1", "tag web"]);
+});
+
+test("a replica is completed even where the image already runs, and gets no tag", async () => {
+  const { done, options } = node([new CountingRegistry(IMAGE)], { id: "sha256:1", digest: IMAGE.digest, from: "here" });
+  await receive(options, `app@${IMAGE.digest}`, true);
+  assert.deepEqual(done, ["begin", "pull", "end"]);
 });
 
 test("an image of another platform, which somebody pulled, does not do", async () => {

@@ -25,7 +25,8 @@ test("a port that is taken costs the node nothing but the giving of images, and 
       told.push(request);
       return Promise.resolve({});
     },
-    find: () => Promise.resolve({ sources: [] }),
+    find: () => Promise.resolve({ sources: [], unavailable: "" }),
+    needed: () => Promise.resolve({ needs: [] }),
     mayRead: () => Promise.resolve({ allowed: false }),
   };
   const telling = peers.news.run(leader, over.signal).catch(() => undefined);

@@ -125,7 +125,7 @@ test("images are pruned after a question, with docker's filters", async () => {
   const local: Stage["local"] = {
     pruneImages: (request) => {
       asked.push(request);
-      return Promise.resolve({ untagged: ["web:1"], deleted: ["sha256:1"], reclaimedBytes: 1_234_567 });
+      return Promise.resolve({ untagged: ["web:1"], deleted: ["sha256:1"], reclaimedBytes: 1_234_567, kept: [] });
     },
   };
   const said = "Deleted Images:\nuntagged: web:1\ndeleted: sha256:1\n\nTotal reclaimed space: 1.235MB\n";

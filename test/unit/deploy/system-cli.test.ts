@@ -114,7 +114,7 @@ test("a worker prunes what is its own, and says so before", async () => {
     },
     pruneImages: (request) => {
       asked.push(request);
-      return Promise.resolve({ untagged: [], deleted: ["sha256:1"], reclaimedBytes: 500 });
+      return Promise.resolve({ untagged: [], deleted: ["sha256:1"], reclaimedBytes: 500, kept: [] });
     },
   };
   const engine: Stage["engine"] = () => ({

@@ -20,7 +20,7 @@ test("each node gets a right for as long as it takes, and one that fails does no
   const rights = new Set<string>();
   const connect: TaskStreams["connect"] = async function* ({ nodeId }, { open }) {
     await Promise.resolve();
-    assert.deepEqual(open.kind, { $case: "image", value: { digest, name: "app:latest" } });
+    assert.deepEqual(open.kind, { $case: "image", value: { digest, name: "app:latest", isReplica: false } });
     assert.ok(rights.has(nodeId));
     yield { frame: { $case: "imageReceived", value: { doneBytes: 5, totalBytes: 10 } } };
     if (nodeId === "n2") yield { frame: { $case: "error", value: { code: "NotFound", message: "the disk is full" } } };

@@ -1,0 +1,76 @@
+// The images that nodes can run and where those came from, as reported to this leader. Where an image came from is remembered after its
+// last copy is gone. Knows ids only, neither nodes nor the store.
+
+import { SwarmError } from "../../proto/base/errors.ts";
+import type { ImageInventory } from "../../proto/gen/blobs.ts";
+import { IMAGES_OF_NODE_MAX } from "./image-directory.ts";
+
+export interface Provenance {
+  /** Repositories that a node pulled it from or pushed it to. */
+  readonly publishedIn: readonly string[];
+  /** A node built, loaded, imported or committed it. */
+  readonly isLocal: boolean;
+}
+
+const PUBLISHED_IN_MAX = 10;
+const REPOSITORY_LENGTH_MAX = 255;
+/** Beyond this, the images that were reported longest ago are forgotten. */
+const REMEMBERED_MAX = 50_000;
+
+export class ImageInventories {
+  /** Digests, by node. */
+  readonly #ofNode = new Map<string, { readonly digests: ReadonlySet<string>; readonly isComplete: boolean }>();
+  /** By digest, the oldest report first. */
+  readonly #provenance = new Map<string, Provenance>();
+
+  get isEmpty(): boolean {
+    return this.#provenance.size === 0;
+  }
+
+  replace(nodeId: string, { images }: ImageInventory): void {
+    const digests = new Set(images.map(({ digest }) => digest));
+    this.#ofNode.set(nodeId, { digests, isComplete: images.length < IMAGES_OF_NODE_MAX });
+    for (const { digest, isLocal, publishedIn } of images) {
+      const known = this.#provenance.get(digest);
+      this.#provenance.delete(digest);
+      this.#provenance.set(digest, {
+        publishedIn: [...new Set([...publishedIn, ...(known?.publishedIn ?? [])])].slice(0, PUBLISHED_IN_MAX),
+        isLocal: isLocal || known?.isLocal === true,
+      });
+    }
+    for (const oldest of this.#provenance.keys()) {
+      if (this.#provenance.size <= REMEMBERED_MAX) break;
+      this.#provenance.delete(oldest);
+    }
+  }
+
+  forget(nodeId: string): void {
+    this.#ofNode.delete(nodeId);
+  }
+
+  /** Undefined: the node has not reported, or has more images than it can list. */
+  has(nodeId: string, digest: string): boolean | undefined {
+    const inventory = this.#ofNode.get(nodeId);
+    if (inventory?.digests.has(digest) === true) return true;
+    return inventory?.isComplete === true ? false : undefined;
+  }
+
+  /** Undefined: no node has reported the image to this leader. */
+  provenance(digest: string): Provenance | undefined {
+    return this.#provenance.get(digest);
+  }
+}
+
+/** Throws InvalidArgument for an inventory that exceeds its bounds. */
+export function checkInventory({ images }: ImageInventory): void {
+  if (images.length > IMAGES_OF_NODE_MAX)
+    throw new SwarmError("InvalidArgument", `an inventory lists at most ${IMAGES_OF_NODE_MAX} images`);
+  for (const { publishedIn } of images) {
+    if (publishedIn.length <= PUBLISHED_IN_MAX && publishedIn.every(({ length }) => length <= REPOSITORY_LENGTH_MAX))
+      continue;
+    throw new SwarmError(
+      "InvalidArgument",
+      `an inventory lists at most ${PUBLISHED_IN_MAX} repositories of ${REPOSITORY_LENGTH_MAX} characters for an image`,
+    );
+  }
+}

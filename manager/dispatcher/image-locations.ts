@@ -1,0 +1,94 @@
+// What the leader can conclude from the nodes' reports about an image that may be in no registry: who has it, and why it is out of reach.
+
+import { NodeStatus_State } from "../../proto/gen/objects.ts";
+import type { ImageNeed } from "../../proto/model/image-needs.ts";
+import { repositoryOfImage } from "../../proto/model/image-reference.ts";
+import type { WholeNode } from "../../proto/model/objects.ts";
+import { imageDigestOf } from "../../proto/model/service-image.ts";
+import { TaskState } from "../../proto/model/task-state.ts";
+import type { Store } from "../store/store.ts";
+import type { ImageDirectory } from "./image-directory.ts";
+import type { ImageInventories } from "./image-inventories.ts";
+
+export interface ImageLocationsOptions {
+  readonly store: Store;
+  readonly directory: ImageDirectory;
+  readonly inventories: ImageInventories;
+}
+
+type Container = ImageNeed["container"];
+
+const NAMES_MAX = 3;
+
+export class ImageLocations {
+  readonly #options: ImageLocationsOptions;
+
+  constructor(options: ImageLocationsOptions) {
+    this.#options = options;
+  }
+
+  /** No node has reported an image yet. */
+  get isEmpty(): boolean {
+    return this.#options.inventories.isEmpty;
+  }
+
+  /** The image is pinned, a node has reported it, and none has seen it in the repository that the service names. */
+  isUnpublished(container: Container): boolean {
+    const provenance = this.#options.inventories.provenance(imageDigestOf(container) ?? "");
+    if (provenance === undefined) return false;
+    const { publishedIn } = provenance;
+    return publishedIn.length === 0 || !publishedIn.includes(repositoryOfImage(container.image) ?? "");
+  }
+
+  /** Ready nodes that can send all of the image, or that are fetching it. */
+  readyNodesWith(digest: string, kind: "whole" | "fetching"): readonly WholeNode[] {
+    const { directory, store } = this.#options;
+    return directory
+      .nodesWith(digest, kind)
+      .flatMap((id) => store.view().nodes.get(id) ?? [])
+      .filter(({ status }) => status.state === NodeStatus_State.READY);
+  }
+
+  /** For a node that was given no source: names the nodes that are down and have the image. Empty if there are none. */
+  whyNoSource(digest: string, askerId: string): string {
+    const { inventories, store } = this.#options;
+    const view = store.view();
+    const wanting = view.tasks.byNode(askerId).find(({ spec }) => imageDigestOf(spec.container) === digest);
+    if (wanting === undefined) return "";
+    if (inventories.provenance(digest) !== undefined && !this.isUnpublished(wanting.spec.container)) return "";
+    // A node that went down before this leader was elected has reported nothing, but its tasks show what it had.
+    const ranOn = new Set(
+      view.tasks
+        .byService(wanting.serviceId)
+        .filter(({ spec }) => imageDigestOf(spec.container) === digest)
+        .filter(({ status }) => status.state === TaskState.RUNNING || status.container !== undefined)
+        .map(({ nodeId }) => nodeId),
+    );
+    const holders = [...view.nodes.all()].filter(
+      ({ id }) => id !== askerId && (inventories.has(id, digest) ?? ranOn.has(id)),
+    );
+    return holders.length > 0 && holders.every(isDown) ? onlyOn(holders) : "";
+  }
+
+  /** Why no node can get the image. Undefined unless it was made on a node, never pushed, and every running node reports not having it. */
+  whyLost(container: Container): string | undefined {
+    const { inventories, store } = this.#options;
+    const digest = imageDigestOf(container) ?? "";
+    if (inventories.provenance(digest)?.isLocal !== true || !this.isUnpublished(container)) return undefined;
+    const nodes = [...store.view().nodes.all()];
+    if (nodes.some((node) => !isDown(node) && inventories.has(node.id, digest) !== false)) return undefined;
+    const holders = nodes.filter(({ id }) => inventories.has(id, digest) === true);
+    return holders.length === 0 ? "no running node has it" : onlyOn(holders);
+  }
+}
+
+function isDown({ status }: WholeNode): boolean {
+  return status.state === NodeStatus_State.DOWN;
+}
+
+function onlyOn(nodes: readonly WholeNode[]): string {
+  const names = nodes.map(({ description, id, spec }) => description.hostname || spec.name || id).sort();
+  const rest = names.length > NAMES_MAX ? ` and ${names.length - NAMES_MAX} more` : "";
+  const list = names.slice(0, NAMES_MAX).join(", ") + rest;
+  return names.length === 1 ? `only ${list} has it, and ${list} is down` : `only ${list} have it, and they are down`;
+}

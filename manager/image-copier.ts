@@ -1,0 +1,190 @@
+// Keeps a second copy of every image that a service pins and no registry has, so that the service survives the loss of one node. It stores
+// nothing: each leader works out what is missing from the services and from the nodes' reports.
+
+import { withDeadline } from "../proto/base/abort.ts";
+import { Backoff } from "../proto/base/backoff.ts";
+import type { Clock } from "../proto/base/clock.ts";
+import { errorText, isSwarmError } from "../proto/base/errors.ts";
+import { Group } from "../proto/base/group.ts";
+import type { Logger } from "../proto/base/log.ts";
+import { Notice } from "../proto/base/notice.ts";
+import type { Random } from "../proto/base/random.ts";
+import { NodeStatus_State } from "../proto/gen/objects.ts";
+import { NodeRole, NodeSpec_Availability } from "../proto/gen/specs.ts";
+import { repositoryOfImage } from "../proto/model/image-reference.ts";
+import { levelOfVersion } from "../proto/model/levels.ts";
+import type { WholeNode } from "../proto/model/objects.ts";
+import { imageDigestOf } from "../proto/model/service-image.ts";
+import { nodeName } from "./control/node-name.ts";
+import { type SendImageDeps, sendTo } from "./control/send-image.ts";
+import type { ImageSources } from "./dispatcher/image-sources.ts";
+import { imageNeeds } from "./store/image-needs.ts";
+
+export interface ImageCopierOptions extends Pick<SendImageDeps, "store" | "streams"> {
+  readonly sources: ImageSources;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+}
+
+/** An image that only one running node can send. */
+interface SingleCopy {
+  readonly digest: string;
+  readonly repository: string;
+  readonly holder: WholeNode;
+}
+
+interface Attempts {
+  readonly backoff: Backoff;
+  /** By node. */
+  readonly counts: Map<string, number>;
+  /** Monotonic. */
+  notBeforeMs: number;
+}
+
+/** Changes are collected for this long. The service's own tasks often make the second copy. */
+const COLLECT_MS = 500;
+/** A new leader waits at most this long for all nodes to report, because one of them may have the second copy. */
+const REPORTS_MS = 15_000;
+const COPIES_AT_ONCE = 2;
+const COPY_MS_MAX = 30 * 60_000;
+const RETRY_FIRST_MS = 2_000;
+const RETRY_MAX_MS = 5 * 60_000;
+/** Nodes from this level on keep needed images when they prune. */
+const KEEPING_LEVEL = 3;
+const WATCHED_KINDS: ReadonlySet<string> = new Set(["service", "node", "deployment"]);
+
+export class ImageCopier {
+  readonly #options: ImageCopierOptions;
+  readonly #changed = new Notice();
+  /** By digest, until the image has its second copy or is no longer needed. */
+  readonly #attempts = new Map<string, Attempts>();
+  readonly #copying = new Set<string>();
+
+  constructor(options: ImageCopierOptions) {
+    this.#options = options;
+  }
+
+  /** Something that the copies depend on has changed. */
+  wake(): void {
+    if (!this.#options.sources.locations.isEmpty) this.#changed.raise();
+  }
+
+  /** Runs until the signal aborts. */
+  async run(signal: AbortSignal): Promise<void> {
+    const { clock, store } = this.#options;
+    const reportsDueMs = clock.monotonicMs() + REPORTS_MS;
+    const unsubscribe = store.subscribe(({ events }) => {
+      if (events.some(({ kind }) => WATCHED_KINDS.has(kind))) this.wake();
+    });
+    const group = new Group(signal);
+    group.spawn(async (stop) => {
+      let cancelTimer: (() => void) | undefined;
+      for (;;) {
+        await this.#changed.wait(stop).finally(cancelTimer);
+        await clock.sleep(COLLECT_MS, stop);
+        const isEarly = clock.monotonicMs() < reportsDueMs && !this.#haveAllReported();
+        const dueMs = isEarly ? reportsDueMs : this.#startCopies(group);
+        cancelTimer =
+          dueMs === Infinity ? undefined : clock.after(Math.max(0, dueMs - clock.monotonicMs()), () => this.wake());
+      }
+    });
+    await group.join().finally(unsubscribe);
+  }
+
+  #haveAllReported(): boolean {
+    const { sources, store } = this.#options;
+    return [...store.view().nodes.all()].every(
+      ({ id, status }) => status.state === NodeStatus_State.DOWN || sources.takesPart(id),
+    );
+  }
+
+  /** Returns when the next retry is due. */
+  #startCopies(group: Group): number {
+    const { clock, random, sources } = this.#options;
+    const singles = this.#singleCopies();
+    for (const digest of this.#attempts.keys()) if (!singles.has(digest)) this.#attempts.delete(digest);
+    let dueMs = Infinity;
+    for (const [digest, single] of singles) {
+      if (this.#copying.size >= COPIES_AT_ONCE) break;
+      if (this.#copying.has(digest) || sources.locations.readyNodesWith(digest, "fetching").length > 0) continue;
+      const attempts = this.#attempts.get(digest) ?? {
+        backoff: new Backoff({ firstMs: RETRY_FIRST_MS, maxMs: RETRY_MAX_MS, random }),
+        counts: new Map<string, number>(),
+        notBeforeMs: -Infinity,
+      };
+      if (clock.monotonicMs() < attempts.notBeforeMs) {
+        dueMs = Math.min(dueMs, attempts.notBeforeMs);
+        continue;
+      }
+      const node = this.#target(single, attempts);
+      if (node === undefined) continue;
+      this.#attempts.set(digest, attempts);
+      attempts.counts.set(node.id, (attempts.counts.get(node.id) ?? 0) + 1);
+      this.#copying.add(digest);
+      group.spawn(async (stop) => {
+        await this.#copy(single, node, stop);
+        // Also after a success: the copy counts only once the node has reported it.
+        attempts.notBeforeMs = clock.monotonicMs() + attempts.backoff.nextMs();
+        this.#copying.delete(digest);
+        this.wake();
+      });
+    }
+    return dueMs;
+  }
+
+  #singleCopies(): ReadonlyMap<string, SingleCopy> {
+    const { sources, store } = this.#options;
+    const singles = new Map<string, SingleCopy>();
+    for (const { container } of imageNeeds(store.view())) {
+      const digest = imageDigestOf(container);
+      if (digest === undefined || singles.has(digest) || !sources.locations.isUnpublished(container)) continue;
+      const [holder, second] = sources.locations
+        .readyNodesWith(digest, "whole")
+        .filter((node) => sources.addressOf(node) !== undefined);
+      if (holder === undefined || second !== undefined) continue;
+      const repository = repositoryOfImage(container.image);
+      if (repository !== undefined) singles.set(digest, { digest, repository, holder });
+    }
+    return singles;
+  }
+
+  /** The best of the nodes that were tried least. Managers come before workers, because they are trusted with everything already. */
+  #target({ holder }: SingleCopy, { counts }: Attempts): WholeNode | undefined {
+    const { sources, store } = this.#options;
+    const drawbacks = ({ description, id, role, spec }: WholeNode): readonly number[] =>
+      [
+        counts.get(id) ?? 0,
+        description.diskNearlyFull,
+        description.platform?.architecture !== holder.description.platform?.architecture,
+        levelOfVersion(description.engineVersion) < KEEPING_LEVEL,
+        spec.availability === NodeSpec_Availability.DRAIN,
+        role !== NodeRole.MANAGER,
+      ].map(Number);
+    return [...store.view().nodes.all()]
+      .filter(({ id, status }) => id !== holder.id && status.state === NodeStatus_State.READY)
+      .filter((node) => sources.addressOf(node) !== undefined)
+      .map((node) => ({ node, rank: drawbacks(node) }))
+      .sort((a, b) => a.rank.map((value, at) => value - (b.rank[at] ?? 0)).find((step) => step !== 0) ?? 0)[0]?.node;
+  }
+
+  async #copy({ digest, repository }: SingleCopy, node: WholeNode, signal: AbortSignal): Promise<void> {
+    const { clock, logger, sources, store, streams } = this.#options;
+    // A name with a digest moves no tag on the node.
+    const image = { digest, name: `${repository}@${digest}`, isReplica: true };
+    let error = "";
+    try {
+      await withDeadline({ clock, ms: COPY_MS_MAX, what: "copying the image", parent: signal }, async (until) => {
+        for await (const message of sendTo({ store, streams, imageRights: sources }, { image, node }, until))
+          error = message.error;
+      });
+    } catch (failure) {
+      signal.throwIfAborted();
+      if (!isSwarmError(failure)) throw failure;
+      error = errorText(failure);
+    }
+    const facts = { image: image.name, node: nodeName(node) };
+    if (error === "") logger.info("copied an image that no registry has to a second node", facts);
+    else logger.warn("cannot copy an image that no registry has to a second node; will retry", { ...facts, error });
+  }
+}

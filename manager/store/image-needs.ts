@@ -1,0 +1,35 @@
+// Which images the cluster needs: those of every service's current and previous spec, whether or not it has tasks, and those that a stack
+// deployment in progress is going to use or may roll back to.
+
+import type { HeldImage, NeededImage } from "../../proto/gen/blobs.ts";
+import type { ServiceSpec } from "../../proto/gen/specs.ts";
+import { type ImageNeed, matchNeeds } from "../../proto/model/image-needs.ts";
+import { hasEnded } from "../../proto/model/stack.ts";
+import type { ReadTx } from "./tx.ts";
+
+export function* imageNeeds(view: ReadTx): Generator<ImageNeed, void, undefined> {
+  for (const { pendingDelete, previousSpec, spec } of view.services.all())
+    if (!pendingDelete) yield* needsOf({ current: spec, earlier: previousSpec });
+  for (const deployment of view.deployments.all()) {
+    if (hasEnded(deployment)) continue;
+    for (const { service, specBefore } of view.deploymentSteps.byDeployment(deployment.id))
+      yield* needsOf({ current: service, earlier: specBefore });
+  }
+}
+
+export function neededAmong(view: ReadTx, images: readonly HeldImage[]): readonly NeededImage[] {
+  return matchNeeds(imageNeeds(view), images);
+}
+
+function* needsOf(specs: {
+  readonly current: ServiceSpec | undefined;
+  readonly earlier: ServiceSpec | undefined;
+}): Generator<ImageNeed, void, undefined> {
+  for (const [spec, forRollback] of [
+    [specs.current, false],
+    [specs.earlier, true],
+  ] as const) {
+    const container = spec?.task?.container;
+    if (spec !== undefined && container !== undefined) yield { service: spec.name, container, forRollback };
+  }
+}
