@@ -4,13 +4,11 @@
 import { posix } from "node:path";
 import { SwarmError } from "../../proto/base/errors.ts";
 import { Mount, Mount_Type } from "../../proto/gen/specs.ts";
+import { IMAGE_VOLUMES_MAX, uncoveredPaths } from "../../proto/model/image-volumes.ts";
 import { ANONYMOUS_LABEL, type VolumeUse, ownName } from "../volume/local.ts";
 import type { ContainerImage, ContainerVolumes } from "./parts.ts";
 import type { ContainerRequest } from "./request.ts";
 import type { ImageConfig } from "./spec-process.ts";
-
-/** As many as a service may mount. */
-const IMAGE_VOLUMES_MAX = 128;
 
 /** The request with a folder in place of each volume, readied and held until the container gives it back. */
 export async function withVolumes<Request extends Pick<ContainerRequest, "id" | "spec" | "title">>(
@@ -50,15 +48,7 @@ export function namedMounts(id: string, asked: readonly Mount[], image: ImageCon
 export function imageVolumes(asked: readonly Mount[], paths: readonly string[]): readonly Mount[] {
   if (paths.length > IMAGE_VOLUMES_MAX)
     throw new SwarmError("InvalidArgument", `the image has ${paths.length} volumes; ${IMAGE_VOLUMES_MAX} are allowed`);
-  const targets = new Set(paths.map((path) => posix.resolve("/", path)));
-  return [...targets]
-    .filter((target) => !asked.some((mount) => covers(mount, target)))
-    .map((target) => ({ ...Mount.create(), type: Mount_Type.VOLUME, target }));
-}
-
-function covers({ readOnly, target, type }: Mount, path: string): boolean {
-  const place = posix.resolve(target);
-  return path === place || (type === Mount_Type.VOLUME && !readOnly && path.startsWith(`${place}/`));
+  return uncoveredPaths(asked, paths).map((target) => ({ ...Mount.create(), type: Mount_Type.VOLUME, target }));
 }
 
 function useOf(mount: Mount, { layers }: ContainerImage): VolumeUse {

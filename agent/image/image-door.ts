@@ -56,7 +56,8 @@ export function createImageDoor({ images, registries, transfers }: ImageDoorPart
       return {};
     },
     removeImage: ({ ref, force }, { signal }) => images.remove(ref, { force }, signal),
-    resolveImage: ({ login, reference }, { signal }) => transfers.resolve(reference, login, signal),
+    resolveImage: ({ login, reference, withVolumes }, { signal }) =>
+      transfers.resolve(reference, login, signal, { withVolumes }),
     pullImage: (request, { signal }) => transfers.pull(request, signal),
     pushImage: (request, { signal }) => transfers.push(request, signal),
     saveImages: async function* ({ refs }, { signal }) {

@@ -1,9 +1,13 @@
-// Which machines an image is for, by its index, or by its configuration where it has none. Nothing of it is kept.
+// Which machines an image is for, by its index, or by its configuration where it has none, and which volumes it declares. Nothing
+// of it is kept.
 
 import { SwarmError } from "../../proto/base/errors.ts";
-import type { Platform } from "../../proto/gen/specs.ts";
+import type { ImageVolumes, Platform } from "../../proto/gen/specs.ts";
+import { declaredVolumes } from "../../proto/model/image-volumes.ts";
 import type { Descriptor, Origin } from "./content.ts";
 import { DOCUMENT_BYTES_MAX, parseJson, record, sha256 } from "./image-config.ts";
+
+type Document = Readonly<Record<string, unknown>>;
 
 /** Of an index, attestations too; more are no image for people. */
 const ENTRIES_MAX = 200;
@@ -27,11 +31,37 @@ export async function platformsOf(
     // One that says no platform fits every machine as far as one knows.
     return here.every(({ platform }) => platform !== undefined) ? distinct(here.map(platformIn)) : [];
   }
-  const config = record(document["config"], '"config" of a manifest');
-  const { digest, mediaType, size } = config;
-  if (typeof digest !== "string" || typeof mediaType !== "string" || typeof size !== "number") return [];
-  const blob = { digest, mediaType, sizeBytes: size };
-  return distinct([platformOf(checked(await wholeBlob(blob, origin, signal), digest))]);
+  return distinct([platformOf(await configurationOf(document, origin, signal))]);
+}
+
+/** Of an index, those of its first Linux image. Throws as the origin does, or InvalidArgument. */
+export async function volumesOf(
+  root: Pick<Descriptor, "digest">,
+  origin: Pick<Origin, "manifest" | "blob">,
+  signal: AbortSignal,
+): Promise<ImageVolumes | undefined> {
+  const read = async (digest: string): Promise<Document> =>
+    checked((await origin.manifest(digest, signal)).bytes, digest);
+  const document = await read(root.digest);
+  if (!Array.isArray(document["manifests"])) return declaredVolumes(await configurationOf(document, origin, signal));
+  const entry = document["manifests"]
+    .slice(0, ENTRIES_MAX)
+    .map((each) => record(each, "an entry of an index"))
+    .find((each) => each["platform"] === undefined || platformIn(each)?.os === "linux");
+  const digest = entry?.["digest"];
+  if (typeof digest !== "string" || !/^sha256:[0-9a-f]{64}$/.test(digest)) return undefined;
+  return declaredVolumes(await configurationOf(await read(digest), origin, signal));
+}
+
+/** Empty if the manifest does not describe one. */
+async function configurationOf(
+  manifest: Document,
+  origin: Pick<Origin, "blob">,
+  signal: AbortSignal,
+): Promise<Document> {
+  const { digest, mediaType, size } = record(manifest["config"], '"config" of a manifest');
+  if (typeof digest !== "string" || typeof mediaType !== "string" || typeof size !== "number") return {};
+  return checked(await wholeBlob({ digest, mediaType, sizeBytes: size }, origin, signal), digest);
 }
 
 async function wholeBlob(blob: Descriptor, origin: Pick<Origin, "blob">, signal: AbortSignal): Promise<Uint8Array> {
@@ -49,7 +79,7 @@ async function wholeBlob(blob: Descriptor, origin: Pick<Origin, "blob">, signal:
   return Buffer.concat(pieces);
 }
 
-function checked(bytes: Uint8Array, digest: string): Readonly<Record<string, unknown>> {
+function checked(bytes: Uint8Array, digest: string): Document {
   if (digest.startsWith("sha256:") && sha256(bytes) !== digest)
     throw new SwarmError("InvalidArgument", `What was sent for ${digest} is other data than that.`);
   return record(parseJson(bytes, digest), digest);

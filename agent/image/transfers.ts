@@ -19,10 +19,10 @@ import {
   parseImageReference,
 } from "../../proto/model/image-reference.ts";
 import { demoHint } from "../../proto/model/no-such-image.ts";
-import type { BlobProgress, Origin, Registries } from "./content.ts";
+import type { BlobProgress, Descriptor, Origin, Registries } from "./content.ts";
 import type { ImageStore } from "./image-store.ts";
 import { parsePlatform } from "./platform.ts";
-import { platformsOf } from "./platforms.ts";
+import { platformsOf, volumesOf } from "./platforms.ts";
 import { ProgressFeed } from "./progress-feed.ts";
 import type { ImageCalls } from "./store-calls.ts";
 
@@ -47,7 +47,12 @@ export class Transfers {
    * What a name stands for now: what was given that name here, else what its registry says. Where nobody can say, the answer has a warning,
    * and no digest but that of an earlier pull. Throws InvalidArgument for what is no name.
    */
-  async resolve(text: string, login: RegistryLogin | undefined, signal: AbortSignal): Promise<ResolveImageResponse> {
+  async resolve(
+    text: string,
+    login: RegistryLogin | undefined,
+    signal: AbortSignal,
+    { withVolumes = false }: { readonly withVolumes?: boolean | undefined } = {},
+  ): Promise<ResolveImageResponse> {
     const { images } = this.#options;
     const reference = parseImageReference(text);
     const held = await images.find(text);
@@ -58,7 +63,8 @@ export class Transfers {
       return { digest, platforms: await this.#platformsHere(text, digest, signal), warning };
     }
     try {
-      return { ...(await this.#ask(reference, login, signal)), warning: "" };
+      const needsVolumes = (found: string): boolean => withVolumes && found !== held?.digest;
+      return { ...(await this.#ask(reference, { login, needsVolumes }, signal)), warning: "" };
     } catch (error) {
       signal.throwIfAborted();
       const why = errorText(error);
@@ -176,22 +182,29 @@ export class Transfers {
 
   async #ask(
     reference: ImageReference,
-    login: RegistryLogin | undefined,
+    {
+      login,
+      needsVolumes,
+    }: { readonly login: RegistryLogin | undefined; readonly needsVolumes: (digest: string) => boolean },
     parent: AbortSignal,
-  ): Promise<{ readonly digest: string; readonly platforms: readonly Platform[] }> {
+  ): Promise<Omit<ResolveImageResponse, "warning">> {
     const { clock, registries } = this.#options;
     const own = loginFor(reference, login);
     const patience = { clock, ms: RESOLVE_MS, what: `the answer of ${reference.domain}`, parent };
     const { digest, ...root } = await withDeadline(patience, (signal) => registries.resolve(reference, own, signal));
-    try {
-      const origin = registries.origin(reference, own);
-      const platforms = await withDeadline(patience, (signal) => platformsOf({ ...root, digest }, origin, signal));
-      return { digest, platforms };
-    } catch {
-      // Each node finds out for itself whether the image is for it.
-      parent.throwIfAborted();
-      return { digest, platforms: [] };
-    }
+    // Neither is needed to run it: each node finds out for itself whether the image is for it.
+    const read = <T>(
+      reader: (root: Descriptor, origin: Origin, signal: AbortSignal) => Promise<T>,
+    ): Promise<T | undefined> =>
+      withDeadline(patience, async (signal) =>
+        reader({ ...root, digest }, registries.origin(reference, own), signal),
+      ).catch(() => undefined);
+    const [platforms = [], volumes] = await Promise.all([
+      read(platformsOf),
+      needsVolumes(digest) ? read(volumesOf) : undefined,
+    ]);
+    parent.throwIfAborted();
+    return { digest, platforms, ...(volumes === undefined ? {} : { volumes }) };
   }
 }
 

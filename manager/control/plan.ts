@@ -60,7 +60,7 @@ export async function planService(
   return {
     differences: [...specDifferences(withNetworkNames(view, before?.spec), withNetworkNames(view, spec))],
     tasks: differencesOf({ present, future }),
-    warnings: warningsOf(view, spec),
+    warnings: warningsOf(view, spec, request.imageVolumes),
   };
 }
 

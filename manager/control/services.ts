@@ -15,6 +15,7 @@ import {
   ServiceWithCounts,
 } from "../../proto/gen/control.ts";
 import { Revision, Service } from "../../proto/gen/objects.ts";
+import type { ImageVolumes } from "../../proto/gen/specs.ts";
 import { newId } from "../../proto/model/ids.ts";
 import { REDIS_DRIVER } from "../../proto/model/log-driver.ts";
 import { type WholeService, type WholeServiceSpec, wholeService, wholeServiceSpec } from "../../proto/model/objects.ts";
@@ -35,6 +36,7 @@ import { resolve } from "./resolve.ts";
 import { checkConflicts, networkWarnings, withNetworkIds } from "./service-networks.ts";
 import { withKeptDigest, withKnownDigest } from "./service-image.ts";
 import { serviceWithCounts } from "./service-counts.ts";
+import { checkImageVolumes, storageWarnings } from "./storage-warnings.ts";
 import { compareText } from "./text.ts";
 import { validateServiceSpec } from "./validate-service.ts";
 import { refused } from "./validate.ts";
@@ -74,7 +76,7 @@ export async function createService(
     tx.services.create(addRevision(tx, service, { id: revisionId, author, action: "create" }));
   });
   const service = findService(deps.store.view(), id);
-  return { service, warnings: warningsOf(deps.store.view(), service.spec) };
+  return { service, warnings: warningsOf(deps.store.view(), service.spec, request.imageVolumes) };
 }
 
 export function* listServices(view: ReadTx, { filters }: ListRequest): Generator<ListServicesResponse> {
@@ -113,12 +115,18 @@ export function checkedSpec(request: CreateServiceRequest | UpdateServiceRequest
   if (request.spec === undefined) throw refused("spec", "a service needs a spec");
   const spec = wholeServiceSpec(request.spec);
   validateServiceSpec(spec);
+  checkImageVolumes(request.imageVolumes);
   return spec;
 }
 
 /** What is allowed and may surprise. */
-export function warningsOf(view: ReadTx, spec: WholeServiceSpec): string[] {
-  return [...hostPortWarnings(spec), ...networkWarnings(view, spec), ...logWarnings(view, spec)];
+export function warningsOf(view: ReadTx, spec: WholeServiceSpec, imageVolumes?: ImageVolumes): string[] {
+  return [
+    ...hostPortWarnings(spec),
+    ...networkWarnings(view, spec),
+    ...logWarnings(view, spec),
+    ...storageWarnings(view, spec, imageVolumes),
+  ];
 }
 
 function logWarnings(view: ReadTx, spec: WholeServiceSpec): string[] {

@@ -20,6 +20,7 @@ import { type ServiceDeps, checkedSpec, findService, warningsOf } from "./servic
 import { checkRollbackImage, withKeptDigest, withKnownDigest } from "./service-image.ts";
 import { checkConflicts, withNetworkIds } from "./service-networks.ts";
 import { resumed } from "./steer-update.ts";
+import { checkImageVolumes } from "./storage-warnings.ts";
 import { checkNumber, refused } from "./validate.ts";
 import { checkVersion } from "./versions.ts";
 
@@ -43,6 +44,7 @@ export async function updateService(
 ): Promise<UpdateServiceResponse> {
   const asked = request.rollbackTo === undefined ? checkedSpec(request) : undefined;
   checkCanary(request);
+  if (asked === undefined) checkImageVolumes(request.imageVolumes);
   const { id } = findService(deps.store.view(), request.id);
   const revisionId = newId(deps.random);
   await deps.store.update((tx) => {
@@ -73,7 +75,7 @@ export async function updateService(
     }
   });
   const service = findService(deps.store.view(), id);
-  return { service, warnings: warningsOf(deps.store.view(), service.spec) };
+  return { service, warnings: warningsOf(deps.store.view(), service.spec, request.imageVolumes) };
 }
 
 /** The service as an update to this spec would make it. */

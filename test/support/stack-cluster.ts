@@ -8,11 +8,14 @@ import { findService } from "../../manager/control/services.ts";
 import { findDeployment } from "../../manager/control/stack/watch.ts";
 import { systemClock } from "../../proto/base/clock.ts";
 import { seededRandom } from "../../proto/base/random.ts";
+import type { ControlService } from "../../proto/gen/control.ts";
 import type { DeployOptions, DeployStackResponse, Deployment, StackSpec } from "../../proto/gen/stacks.ts";
 import { VERSION } from "../../proto/model/levels.ts";
 import type { WholeService, WholeTask } from "../../proto/model/objects.ts";
 import { hasEnded } from "../../proto/model/stack.ts";
 import { TaskState, wantsToRun } from "../../proto/model/task-state.ts";
+import type { CallContext } from "../../proto/rpc/caller.ts";
+import type { CallOptions, Client } from "../../proto/rpc/methods.ts";
 import { gather } from "../../proto/rpc/pages.ts";
 import { stackMessages } from "../../proto/rpc/stack-messages.ts";
 import { FakeCluster } from "./fake-cluster.ts";
@@ -38,6 +41,13 @@ export class StackCluster {
     rotateTokens: (rootCa) => rootCa,
     streams: { connect: () => assert.fail("no stream is wanted here") },
   });
+
+  /** The same API as the command calls it. */
+  readonly client: Client<ControlService> = Object.fromEntries(
+    Object.entries(this.control as Record<string, (request: never, context: CallContext) => unknown>).map(
+      ([name, handler]) => [name, (request: never, { signal }: CallOptions) => handler(request, { ...LOCAL, signal })],
+    ),
+  ) as Client<ControlService>;
 
   constructor() {
     for (const id of ["n1", "n2", "n3"]) {

@@ -7,7 +7,7 @@ import { onNewest } from "../on-newest.ts";
 
 type Change = (
   service: WholeService,
-) => Partial<Pick<UpdateServiceRequest, "spec" | "rollbackTo" | "canary" | "imageResolved">>;
+) => Promise<Partial<Pick<UpdateServiceRequest, "spec" | "rollbackTo" | "canary" | "imageResolved" | "imageVolumes">>>;
 
 /** Throws OutOfSequence when others write faster. */
 export async function changeService(context: Context, ref: string, change: Change): Promise<UpdateServiceResponse> {
@@ -17,7 +17,7 @@ export async function changeService(context: Context, ref: string, change: Chang
     const service = wholeService(await control.getService({ ref }, { signal }));
     const { id, meta } = service;
     return control.updateService(
-      { ...UpdateServiceRequest.create({ id, version: meta.version, knowsFiles: true }), ...change(service) },
+      { ...UpdateServiceRequest.create({ id, version: meta.version, knowsFiles: true }), ...(await change(service)) },
       { signal },
     );
   });

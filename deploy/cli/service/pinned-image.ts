@@ -2,9 +2,10 @@
 // then run, and the platforms that it is for. The service is made without an answer too.
 
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
-import type { ServiceSpec } from "../../../proto/gen/specs.ts";
+import type { ImageVolumes, ServiceSpec } from "../../../proto/gen/specs.ts";
 import { parseImageReference } from "../../../proto/model/image-reference.ts";
 import { type WholeServiceSpec, wholeServiceSpec } from "../../../proto/model/objects.ts";
+import { VOLUMES_LOOKUP_MS, type VolumesLookup, lookUpImageVolumes } from "../../../proto/rpc/image-volumes.ts";
 import { type Context, warn } from "../context.ts";
 import { storedLogin } from "../registry/stored-login.ts";
 import type { Given } from "./flags.ts";
@@ -13,6 +14,8 @@ import type { Given } from "./flags.ts";
 export interface Pinned {
   readonly imageDigest: string;
   readonly imagePlatforms: WholeServiceSpec["task"]["placement"]["imagePlatforms"];
+  /** What its registry said; absent for an image that is on this node. */
+  readonly volumes?: ImageVolumes | undefined;
 }
 
 const UNPINNED: Pinned = { imageDigest: "", imagePlatforms: [] };
@@ -23,12 +26,12 @@ export async function pinnedImage(context: Context, image: string, given: Given)
   const { domain } = parseImageReference(image);
   const [local, login] = await Promise.all([context.local(), storedLogin(context, domain)]);
   try {
-    const { digest, platforms, warning } = await local.resolveImage(
-      { reference: image, login },
+    const { digest, platforms, volumes, warning } = await local.resolveImage(
+      { reference: image, login, withVolumes: true },
       { signal: context.signal },
     );
     if (warning !== "") warn(context, warning);
-    return digest === "" ? UNPINNED : { imageDigest: digest, imagePlatforms: platforms };
+    return digest === "" ? UNPINNED : { imageDigest: digest, imagePlatforms: platforms, volumes };
   } catch (error) {
     // An older daemon knows no digests.
     if (isSwarmError(error, "FailedPrecondition")) return UNPINNED;
@@ -36,7 +39,23 @@ export async function pinnedImage(context: Context, image: string, given: Given)
   }
 }
 
-export function withPinned(spec: ServiceSpec, { imageDigest, imagePlatforms }: Pinned): ServiceSpec {
+/** The VOLUME paths of the spec's image, from the answer that pinned it or from the images on this node. */
+export async function imageVolumesOf(
+  context: Context,
+  spec: ServiceSpec | undefined,
+  pinned?: Pinned,
+): Promise<ImageVolumes | undefined> {
+  return pinned?.volumes ?? askForVolumes(context, { container: spec?.task?.container });
+}
+
+export async function askForVolumes(context: Context, lookup: VolumesLookup): Promise<ImageVolumes | undefined> {
+  return lookUpImageVolumes(await context.local(), lookup, { signal: context.signal, timeoutMs: VOLUMES_LOOKUP_MS });
+}
+
+/** Without `pinned`, the spec as it is. */
+export function withPinned(spec: ServiceSpec, pinned: Pinned | undefined): ServiceSpec {
+  if (pinned === undefined) return spec;
+  const { imageDigest, imagePlatforms } = pinned;
   const whole = wholeServiceSpec(spec);
   const { container, placement } = whole.task;
   const task = {
@@ -48,10 +67,9 @@ export function withPinned(spec: ServiceSpec, { imageDigest, imagePlatforms }: P
 }
 
 /** `update --no-resolve-image` alone says nothing. */
-export async function newlyPinned(context: Context, given: Given): Promise<(spec: ServiceSpec) => ServiceSpec> {
+export async function newlyPinned(context: Context, given: Given): Promise<Pinned | undefined> {
   const { image } = given;
-  if (typeof image !== "string") return (spec) => spec;
+  if (typeof image !== "string") return undefined;
   if (image === "") throw new SwarmError("InvalidArgument", "--image must not be empty");
-  const pinned = await pinnedImage(context, image, given);
-  return (spec) => withPinned(spec, pinned);
+  return pinnedImage(context, image, given);
 }

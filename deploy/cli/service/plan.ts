@@ -1,7 +1,11 @@
 // `--plan` of `service create` and `service update`: what would be different and where tasks would go, printed instead of done.
 
-import { type PlanServiceResponse, type PlannedTask, PlannedTask_Action } from "../../../proto/gen/control.ts";
-import type { ServiceSpec } from "../../../proto/gen/specs.ts";
+import {
+  type PlanServiceRequest,
+  type PlanServiceResponse,
+  type PlannedTask,
+  PlannedTask_Action,
+} from "../../../proto/gen/control.ts";
 import { wholeNode } from "../../../proto/model/objects.ts";
 import { gather } from "../../../proto/rpc/pages.ts";
 import { type Context, print, warn } from "../context.ts";
@@ -17,10 +21,7 @@ const ACTIONS: Readonly<Record<PlannedTask_Action, { readonly sign: string; read
 export const PLAN_HELP = "Print what would be different and where tasks would go, and do nothing";
 
 /** `id` is empty for a service that is to be created. */
-export async function showPlan(
-  context: Context,
-  change: { readonly id: string; readonly spec: ServiceSpec },
-): Promise<void> {
+export async function showPlan(context: Context, change: PlanServiceRequest): Promise<void> {
   const { signal } = context;
   const control = await context.control();
   const [plan, { nodes }] = await Promise.all([

@@ -3,6 +3,7 @@
 import type { Service } from "../../../proto/gen/objects.ts";
 import { type Context, print, warn } from "../context.ts";
 import { changeService } from "./change.ts";
+import { imageVolumesOf } from "./pinned-image.ts";
 import { converge } from "./progress.ts";
 
 export interface RollbackOptions {
@@ -13,7 +14,10 @@ export interface RollbackOptions {
 }
 
 export async function rollbackService(context: Context, ref: string, options: RollbackOptions): Promise<void> {
-  const { service, warnings } = await changeService(context, ref, () => ({ rollbackTo: options.to }));
+  const { service, warnings } = await changeService(context, ref, async ({ previousSpec }) => ({
+    rollbackTo: options.to,
+    imageVolumes: await imageVolumesOf(context, options.to === 0 ? previousSpec : undefined),
+  }));
   for (const warning of warnings) warn(context, warning);
   print(context, ref);
   if (options.detach) return;

@@ -5,6 +5,7 @@ import { type Context, failureText, print, warn } from "../context.ts";
 import { wholeNumber } from "../options.ts";
 import { changeService } from "./change.ts";
 import { withReplicas } from "./flags-mode.ts";
+import { imageVolumesOf } from "./pinned-image.ts";
 import { converge } from "./progress.ts";
 import { waitFor } from "./rollback.ts";
 
@@ -34,9 +35,12 @@ export async function scaleServices(
   const scaled: ReturnType<typeof waitFor>[] = [];
   for (const { ref, replicas } of pairs.map(parseScale)) {
     try {
-      const { service } = await changeService(context, ref, ({ spec }) => ({
+      const { service, warnings } = await changeService(context, ref, async ({ spec }) => ({
         spec: { ...spec, mode: withReplicas(spec.mode, replicas, REFUSAL) },
+        imageVolumes: replicas === 1 ? await imageVolumesOf(context, spec) : undefined,
       }));
+      // With one replica, its data becomes exclusive.
+      if (replicas === 1) for (const warning of warnings) warn(context, `${ref}: ${warning}`);
       print(context, `${ref} scaled to ${replicas}`);
       scaled.push(waitFor(service));
     } catch (error) {

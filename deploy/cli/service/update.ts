@@ -1,17 +1,20 @@
 // `tsswarm service update`.
 
 import { SwarmError } from "../../../proto/base/errors.ts";
+import type { PlanServiceRequest } from "../../../proto/gen/control.ts";
 import type { ServiceSpec } from "../../../proto/gen/specs.ts";
+import { registryOfImage } from "../../../proto/model/image-reference.ts";
 import { type WholeServiceSpec, wholeService } from "../../../proto/model/objects.ts";
 import { type Context, print, warn } from "../context.ts";
 import { wholeNumber } from "../options.ts";
 import { shareLogin } from "../registry/cluster-logins.ts";
+import { storedLogin } from "../registry/stored-login.ts";
 import { SERVICE_POLICIES, checkVolumePolicyKnown, parseVolumePolicy } from "../volume-policy.ts";
 import { changeService } from "./change.ts";
 import { withNetworkIds } from "./flags-network.ts";
 import { type Given, applyFlags, inContainer, splitWords } from "./flags.ts";
 import { applyListFlags, missingRemovals } from "./list-flags.ts";
-import { newlyPinned } from "./pinned-image.ts";
+import { type Pinned, askForVolumes, imageVolumesOf, newlyPinned, withPinned } from "./pinned-image.ts";
 import { showPlan } from "./plan.ts";
 import { converge } from "./progress.ts";
 import { rollbackService, waitFor } from "./rollback.ts";
@@ -40,14 +43,29 @@ export async function updateService(context: Context, ref: string, asked: Given)
   if (given["withRegistryAuth"] === true) await shareLogin(context, await imageAfter(context, ref, given));
   const pinned = await newlyPinned(context, given);
   let missing: readonly string[] = [];
-  const { service, warnings } = await changeService(context, ref, ({ spec }) => {
+  const { service, warnings } = await changeService(context, ref, async ({ spec }) => {
     missing = missingRemovals(spec, given);
-    return { spec: pinned(updatedSpec(spec, given, context.env)), imageResolved: true, ...canary };
+    return { ...(await requestFor(context, spec, { given, pinned })), imageResolved: true, ...canary };
   });
   for (const warning of [...missing, ...warnings]) warn(context, warning);
   print(context, ref);
   if (given["detach"] === true) return;
   await converge(context, { ...waitFor(service), quiet: given["quiet"] === true });
+}
+
+async function requestFor(
+  context: Context,
+  before: WholeServiceSpec,
+  { given, pinned }: { readonly given: Given; readonly pinned: Pinned | undefined },
+): Promise<Pick<PlanServiceRequest, "spec" | "imageVolumes">> {
+  const spec = withPinned(updatedSpec(before, given, context.env), pinned);
+  const { container } = before.task;
+  const domain = registryOfImage(container.image);
+  // Removing a mount can uncover a VOLUME, so it is worth asking the registry about an image that stays.
+  if (pinned !== undefined || given["mountRm"] === undefined || given["resolveImage"] === false || domain === undefined)
+    return { spec, imageVolumes: await imageVolumesOf(context, spec, pinned) };
+  const registry = { login: await storedLogin(context, domain) };
+  return { spec, imageVolumes: await askForVolumes(context, { container, registry }) };
 }
 
 async function imageAfter(context: Context, ref: string, { image }: Given): Promise<string> {
@@ -60,7 +78,7 @@ async function planUpdate(context: Context, ref: string, given: Given): Promise<
   const control = await context.control();
   const pinned = await newlyPinned(context, given);
   const service = wholeService(await control.getService({ ref }, { signal: context.signal }));
-  await showPlan(context, { id: service.id, spec: pinned(updatedSpec(service.spec, given, context.env)) });
+  await showPlan(context, { id: service.id, ...(await requestFor(context, service.spec, { given, pinned })) });
 }
 
 function goBack(context: Context, ref: string, given: Given): Promise<void> {

@@ -1,10 +1,11 @@
 // The images of a stack before it is sent: their digests, as --resolve-image says, and the logins that nodes need for them.
 
+import type { ImageVolumes } from "../../../proto/gen/specs.ts";
 import type { StackService, StackSpec } from "../../../proto/gen/stacks.ts";
 import { registryOfImage } from "../../../proto/model/image-reference.ts";
 import type { Context } from "../context.ts";
 import { shareLogin } from "../registry/cluster-logins.ts";
-import { type Pinned, pinnedImage, withPinned } from "../service/pinned-image.ts";
+import { type Pinned, imageVolumesOf, pinnedImage, withPinned } from "../service/pinned-image.ts";
 import { servicesOf } from "./lists.ts";
 
 const LOOKUPS_AT_ONCE = 8;
@@ -26,11 +27,15 @@ export async function withDigests(
     for (const image of images) found.set(image, await pinnedImage(context, image, {}));
   };
   await Promise.all(Array.from({ length: LOOKUPS_AT_ONCE }, lookUp));
-  const services = stack.services.map((service) => {
-    const pinned = isAsked(service) ? found.get(imageOf(service)) : built.get(imageOf(service));
-    if (service.spec === undefined || pinned === undefined || pinned.imageDigest === "") return service;
-    return { ...service, spec: withPinned(service.spec, pinned) };
-  });
+  const services: StackService[] = [];
+  const volumes = new Map<string, ImageVolumes | undefined>();
+  for (const service of stack.services) {
+    const image = imageOf(service);
+    const pinned = isAsked(service) ? found.get(image) : built.get(image);
+    const spec = service.spec && withPinned(service.spec, pinned?.imageDigest === "" ? undefined : pinned);
+    if (!volumes.has(image)) volumes.set(image, await imageVolumesOf(context, spec, found.get(image)));
+    services.push({ ...service, spec, imageVolumes: volumes.get(image) });
+  }
   return { ...stack, services };
 }
 

@@ -1,5 +1,6 @@
 // The routes for services.
 
+import { isDeepStrictEqual } from "node:util";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { systemRandom } from "../../../proto/base/random.ts";
 import type { ServiceWithCounts } from "../../../proto/gen/control.ts";
@@ -21,7 +22,7 @@ import type { Backend, Routes } from "../route.ts";
 import { changing, versionOf } from "./asked.ts";
 import { changedSpec } from "./changed-spec.ts";
 import { networksById } from "./networks-by-id.ts";
-import { withOwnImagePinned } from "./pinned.ts";
+import { imageVolumesOf, withOwnImagePinned } from "./pinned.ts";
 import { settledService, withoutPastUpdate } from "./progress.ts";
 
 export const SERVICE_ROUTES: Routes = {
@@ -60,7 +61,8 @@ async function create(request: ApiRequest, backend: Backend): Promise<Answer> {
   const ignored = serviceWarnings(body);
   await shareLogin(asked, request, backend);
   const spec = { ...asked, name: asked.name || randomName(systemRandom) };
-  const { service, warnings } = await backend.control.createService({ spec }, request);
+  const imageVolumes = await imageVolumesOf(spec, { request, backend, isChanged: true });
+  const { service, warnings } = await backend.control.createService({ spec, imageVolumes }, request);
   return json({ ID: service?.id, Warnings: orNull([...ignored, ...warnings]) }, 201);
 }
 
@@ -75,18 +77,24 @@ async function update(request: ApiRequest, backend: Backend): Promise<Answer> {
   const isKept = imageText(asked.task.container) === imageText(stored.task.container);
   const spec = changedSpec({ stored, asked: isKept ? asked : await withOwnImagePinned(asked, request, backend) });
   await shareLogin(spec, request, backend);
+  const isChanged = !isKept || !isDeepStrictEqual(spec.task.container.mounts, stored.task.container.mounts);
+  const imageVolumes = await imageVolumesOf(spec, { request, backend, isChanged });
   const { warnings } = await control.updateService(
-    { id, version, spec, imageResolved: true, knowsFiles: true },
+    { id, version, spec, imageVolumes, imageResolved: true, knowsFiles: true },
     request,
   );
   return json({ Warnings: orNull([...ignored, ...warnings]) });
 }
 
-async function rollBack(request: ApiRequest, { control }: Backend): Promise<Answer> {
+async function rollBack(request: ApiRequest, backend: Backend): Promise<Answer> {
+  const { control } = backend;
   if (request.query.string("rollback") !== "previous")
     throw new SwarmError("InvalidArgument", "unrecognized rollback option: it is previous or none");
+  const version = versionOf(request);
+  const { previousSpec } = wholeService(await control.getService({ ref: request.ref }, request));
+  const imageVolumes = previousSpec && (await imageVolumesOf(previousSpec, { request, backend, isChanged: false }));
   const { warnings } = await control.updateService(
-    { id: request.ref, version: versionOf(request), spec: undefined, rollbackTo: 0 },
+    { id: request.ref, version, spec: undefined, rollbackTo: 0, imageVolumes },
     request,
   );
   return json({ Warnings: orNull(warnings) });

@@ -1,5 +1,6 @@
 // The order of a stack's services: each after those that it depends on, and after the jobs that come before a deploy. It knows no store.
 
+import type { ImageVolumes } from "../../../proto/gen/specs.ts";
 import { StackDependency_Condition, type StackService } from "../../../proto/gen/stacks.ts";
 import { type WholeServiceSpec, wholeServiceSpec } from "../../../proto/model/objects.ts";
 import { isJob, scheduleOf } from "../../../proto/model/service-mode.ts";
@@ -8,6 +9,7 @@ import { refused } from "../validate.ts";
 export interface Ordered {
   readonly spec: WholeServiceSpec;
   readonly preDeploy: boolean;
+  readonly imageVolumes: ImageVolumes | undefined;
   /** Names of the services that it waits for. */
   readonly after: readonly string[];
 }
@@ -44,7 +46,7 @@ export function inOrder(services: readonly StackService[], warn: (warning: strin
 }
 
 function checked(
-  { dependsOn, preDeploy, ...asked }: StackService,
+  { dependsOn, imageVolumes, preDeploy, ...asked }: StackService,
   { specs, warn }: { readonly specs: ReadonlyMap<string, WholeServiceSpec>; readonly warn: (warning: string) => void },
 ): Ordered {
   const spec = wholeServiceSpec(asked.spec);
@@ -64,5 +66,5 @@ function checked(
       throw refused("depends_on", `service ${spec.name} waits for the completion of ${service}, ${noJob}`);
     return [service];
   });
-  return { spec, preDeploy, after };
+  return { spec, preDeploy, imageVolumes, after };
 }

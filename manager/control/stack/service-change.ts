@@ -17,6 +17,7 @@ import { findNetwork } from "../networks.ts";
 import { withKeptDigest } from "../service-image.ts";
 import { withNetworkNames } from "../service-networks.ts";
 import { warningsOf } from "../services.ts";
+import { checkImageVolumes } from "../storage-warnings.ts";
 import { validateServiceSpec } from "../validate-service.ts";
 import { refused } from "../validate.ts";
 import type { Draft } from "./draft.ts";
@@ -36,12 +37,15 @@ export function changeOf(draft: Draft, asked: Ordered): ServiceChange {
   const before = serviceNamed(view, asked.spec.name);
   const meant = withKeptVolumePolicy(labelled(asked.spec, stack), before?.spec);
   validateServiceSpec(meant);
+  checkImageVolumes(asked.imageVolumes);
   checkExternal(view, meant);
   if (before !== undefined) checkSuccessor(before.spec, { spec: meant, stack });
   const pinned = withKeptDigest(meant, { before: before?.spec, isResolved: true });
   const spec = before === undefined ? pinned : inTheWordsOf(withSameImage(pinned, before), before);
   const stored = resolved(view, spec);
-  draft.warnings.push(...warningsOf(view, stored).map((warning) => `service ${spec.name}: ${warning}`));
+  draft.warnings.push(
+    ...warningsOf(view, stored, asked.imageVolumes).map((warning) => `service ${spec.name}: ${warning}`),
+  );
   const change = { ...asked, spec, before, differences: [] };
   if (before === undefined) return { ...change, action: Action.CREATE };
   if (!equalValues(before.spec, stored))

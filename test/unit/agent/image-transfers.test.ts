@@ -269,3 +269,16 @@ test("a push that fails is told, and one that nobody waits for ends", async () =
     if (layer !== "") break;
   assert.ok(isEnded);
 });
+
+test("the volumes of an image in a registry come from its configuration, and a missing one costs only them", async () => {
+  const digestOf = (document: object): string => sha256(JSON.stringify(document));
+  const config = { ...AMD64, config: { Volumes: { "/var/lib/db": {} } } };
+  const manifest = { config: { digest: digestOf(config), mediaType: "application/json", size: 1 } };
+  const attestation = { digest: sha256("a"), platform: { os: "unknown", architecture: "unknown" } };
+  const index = { manifests: [attestation, { digest: digestOf(manifest), platform: AMD64 }] };
+  const resolve = (...documents: readonly object[]): ReturnType<Transfers["resolve"]> =>
+    transfers(registryOf(...documents)).resolve("web:1", undefined, signal, { withVolumes: true });
+  assert.deepEqual((await resolve(config, manifest)).volumes, { paths: ["/var/lib/db"] });
+  assert.deepEqual((await resolve(config, manifest, index)).volumes, { paths: ["/var/lib/db"] });
+  assert.deepEqual(await resolve(index), { digest: digestOf(index), platforms: [AMD64], warning: "" });
+});
