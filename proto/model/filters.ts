@@ -80,11 +80,12 @@ export function byPattern<T>(objects: readonly T[], textsOf: (object: T) => read
   };
 }
 
-/** A key that takes one of a few words; `of` returns the word of an object. */
+/** A key that takes one of a few words, in any letter case; `of` returns the word of an object. */
 export function oneOf<T>(key: string, words: readonly string[], of: (object: T) => string): FilterTest<T> {
   return (value) => {
-    if (!words.includes(value)) throw invalidFilter(`${key}=${value}`, `it is one of ${words.join(", ")}`);
-    return (object) => of(object) === value;
+    const word = value.toLowerCase();
+    if (!words.includes(word)) throw invalidFilter(`${key}=${value}`, `it is one of ${words.join(", ")}`);
+    return (object) => of(object) === word;
   };
 }
 

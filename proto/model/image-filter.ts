@@ -1,12 +1,12 @@
 // Filters of lists of images, with Docker's keys. Pure: images in, images out.
 
 import { SwarmError } from "../base/errors.ts";
-import { parseMoment } from "../base/moment.ts";
 import type { Filter } from "../gen/control.ts";
 import type { Image } from "../gen/local.ts";
 import { type FilterTable, allOf, byBoolean, byLabels, compileFilters, valuesOf } from "./filters.ts";
 import { familiarReference, familiarRepository, parseImageReference } from "./image-reference.ts";
 import { noSuchImage } from "./no-such-image.ts";
+import { parseUntil } from "./prune-filters.ts";
 
 /**
  * Those of them for which all filters hold; with `reference` they have only the names that it fits. Throws InvalidArgument for an unknown
@@ -36,7 +36,7 @@ function tableFor(images: readonly Image[], nowMs: number): FilterTable<Image> {
       return (image) => image.createdAtMs > createdAtMs;
     }),
     until: allOf((text) => {
-      const untilMs = parseMoment(text, { name: "until", nowMs });
+      const untilMs = parseUntil([text], { key: "until", nowMs });
       return (image) => image.createdAtMs < untilMs;
     }),
   };

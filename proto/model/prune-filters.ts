@@ -42,7 +42,9 @@ export function parseUntil(
   const [text = "", ...more] = new Set(values);
   if (more.length > 0) throw invalidFilter(key, `more than one ${key} filter specified`);
   try {
-    return parseMoment(text, { name: key, nowMs });
+    // Docker takes a date, or a date and an hour, in local time.
+    const complete = text.replace(/^\d{4}-\d\d-\d\d$/, "$&T00").replace(/^\d{4}-\d\d-\d\dT\d\d$/, "$&:00");
+    return parseMoment(complete, { name: key, nowMs });
   } catch (error) {
     if (!isSwarmError(error)) throw error;
     throw invalidFilter(`${key}=${text}`, "it is a time such as 2026-01-31T08:00:00Z, or a duration such as 24h");

@@ -1,10 +1,12 @@
 // The build cache of this node, for `builder` and `system`.
 
 import { humanDuration, printDecimalBytes } from "../../../proto/base/units.ts";
+import { parseUntil } from "../../../proto/model/prune-filters.ts";
 import { type Context, print } from "../context.ts";
 import { filtersQuery } from "../engine/query.ts";
 import { ellipsis } from "../format/ellipsis.ts";
 import type { Columns, Row } from "../format/list.ts";
+import { filtersOf } from "../options.ts";
 
 /** As Docker's API has it. */
 export type CacheRecord = Readonly<
@@ -57,6 +59,9 @@ export async function pruneCache(
   context: Context,
   { all, filter, keepStorage }: CachePruning,
 ): Promise<{ readonly ids: ReadonlySet<string>; readonly sizeBytes: number }> {
+  // A daemon of 0.2.0 would accept several times, and prune up to the latest.
+  for (const { key, values } of filtersOf(filter))
+    if (key === "until" || key === "unused-for") parseUntil(values, { key, nowMs: context.now() });
   const engine = await context.engine();
   const query = { all, filters: filtersQuery(filter), "keep-storage": keepStorage };
   const pruned = await engine.call<{ CachesDeleted: readonly string[] | null; SpaceReclaimed: number }>(

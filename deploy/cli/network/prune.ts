@@ -1,5 +1,6 @@
 // `tsswarm network prune`.
 
+import { checkPruneFilters } from "../../../proto/model/prune-filters.ts";
 import { confirmed } from "../confirm.ts";
 import { type Context, print } from "../context.ts";
 import { filtersQuery } from "../engine/query.ts";
@@ -12,6 +13,8 @@ export async function pruneNetworks(
   context: Context,
   options: { readonly filter?: readonly string[]; readonly force?: boolean },
 ): Promise<void> {
+  const filters = filtersOf(options.filter);
+  checkPruneFilters(filters, context.now());
   if (options.force !== true && !(await confirmed(context, WARNING))) return;
   const engine = await engineIfAny(context);
   const query = { filters: filtersQuery(options.filter) };
@@ -20,7 +23,7 @@ export async function pruneNetworks(
   // The API prunes the cluster's networks too. A daemon without it has no others.
   while (engine === undefined && (await isOnManager(context))) {
     const control = await context.control();
-    const { removed } = await control.pruneNetworks({ filters: filtersOf(options.filter) }, { signal: context.signal });
+    const { removed } = await control.pruneNetworks({ filters }, { signal: context.signal });
     if (removed.length === 0) break;
     names.push(...removed);
   }

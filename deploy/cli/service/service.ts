@@ -1,12 +1,14 @@
 // `tsswarm service`: what people deploy.
 
 import type { Command } from "commander";
+import type { Filter } from "../../../proto/gen/control.ts";
 import { type WholeService, wholeService } from "../../../proto/model/objects.ts";
 import { gather } from "../../../proto/rpc/pages.ts";
 import { inForceJson, serviceJson } from "../../docker/objects.ts";
 import { extended } from "../../docker/swarm/api-json.ts";
 import { type Context, print } from "../context.ts";
 import { inspectObjects } from "../inspect.ts";
+import { nodeRef } from "../node/node.ts";
 import { FORMAT_HELP, collectFilter, filtersOf } from "../options.ts";
 import { forEachRef } from "../refs.ts";
 import { addStats } from "../stats/flags.ts";
@@ -86,7 +88,12 @@ export function addService(command: Command, context: Context): void {
         services.push((await control.getService({ ref }, { signal })).id);
       });
       if (services.length === 0) return;
-      const filters = [...filtersOf(options.filter), { key: "service", values: services }];
+      const filters: Filter[] = [{ key: "service", values: services }];
+      for (const { key, values } of filtersOf(options.filter))
+        filters.push({
+          key,
+          values: key === "node" ? await Promise.all(values.map((ref) => nodeRef(context, ref))) : values,
+        });
       const { tasks } = await gather(control.listTasks({ filters }, { signal }));
       await printTasks(context, tasks, options);
     });

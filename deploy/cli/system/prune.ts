@@ -3,6 +3,7 @@
 import type { Command } from "commander";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { printDecimalBytes } from "../../../proto/base/units.ts";
+import { checkPruneFilters } from "../../../proto/model/prune-filters.ts";
 import { cacheRecords, pruneCache } from "../build/cache.ts";
 import { confirmed } from "../confirm.ts";
 import { pruneContainers } from "../container/prune.ts";
@@ -31,11 +32,14 @@ export function addSystemPrune(command: Command, context: Context): void {
 
 async function prune(context: Context, options: PruneOptions): Promise<void> {
   const { all = false, filter, volumes = false } = options;
-  if (volumes && filtersOf(filter).some(({ key }) => key === "until"))
+  const given = filtersOf(filter);
+  // Every step must accept the filters before the first one removes anything.
+  checkPruneFilters(given, context.now());
+  if (volumes && given.some(({ key }) => key === "until"))
     throw new SwarmError("InvalidArgument", 'The "until" filter is not supported with "--volumes"');
   const { isManager } = await (await context.local()).info({}, { signal: context.signal });
-  // The cache has no labels to choose by.
-  const takesCache = filtersOf(filter).every(({ key }) => key === "until");
+  // The cache has no labels.
+  const takesCache = given.every(({ key }) => key !== "label");
   const what = [
     "all stopped containers",
     `all networks not used by at least one ${isManager ? "service or " : ""}container`,

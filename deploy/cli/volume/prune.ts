@@ -1,5 +1,7 @@
 // Removing the volumes that nobody uses, for `volume prune` and `system prune`.
 
+import type { PruneVolumesRequest } from "../../../proto/gen/local.ts";
+import { takeBoolean } from "../../../proto/model/filters.ts";
 import { type Context, print } from "../context.ts";
 import { filtersOf } from "../options.ts";
 
@@ -9,12 +11,18 @@ export interface PruneOptions {
   readonly force?: boolean;
 }
 
+/** `--all` is short for `--filter all=true`. Throws InvalidArgument. */
+export function volumePruneRequest({ all, filter = [] }: PruneOptions): PruneVolumesRequest {
+  const { isOn = false, others } = takeBoolean(filtersOf(all === true ? [...filter, "all=true"] : filter), "all");
+  return { all: isOn, filters: others };
+}
+
 /** Names each, and answers how many bytes came free. */
 export async function removeUnusedVolumes(context: Context, options: PruneOptions): Promise<number> {
   const local = await context.local();
   let sizeBytes = 0;
   let isFirst = true;
-  const request = { all: options.all === true, filters: filtersOf(options.filter) };
+  const request = volumePruneRequest(options);
   for await (const removed of local.pruneVolumes(request, { signal: context.signal })) {
     print(context, isFirst ? `Deleted Volumes:\n${removed.name}` : removed.name);
     isFirst = false;

@@ -13,7 +13,7 @@ import { type Columns, type Row, formatList } from "../format/list.ts";
 import { inspectObjects } from "../inspect.ts";
 import { FORMAT_HELP, collect, collectFilter, filtersOf, labelsOf } from "../options.ts";
 import { forEachRef } from "../refs.ts";
-import { type PruneOptions, removeUnusedVolumes } from "./prune.ts";
+import { type PruneOptions, removeUnusedVolumes, volumePruneRequest } from "./prune.ts";
 
 const COLUMNS: Columns = [
   ["DRIVER", "Driver"],
@@ -97,7 +97,7 @@ export function addVolume(command: Command, context: Context): void {
     .command("prune")
     .description("Remove unused local volumes")
     .option("-a, --all", "Remove all unused volumes, not just anonymous ones")
-    .option("--filter <filter>", "Provide filter values (label, label!)", collectFilter)
+    .option("--filter <filter>", "Provide filter values (all, label, label!)", collectFilter)
     .option("-f, --force", "Do not prompt for confirmation")
     .action((options: PruneOptions) => pruneVolumes(context, options));
 }
@@ -120,7 +120,7 @@ async function createVolume(context: Context, name: string | undefined, options:
 }
 
 async function pruneVolumes(context: Context, options: PruneOptions): Promise<void> {
-  const which = options.all === true ? "all" : "anonymous";
+  const which = volumePruneRequest(options).all ? "all" : "anonymous";
   const warning = `WARNING! This will remove ${which} local volumes not used by at least one container.`;
   if (options.force !== true && !(await confirmed(context, warning))) return;
   print(context, `Total reclaimed space: ${printDecimalBytes(await removeUnusedVolumes(context, options), 4)}`);

@@ -2,17 +2,25 @@
 
 import { statfs } from "node:fs/promises";
 import type { CacheRecord } from "../../../agent/index.ts";
-import { type FilterTable, type FilterTest, oneOf } from "../../../proto/model/filters.ts";
+import { type FilterTable, type FilterTest, invalidFilter, oneOf } from "../../../proto/model/filters.ts";
 import type { Backend } from "../route.ts";
 
 function flag(key: string, holds: (record: CacheRecord) => boolean): FilterTest<CacheRecord> {
   return (value) => oneOf(key, ["true", "false"], (record: CacheRecord) => String(holds(record)))(value || "true");
 }
 
+/** An empty value, as an unset variable gives, would match every record. */
+function nonEmpty(key: string, test: FilterTest<CacheRecord>): FilterTest<CacheRecord> {
+  return (value) => {
+    if (value === "") throw invalidFilter(`${key}=`, "it needs a value");
+    return test(value);
+  };
+}
+
 export const CACHE_FILTERS: FilterTable<CacheRecord> = {
-  id: (value) => (record) => record.id.startsWith(value),
+  id: nonEmpty("id", (value) => (record) => record.id.startsWith(value)),
   type: (value) => (record) => record.type === value,
-  description: (value) => (record) => record.description.includes(value),
+  description: nonEmpty("description", (value) => (record) => record.description.includes(value)),
   inuse: flag("inuse", (record) => record.isInUse),
   shared: flag("shared", (record) => record.isShared),
   private: flag("private", (record) => !record.isShared),

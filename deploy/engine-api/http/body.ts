@@ -1,4 +1,4 @@
-// JSON bodies, with their bound.
+// Bodies that are read whole, with their bound.
 
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { Fields } from "../../docker/fields.ts";
@@ -8,6 +8,10 @@ import { HttpError } from "./errors.ts";
 const BODY_BYTES_MAX = 4 * 1024 * 1024;
 
 export async function readFields(body: AsyncIterable<Uint8Array>): Promise<Fields> {
+  return Fields.of(parseJson(await readText(body), "request body"));
+}
+
+export async function readText(body: AsyncIterable<Uint8Array>): Promise<string> {
   const pieces: Uint8Array[] = [];
   let sizeBytes = 0;
   for await (const piece of body) {
@@ -15,7 +19,7 @@ export async function readFields(body: AsyncIterable<Uint8Array>): Promise<Field
     if (sizeBytes > BODY_BYTES_MAX) throw new HttpError(413, "the request's body is larger than 4 MiB");
     pieces.push(piece);
   }
-  return Fields.of(parseJson(new TextDecoder().decode(Buffer.concat(pieces)), "request body"));
+  return new TextDecoder().decode(Buffer.concat(pieces));
 }
 
 /** Undefined for an empty text. */

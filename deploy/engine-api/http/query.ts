@@ -15,6 +15,11 @@ export class Query {
     this.#values = new URLSearchParams(text);
   }
 
+  /** With the parameters of a form body, which take precedence. */
+  withForm(form: string): Query {
+    return new Query(`${form}&${this.#values.toString()}`);
+  }
+
   /** Empty where it is absent. */
   string(key: string): string {
     return this.#values.get(key) ?? "";

@@ -8,7 +8,7 @@ import { AssertionError } from "../../../proto/base/assert.ts";
 import { errorText, isSwarmError } from "../../../proto/base/errors.ts";
 import type { Backend, Routes } from "../route.ts";
 import { type Answer, json } from "./answer.ts";
-import { readFields } from "./body.ts";
+import { readFields, readText } from "./body.ts";
 import { Connections } from "./connections.ts";
 import { HttpError, statusOf } from "./errors.ts";
 import type { ApiRequest } from "./request.ts";
@@ -112,8 +112,12 @@ export class ApiServer {
     const { route, ...target } = this.#router(message);
     const deadline = { clock: this.#options.clock, ms: BODY_MS, what: "sending the request's body" };
     const user = await this.#users.at(message.socket);
+    const query = isPruneWithForm(message)
+      ? target.query.withForm(await withDeadline(deadline, (until) => abortable(readText(body), until)))
+      : target.query;
     const request: ApiRequest = {
       ...target,
+      query,
       signal,
       body,
       caller: { kind: "local", user },
@@ -141,6 +145,12 @@ export class ApiServer {
       socket.end(wholeText(json({ message: "the request's URL and header are larger than 1 MiB" }, 431)));
     else socket.end(wholeText(json({ message: "this socket speaks Docker's Engine API over HTTP/1.1" }, 400)));
   }
+}
+
+/** Docker also takes a prune's filters from a form body, as `curl --data` sends it. Ignoring them would remove everything. */
+function isPruneWithForm({ method, url = "", headers }: IncomingMessage): boolean {
+  const isForm = /^application\/x-www-form-urlencoded\s*(;|$)/i.test(headers["content-type"] ?? "");
+  return isForm && method === "POST" && /^[^?]*\/prune\/?(\?|$)/.test(url);
 }
 
 /** Any page that a browser on this machine shows can send requests to a plain port on loopback. */

@@ -9,6 +9,7 @@ import {
   FoundRepository,
   Image,
   InfoResponse,
+  PruneImagesResponse,
   Volume,
 } from "../../../proto/gen/local.ts";
 import { type Ran, type Stage, runCommand } from "../../support/run-command.ts";
@@ -136,6 +137,38 @@ test("a worker prunes what is its own, and says so before", async () => {
   const refused = await runCommand(["system", "prune", "-f", "--volumes", "--filter", "until=1h"], { local });
   assert.match(refused.err, /The "until" filter is not supported with "--volumes"/);
   assert.equal(asked.length, 2);
+});
+
+test("the build cache has no labels: system prune keeps it for label, and clears it for label!", async () => {
+  const local: Stage["local"] = {
+    info: () => Promise.resolve(InfoResponse.create()),
+    pruneImages: () => Promise.resolve(PruneImagesResponse.create()),
+  };
+  const engine: Stage["engine"] = () => ({ BuildCache, CachesDeleted: [step.ID], SpaceReclaimed: 0 });
+  const prune = async (filter: string): Promise<string> =>
+    (await runCommand(["system", "prune", "-f", "--filter", filter], { local, engine })).out;
+  assert.equal(await prune("label=a"), "Total reclaimed space: 0B\n");
+  assert.match(await prune("label!=a"), /^Deleted build cache objects:/);
+});
+
+test("--all of a prune and its filter mean the same, and must agree", async () => {
+  const asked: boolean[] = [];
+  const local: Stage["local"] = {
+    pruneImages: ({ all }) => {
+      asked.push(all);
+      return Promise.resolve(PruneImagesResponse.create());
+    },
+    pruneVolumes: ({ all }) => {
+      asked.push(all);
+      return Readable.from([]);
+    },
+  };
+  const run = (line: string): Promise<Ran> => runCommand(line.split(" "), { local, input: "y\n" });
+  assert.match((await run("volume prune --filter all=1")).err, /remove all local volumes/);
+  await run("image prune -f --filter dangling=true");
+  for (const line of ["volume prune -af --filter all=false", "image prune -af --filter dangling=true"])
+    assert.match((await run(line)).err, /either true or false/);
+  assert.deepEqual(asked, [true, false]);
 });
 
 test("found repositories, the best known first", async () => {

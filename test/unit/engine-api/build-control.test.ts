@@ -220,6 +220,8 @@ test("the cache is listed and pruned by filters, age and size", async (t) => {
   assert.deepEqual(await pruned({ filters: [""], unusedForNs: "31536000000000000" }), ["old"]);
   assert.deepEqual(await pruned({ filters: ["type!=regular"], maxUsedBytes: 7, reservedBytes: 3 }), ["new"]);
   await assert.rejects(pruned({ filters: ["colour==red"] }), /invalid filter 'colour'/);
+  for (const filters of [{ id: [""] }, { description: [""] }, { until: ["1h", "2h"] }])
+    assert.match(await api.refusal(`POST /build/prune?${filtersQuery(filters)}`), /^400 invalid filter/);
   const answer = await api.ok(`POST /build/prune?keep-storage=9&${filtersQuery({ until: ["1h"] })}`);
   assert.deepEqual([answer, kept], [{ CachesDeleted: ["old"], SpaceReclaimed: 5 }, [undefined, 7, 9]]);
 });

@@ -28,6 +28,7 @@ async function* quiet(signal: AbortSignal): AsyncGenerator<string> {
 const ROUTES: Routes = {
   "GET /things/{ref}": ({ ref, version }) => json({ ref, version }),
   "GET /things/{ref}/filters": ({ query }) => json(query.filters()),
+  "POST /things/prune": ({ query }) => json(query.filters()),
   "POST /things": async (request) => json((await request.json()).string("Name")),
   "GET /quiet": ({ signal }) => stream(quiet(signal), {}),
   "POST /containers/quiet/attach": ({ signal }) => ({ kind: "hijack", headers: {}, talk: () => quiet(signal) }),
@@ -63,6 +64,19 @@ test("filters come in two forms, and every label must hold", async (t) => {
     { key: "label", values: ["y"] },
   ]);
   assert.match(await api.refusal('GET /things/a/filters?filters={"name":3}'), /^400 invalid filters.name/);
+});
+
+test("a prune takes its filters from a form body before those of the query", async (t) => {
+  const { api } = await served(t, ROUTES);
+  const form = { "Content-Type": "application/x-www-form-urlencoded" };
+  for (const [target, body] of [
+    ["POST /things/prune", 'filters={"label":["a"]}'],
+    ["POST /v1.44/things/prune?filters={}", "filters=%7B%22label%22:[%22a%22]%7D"],
+    ['POST /things/prune?filters={"label":["a"]}', ""],
+  ] as const) {
+    const { text } = await api.call(target, Buffer.from(body), form);
+    assert.deepEqual(JSON.parse(text), [{ key: "label", values: ["a"] }], target);
+  }
 });
 
 test("a body is read as Go reads it, however much of it the query repeats", async (t) => {
