@@ -5,8 +5,9 @@ import type { Clock } from "../proto/base/clock.ts";
 import { SwarmError } from "../proto/base/errors.ts";
 import type { Random } from "../proto/base/random.ts";
 import { Cluster, ManagerStatus_Reachability, Node } from "../proto/gen/objects.ts";
-import { ClusterSpec, NodeRole, NodeSpec, type NodeSpec_Availability } from "../proto/gen/specs.ts";
+import { ClusterSpec, NodeRole, NodeSpec, type NodeSpec_Availability, VolumePolicy } from "../proto/gen/specs.ts";
 import { DEFAULTS } from "../proto/model/defaults.ts";
+import { VOLUME_POLICY } from "../proto/model/features.ts";
 import { newId } from "../proto/model/ids.ts";
 import { wholeCluster, wholeNode } from "../proto/model/objects.ts";
 import { Authority, createRoot } from "./ca/authority.ts";
@@ -65,9 +66,10 @@ export async function bootstrap(
   await store.update((tx) => {
     if (tx.clusters.all().length > 0)
       throw new SwarmError("FailedPrecondition", "this node's state holds a cluster already; leave it first");
-    tx.clusters.create(
-      wholeCluster({ ...Cluster.create(), id: clusterId, spec: { ...spec, name: spec.name || CLUSTER_NAME }, rootCa }),
-    );
+    // Stored, because its absence is what marks a cluster from before 0.3.0.
+    const onVolumeUnavailable = spec.onVolumeUnavailable || (tx.allows(VOLUME_POLICY) ? VolumePolicy.WAIT : undefined);
+    const stored = { ...spec, name: spec.name || CLUSTER_NAME, onVolumeUnavailable };
+    tx.clusters.create(wholeCluster({ ...Cluster.create(), id: clusterId, spec: stored, rootCa }));
     tx.nodes.create(
       wholeNode({
         ...Node.create(),

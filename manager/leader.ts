@@ -17,6 +17,7 @@ import { FileSweepPass } from "./files/sweep.ts";
 import { DrainPass } from "./orchestrator/drain.ts";
 import { EnforcePass } from "./orchestrator/enforce.ts";
 import { GlobalPass } from "./orchestrator/global.ts";
+import { HandoverPass } from "./orchestrator/handover.ts";
 import { JobPass } from "./orchestrator/jobs.ts";
 import { PrunePass } from "./orchestrator/prune.ts";
 import { ReapPass } from "./orchestrator/reap.ts";
@@ -30,6 +31,7 @@ import type { NewId, Pass } from "./pass.ts";
 import { SchedulePass } from "./scheduler/schedule.ts";
 import { DeployPass } from "./stacks/deploy-pass.ts";
 import type { Store } from "./store/store.ts";
+import { HomePass } from "./volumes/home-pass.ts";
 
 /** Everything the leader does, in order. `draw` gives numbers from [0, 1), for jitter; absent: none. */
 export function leaderPasses(newTaskId: NewId, draw: () => number = () => 0): readonly Pass[] {
@@ -40,11 +42,13 @@ export function leaderPasses(newTaskId: NewId, draw: () => number = () => 0): re
     new JobPass(newTaskId),
     new GlobalPass(newTaskId),
     new ReplicatedPass(newTaskId),
+    new HomePass(),
     new UpdatePass(newTaskId),
     new RestartPass(newTaskId, draw),
     new SucceedPass(),
     new EnforcePass(newTaskId),
     new DrainPass(newTaskId),
+    new HandoverPass(newTaskId),
     new RebalancePass(newTaskId),
     new AllocatePass(newTaskId),
     new SchedulePass(),

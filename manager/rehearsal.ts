@@ -69,6 +69,7 @@ class Stage {
     for (const cluster of view.clusters.all()) rows.cluster.put(cluster.id, cluster);
     for (const network of view.networks.all()) rows.network.put(network.id, network);
     for (const other of view.services.all()) rows.service.put(other.id, other);
+    await this.#inPieces(view.volumes.all(), signal, (copy) => rows.volume.put(copy.id, copy));
     const tasks = view.tasks.all();
     const nodes = view.nodes.all();
     await this.#inPieces(tasks, signal, (task) => {
@@ -80,6 +81,9 @@ class Stage {
       const event: StoreEvent = { kind: "node", action: "create", object: node, old: undefined };
       for (const pass of this.#passes) if (pass.name === "schedule") pass.observe(event);
     });
+    // Nobody plays the agents of other services: those that are being removed count as gone.
+    for (const { id } of view.services.byState("removing"))
+      for (const task of this.#tasksOf(id)) rows.task.put(task.id, undefined);
     const before = rows.service.get(service.id);
     const prepared = atOnce(service);
     rows.service.put(service.id, prepared);

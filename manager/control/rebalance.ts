@@ -5,6 +5,7 @@ import { SwarmError } from "../../proto/base/errors.ts";
 import type { RebalanceRequest, RebalanceResponse, TaskMove } from "../../proto/gen/control.ts";
 import { movesStopFirst } from "../../proto/model/move-plan.ts";
 import type { WholeService } from "../../proto/model/objects.ts";
+import { staysWithData } from "../../proto/model/storage.ts";
 import { taskName } from "../../proto/model/task-name.ts";
 import type { CallContext } from "../../proto/rpc/caller.ts";
 import { LoadBook } from "../placement/load-book.ts";
@@ -34,14 +35,16 @@ export async function rebalance(
 ): Promise<RebalanceResponse> {
   if (maxMoves > MOVES_MAX) throw refused("max_moves", `${maxMoves} moves are too many at once: at most ${MOVES_MAX}`);
   const named = refs.map((ref) => findService(store.view(), ref));
-  for (const service of named) mustBeMovable(store.view(), service);
+  const skipped = named.filter(({ spec }) => staysWithData(spec));
+  for (const service of named) if (!skipped.includes(service)) mustBeMovable(store.view(), service);
   const book = LoadBook.unread(store.view());
   while (!book.sync(store.view())) await clock.sleep(0, signal);
   const view = store.view();
   const services = named.length > 0 ? named : view.services.all().filter(({ spec }) => !movesStopFirst(spec));
   const moves = planMoves(view, { book, services, max: maxMoves === 0 ? MOVES : maxMoves });
   if (!dryRun) await allow(store, moves);
-  return { moves: moves.map(told) };
+  const warnings = skipped.map(({ spec }) => `service ${spec.name} is skipped: its tasks stay with their data`);
+  return { moves: moves.map(told), warnings };
 }
 
 function mustBeMovable(view: ReadTx, service: WholeService): void {

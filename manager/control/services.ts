@@ -26,6 +26,7 @@ import type { CallContext } from "../../proto/rpc/caller.ts";
 import { addRevision, revisionsOf } from "../store/revisions.ts";
 import type { Store } from "../store/store.ts";
 import type { ReadTx } from "../store/tx.ts";
+import { homeWarnings } from "../volumes/warnings.ts";
 import { authorOf } from "./author.ts";
 import { type FilterTable, byLabels, compileFilters, oneOf } from "../../proto/model/filters.ts";
 import { withFileVersions } from "./files/references.ts";
@@ -126,6 +127,7 @@ export function warningsOf(view: ReadTx, spec: WholeServiceSpec, imageVolumes?: 
     ...networkWarnings(view, spec),
     ...logWarnings(view, spec),
     ...storageWarnings(view, spec, imageVolumes),
+    ...homeWarnings(view, spec),
   ];
 }
 

@@ -8,6 +8,7 @@ import { isPulling } from "../../proto/model/pulling.ts";
 import { taskName } from "../../proto/model/task-name.ts";
 import { TaskState, isEnded, taskStateName, wantsToRun } from "../../proto/model/task-state.ts";
 import type { ReadTx } from "../store/tx.ts";
+import { earlierWriters, waitingFor } from "../volumes/writers.ts";
 import { nodeName } from "./node-name.ts";
 
 export function reasonFor(view: ReadTx, task: WholeTask, now: UnixMs): string {
@@ -20,7 +21,7 @@ export function reasonFor(view: ReadTx, task: WholeTask, now: UnixMs): string {
   const silent = silentNode(view, task);
   if (silent !== "") return silent;
   if (waits !== "") return waits;
-  if (state === TaskState.RUNNING) return error;
+  if (state === TaskState.RUNNING) return error || (task.volumes?.warning ?? "");
   const doing = isPulling(task.status) ? `, ${message}` : "";
   return `it is ${taskStateName(state)}${on(view, task)}${doing}${error === "" ? "" : `: ${error}`}`;
 }
@@ -36,6 +37,9 @@ function ended({ status }: WholeTask): string {
 function waitsFor(view: ReadTx, task: WholeTask, now: UnixMs): string {
   if (task.desiredState !== TaskState.READY) return "";
   if (task.notBeforeMs > now) return `it waits for its restart delay: ${printDuration(task.notBeforeMs - now)} more`;
+  const service = view.services.get(task.serviceId);
+  const [writer] = service === undefined ? [] : earlierWriters(view, service, task);
+  if (writer !== undefined) return waitingFor(view, writer);
   const before = view.tasks
     .bySlot(task)
     .find(

@@ -5,14 +5,17 @@ import type { Clock } from "../../proto/base/clock.ts";
 import { isSwarmError } from "../../proto/base/errors.ts";
 import type { RefRequest, WhyResponse, WhyTask } from "../../proto/gen/control.ts";
 import type { WholeService, WholeTask } from "../../proto/model/objects.ts";
+import { isPerSlot } from "../../proto/model/storage.ts";
 import { TaskState, isFailed, wantsToRun } from "../../proto/model/task-state.ts";
 import { isPaused } from "../../proto/model/update-plan.ts";
 import type { CallContext } from "../../proto/rpc/caller.ts";
+import { filtersFor } from "../placement/filters.ts";
 import { LoadBook } from "../placement/load-book.ts";
 import { verdictsOf } from "../placement/verdicts.ts";
 import type { Store } from "../store/store.ts";
 import { slotKey } from "../store/slot-name.ts";
 import type { ReadTx } from "../store/tx.ts";
+import { volumeFilter } from "../volumes/filter.ts";
 import { nodeName } from "./node-name.ts";
 import { notFound } from "./resolve.ts";
 import { findService } from "./services.ts";
@@ -54,12 +57,17 @@ export async function why(deps: ReadDeps, { ref }: RefRequest, { signal }: CallC
       hostname: node === undefined ? "" : nodeName(node),
       history: [...failuresBefore(view, task)],
     };
-    const kind = `${task.specVersion}/${task.slot === 0 ? task.nodeId : ""}`;
+    const kind = `${task.specVersion}/${task.slot === 0 ? task.nodeId : task.spec.container.mounts.some(isPerSlot) ? task.slot : ""}`;
     if (!waitsForPlace(task) || told.has(kind)) return { ...answer, verdicts: [], remedies: [] };
     told.add(kind);
     const placement = view.services.get(task.serviceId)?.spec.task.placement ?? task.spec.placement;
-    const { verdicts, remedies } = verdictsOf(book, { task, placement }, room);
+    const filters = filtersFor({ task, placement });
+    const ofVolumes = volumeFilter({ tx: view, book, task, filters });
+    const { verdicts, remedies } = verdictsOf(book, ofVolumes === undefined ? filters : [...filters, ofVolumes], room);
     room -= verdicts.length;
+    // An obstacle names its own remedies; those of other nodes would lead away from the data.
+    const obstacle = verdicts.some(({ accepted }) => accepted) ? undefined : ofVolumes?.obstacle();
+    if (obstacle !== undefined) return { ...answer, reason: obstacle, verdicts: [...verdicts], remedies: [] };
     return { ...answer, verdicts: [...verdicts], remedies: [...remedies] };
   });
   return { tasks, reason: found.service === undefined ? "" : reasonOf(found.service) };

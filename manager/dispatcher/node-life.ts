@@ -13,11 +13,13 @@ import { awaitedUntil } from "../../proto/model/disconnect.ts";
 import type { WholeTask } from "../../proto/model/objects.ts";
 import { wantsToRun } from "../../proto/model/task-state.ts";
 import type { Store } from "../store/store.ts";
+import { isAwaitedWriter } from "../volumes/writers.ts";
 import { askAbsentHosts } from "./absent-hosts.ts";
 import type { BatchWriter, Write } from "./batch-writer.ts";
+import { DownHosts } from "./down-hosts.ts";
 import { Heartbeats } from "./heartbeats.ts";
 import { type HostProbe, HostWatch, SILENCE_MS } from "./host-watch.ts";
-import { nodeState, taskOrphaned } from "./node-writes.ts";
+import { hostSilent, nodeState, taskOrphaned } from "./node-writes.ts";
 
 /** How long the tasks of a node that is down may still come back. */
 const ORPHANED_AFTER_MS = 86_400_000;
@@ -50,6 +52,7 @@ export class NodeLife {
   readonly #options: NodeLifeOptions;
   readonly #heartbeats: Heartbeats;
   readonly #hosts: HostWatch | undefined;
+  readonly #downHosts: DownHosts | undefined;
   /** By node that is down: cancels giving up its tasks. */
   readonly #givingUp = new Map<string, () => void>();
   /** Nodes that were unknown at the start and have not been heard since. */
@@ -65,7 +68,17 @@ export class NodeLife {
       onSilence: (nodeId) => this.#silent(nodeId),
     });
     const probe = options.hosts?.probe;
-    if (probe !== undefined) this.#hosts = new HostWatch({ clock, probe, onDead: (nodeId) => this.#hostDead(nodeId) });
+    if (probe === undefined) return;
+    this.#hosts = new HostWatch({ clock, probe, onDead: (nodeId) => this.#hostDead(nodeId) });
+    this.#downHosts = new DownHosts({
+      clock,
+      probe,
+      addressOf: (nodeId) => {
+        const status = store.view().nodes.get(nodeId)?.status;
+        return status?.hostAnswers === true ? status.addr : undefined;
+      },
+      onSilence: (nodeId) => this.#write([hostSilent(nodeId)], "a silent host cannot be recorded"),
+    });
   }
 
   /** The node registered, from this bare address. */
@@ -120,6 +133,7 @@ export class NodeLife {
       this.#takeStock();
       const group = new Group(signal);
       group.spawn((stop) => this.#hosts?.run(stop) ?? aborted(stop));
+      group.spawn((stop) => this.#downHosts?.run(stop) ?? aborted(stop));
       group.spawn((stop) => this.#askUnknown(stop));
       await group.join();
     } finally {
@@ -137,6 +151,7 @@ export class NodeLife {
       if (isHere(id)) continue;
       if (status.state === NodeStatus_State.DOWN) {
         this.#scheduleGivingUp(id);
+        this.#downHosts?.follow(id);
         continue;
       }
       this.#unknown.add(id);
@@ -170,7 +185,9 @@ export class NodeLife {
     const message = this.#unknown.delete(nodeId)
       ? 'heartbeat failure for node in "unknown" state'
       : "heartbeat failure";
-    this.#down(nodeId, message);
+    // Missed heartbeats say nothing about the host: it counts as answering until probes show otherwise.
+    const isProbed = this.#downHosts !== undefined && this.#options.store.view().nodes.get(nodeId)?.status.addr !== "";
+    this.#down(nodeId, message, isProbed ? true : undefined);
   }
 
   #hostDead(nodeId: string): void {
@@ -178,14 +195,15 @@ export class NodeLife {
     this.#down(nodeId, `the host has not answered for ${SILENCE_MS / 1_000} s`);
   }
 
-  #down(nodeId: string, message: string): void {
+  #down(nodeId: string, message: string, hostAnswers?: true): void {
     const { logger, onSilence, isHere } = this.#options;
     this.#hosts?.forget(nodeId);
     onSilence(nodeId);
     logger.warn("node is down", { node: nodeId, reason: message });
     this.#scheduleGivingUp(nodeId);
-    const down = { state: NodeStatus_State.DOWN, message, stale: () => isHere(nodeId) };
-    this.#options.writer.write([nodeState(nodeId, down)]).catch((error: unknown) => {
+    const down = { state: NodeStatus_State.DOWN, message, hostAnswers, stale: () => isHere(nodeId) };
+    const written = this.#options.writer.write([nodeState(nodeId, down)]).then(() => this.#downHosts?.follow(nodeId));
+    written.catch((error: unknown) => {
       logger.warn("a node cannot be written down as down; trying again", { node: nodeId, error: errorText(error) });
       if (!isHere(nodeId)) this.#heartbeats.beat(nodeId);
     });
@@ -203,6 +221,7 @@ export class NodeLife {
   /** Are the tasks of its service waited for, however long that takes? */
   #isAwaited(task: WholeTask): boolean {
     const view = this.#options.store.view();
+    if (isAwaitedWriter(view, task)) return true;
     const [node, service] = [view.nodes.get(task.nodeId), view.services.get(task.serviceId)];
     if (node === undefined || service === undefined || !wantsToRun(task.desiredState)) return false;
     return awaitedUntil(service.spec, node) > this.#options.clock.now();

@@ -30,15 +30,27 @@ export function nodeReady(
 /** The node is in another state, unless `stale` says at that moment that it is not so any more. */
 export function nodeState(
   nodeId: string,
-  change: { readonly state: NodeStatus_State; readonly message: string; readonly stale: () => boolean },
+  change: {
+    readonly state: NodeStatus_State;
+    readonly message: string;
+    readonly stale: () => boolean;
+    readonly hostAnswers?: true | undefined;
+  },
 ): Write {
   return (tx) =>
     onNode(nodeId, (node) => {
       if (change.stale() || node.status.state === change.state) return node;
-      const { state, message } = change;
+      const { state, message, hostAnswers } = change;
       const downAtMs = state === NodeStatus_State.DOWN ? tx.atMs : undefined;
-      return { ...node, status: { ...node.status, state, message, downAtMs } };
+      return { ...node, status: { ...node.status, state, message, downAtMs, hostAnswers } };
     })(tx);
+}
+
+/** The host of a node that is down no longer answers either. */
+export function hostSilent(nodeId: string): Write {
+  return onNode(nodeId, (node) =>
+    node.status.hostAnswers === true ? { ...node, status: { ...node.status, hostAnswers: undefined } } : node,
+  );
 }
 
 export function taskStatus(nodeId: string, { taskId, status }: CheckedUpdate): Write {

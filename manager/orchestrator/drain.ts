@@ -1,17 +1,19 @@
 // Empties nodes that are drained, so that it costs no service anything: the task of a replicated service runs on until another of its
-// slot runs elsewhere. Where two cannot be at once, tasks stop first, but never so many that too few are left. What ends at once, by
+// slot runs elsewhere. Where two cannot be at once, tasks stop first, but never so many that too few are left. A task with data gets a
+// standby, and the handover pass stops it. What ends at once, by
 // force or because nobody is served by it, is the enforce pass's.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { NodeSpec_Availability } from "../../proto/gen/specs.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
-import { DRAIN_CAUSE, leastAvailable, movesStopFirst } from "../../proto/model/move-plan.ts";
+import { DRAIN_CAUSE, leastAvailable, movesStopFirst, usesStandby } from "../../proto/model/move-plan.ts";
 import type { WholeNode, WholeService, WholeTask } from "../../proto/model/objects.ts";
 import { replicasOf } from "../../proto/model/service-mode.ts";
 import { type NewId, type Pass, type StepResult, visit } from "../pass.ts";
 import { meetsPlacement } from "../placement/filters.ts";
 import type { StoreEvent } from "../store/events.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
+import { isHeldByVolume } from "../volumes/obstacle.ts";
 import { hasOwnAddress, isServing, replaceTask, stopTask } from "./new-task.ts";
 import { type Slot, slotOf } from "./slots.ts";
 
@@ -84,7 +86,8 @@ export class DrainPass implements Pass {
   ): StepResult {
     // Its successor is on the way: the succeed pass does the rest.
     if (slot.outgoing?.id === task.id) return 1;
-    const stopFirst = movesStopFirst(service.spec) || hasOwnAddress(service, task);
+    const waitsForSuccessor = usesStandby(service.spec) || isHeldByVolume(tx, service, task);
+    const stopFirst = !waitsForSuccessor && (movesStopFirst(service.spec) || hasOwnAddress(service, task));
     const looks = stopFirst ? tx.tasks.byService(service.id).length : 1;
     if (stopFirst && !maySpare(tx, service)) {
       const waiting = this.#waiting.get(service.id) ?? new Set();
@@ -121,6 +124,7 @@ function isMoveOff({ task, slot }: { readonly task: WholeTask; readonly slot: Sl
   return (
     outgoing?.id === task.id &&
     current.cause === DRAIN_CAUSE &&
+    meetsPlacement(node, task.spec.placement) &&
     !isServing(current) &&
     node.status.state === NodeStatus_State.READY &&
     node.spec.availability !== NodeSpec_Availability.DRAIN
@@ -128,7 +132,7 @@ function isMoveOff({ task, slot }: { readonly task: WholeTask; readonly slot: Sl
 }
 
 /** Are enough left when one more of its tasks stops? */
-function maySpare(tx: ReadTx, service: WholeService): boolean {
+export function maySpare(tx: ReadTx, service: WholeService): boolean {
   const serving = tx.tasks.byService(service.id).filter(isServing).length;
   return serving > leastAvailable(service.spec);
 }

@@ -5,9 +5,12 @@ import { assert } from "../../proto/base/assert.ts";
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { Task, TaskStatus } from "../../proto/gen/objects.ts";
 import { type WholeService, type WholeTask, wholeTask } from "../../proto/model/objects.ts";
+import { usesStandby } from "../../proto/model/move-plan.ts";
 import { TaskState, wantsToRun } from "../../proto/model/task-state.ts";
 import { UPDATE_CAUSE, isPaused, isUnderWay } from "../../proto/model/update-plan.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
+import { isHeldByVolume } from "../volumes/obstacle.ts";
+import { earlierWriters } from "../volumes/writers.ts";
 import { isOutdated } from "./outdated.ts";
 import { type Slot, isOutOfTheWay, isOver, slotOf } from "./slots.ts";
 
@@ -26,7 +29,7 @@ export const NO_RESTARTS: NewTaskOptions["restarts"] = { restarts: 0, restartedA
 
 /**
  * A task by the service's newest spec. It is wanted READY while it has to wait, for its delay or for another task of the slot to
- * stop; the restart pass raises it then. It does not wait for the one that it `replaces`.
+ * stop; the restart pass raises it then. It waits for the one that it `replaces` only when both would write to the same data.
  */
 export function newTask(
   tx: ReadTx,
@@ -61,10 +64,12 @@ export function newTask(
     cause,
     jobIteration: options.jobIteration ?? service.jobStatus?.iteration ?? 0,
   });
-  return wholeTask({ ...task, spec: like?.spec ?? service.spec.task });
+  const whole = wholeTask({ ...task, spec: like?.spec ?? service.spec.task });
+  return waits || earlierWriters(tx, service, whole).length === 0 ? whole : { ...whole, desiredState: TaskState.READY };
 }
 
-/** Of a replacement: `startFirst` lets a running task run until its successor does, else it is stopped at once. */
+/** Of a replacement: `startFirst` lets a running task run until its successor does, else it is stopped at once. Where the two must not
+ * overlap, the successor is a standby and the task runs until that is prepared (handover.ts). */
 export interface ReplaceOptions extends NewTaskOptions {
   readonly limit: number;
   readonly startFirst?: boolean;
@@ -72,7 +77,7 @@ export interface ReplaceOptions extends NewTaskOptions {
 
 /**
  * Makes another task in the slot of `old`, which is stopped at once or, start-first, when its successor runs; a slot with an address
- * of its own always stops first. One whose successor
+ * of its own stops first, unless its data keeps it running. One whose successor
  * is there already is only stopped, and so is a successor that is not wanted any more while the task before it is. False when the
  * transaction has no room.
  */
@@ -85,7 +90,8 @@ export function replaceTask(
   const slot = slotOf(tx, old);
   if (slot?.outgoing?.id === old.id || (slot !== undefined && isReturning(tx, slot, service)))
     return stopTask(tx, old, options.limit);
-  const runsOn = options.startFirst === true && isServing(old) && !hasOwnAddress(service, old);
+  const mayRunOn = !hasOwnAddress(service, old) || usesStandby(service.spec) || isHeldByVolume(tx, service, old);
+  const runsOn = options.startFirst === true && isServing(old) && mayRunOn;
   // The one before a successor that runs is done, though the succeed pass may not have come to it yet.
   const done = runsOn ? slot?.outgoing : old;
   if (!tx.fits(options.limit, [done ?? old, { ...old, id: options.id }])) return false;

@@ -1,6 +1,6 @@
 // Ghosts: workers that have been down for longer than the cluster's people want to see them, and nodes that got a certificate and never
 // came. Such a node is removed as `node rm` removes it; the rest follows from that. Members of the group of managers are never removed,
-// nor is a node while a service waits for its tasks.
+// nor is a node while a service waits for its tasks or its volumes.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
@@ -14,6 +14,8 @@ import { isEnded, wantsToRun } from "../../proto/model/task-state.ts";
 import { type Pass, type StepResult, earlier, visit } from "../pass.ts";
 import type { StoreEvent } from "../store/events.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
+import { waitsForVolumes } from "../volumes/obstacle.ts";
+import { isAwaitedWriter } from "../volumes/writers.ts";
 
 export class PrunePass implements Pass {
   readonly name = "prune";
@@ -28,7 +30,8 @@ export class PrunePass implements Pass {
 
   observe(event: StoreEvent): void {
     if (event.kind === "node") this.#dirty.add(event.object.id);
-    else if (event.kind === "task") {
+    else if (event.kind === "service") for (const id of this.#lost) this.#dirty.add(id);
+    else if (event.kind === "task" || event.kind === "volume") {
       if (this.#lost.has(event.object.nodeId)) this.#dirty.add(event.object.nodeId);
     } else if (event.kind === "cluster") this.#everything = true;
   }
@@ -87,10 +90,13 @@ function isLostWorker({ managerStatus, role, spec, status }: WholeNode): boolean
 
 /** Until when a service waits for a task on the node; -Infinity: none does. */
 function awaitedOn(tx: ReadTx, node: WholeNode): UnixMs {
+  const homed = tx.volumes.byNode(node.id).flatMap(({ homeOf }) => homeOf.flatMap((name) => tx.services.byName(name)));
+  if (homed.some((service) => waitsForVolumes(tx, service))) return Infinity;
   let until = -Infinity;
   for (const task of tx.tasks.byNode(node.id)) {
     const service = tx.services.get(task.serviceId);
     if (service === undefined || isGlobal(service.spec)) continue;
+    if (isAwaitedWriter(tx, task)) return Infinity;
     if (!wantsToRun(task.desiredState) || isEnded(task.status.state)) continue;
     until = Math.max(until, awaitedUntil(service.spec, node));
   }

@@ -4,10 +4,12 @@
 import type { UnixMs } from "../../proto/base/clock.ts";
 import type { WholeService, WholeTask } from "../../proto/model/objects.ts";
 import { replicasOf } from "../../proto/model/service-mode.ts";
+import { exclusiveMounts, hasExclusiveData, isPerSlot } from "../../proto/model/storage.ts";
 import { TaskState, isEnded } from "../../proto/model/task-state.ts";
 import { type NewId, type Pass, type StepResult, visit } from "../pass.ts";
 import type { StoreEvent } from "../store/events.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
+import { isHomeNodeOf } from "../volumes/requirements.ts";
 import { NO_RESTARTS, newTask, removeTask } from "./new-task.ts";
 import { type Slot, isHeld, slotsOf } from "./slots.ts";
 
@@ -43,7 +45,7 @@ export class ReplicatedPass implements Pass {
     const slots = slotsOf(tx, id);
     const held = slots.filter((slot) => isHeld(slot, service));
     const missing = replicas - held.length;
-    if (missing < 0) return removeAll(tx, surplus(tx, held, -missing), run.limit);
+    if (missing < 0) return removeAll(tx, surplus(tx, { service, held }, -missing), run.limit);
     return missing === 0 ? slots.length : this.#fill(tx, { service, held, missing }, run);
   }
 
@@ -76,9 +78,14 @@ function removeAll(tx: WriteTx, tasks: readonly WholeTask[], limit: number): Ste
 
 /**
  * Every task of the slots to give up: first those without a running task, then those on the nodes that have most of the service,
- * then the highest numbers (SwarmKit's order).
+ * then the highest numbers (SwarmKit's order). Data comes before all that: per-slot volumes are given up from the highest slot down, so that
+ * the same number of replicas always has the same volumes, and a last replica is the one on the home of its volumes.
  */
-function surplus(tx: ReadTx, held: readonly Slot[], count: number): readonly WholeTask[] {
+function surplus(
+  tx: ReadTx,
+  { service, held }: { readonly service: WholeService; readonly held: readonly Slot[] },
+  count: number,
+): readonly WholeTask[] {
   const ranked = held
     .map((slot) => ({ slot, running: slot.current.status.state === TaskState.RUNNING, crowd: 0 }))
     .sort((a, b) => Number(b.running) - Number(a.running) || a.slot.slot - b.slot.slot);
@@ -89,5 +96,10 @@ function surplus(tx: ReadTx, held: readonly Slot[], count: number): readonly Who
     crowds.set(nodeId, each.crowd + 1);
   }
   ranked.sort((a, b) => Number(b.running) - Number(a.running) || a.crowd - b.crowd || a.slot.slot - b.slot.slot);
+  if (exclusiveMounts(service.spec).some(isPerSlot)) ranked.sort((a, b) => a.slot.slot - b.slot.slot);
+  else if (hasExclusiveData(service.spec)) {
+    const isAtHome = ({ current, outgoing }: Slot): number => Number(isHomeNodeOf(tx, service, outgoing ?? current));
+    ranked.sort((a, b) => isAtHome(b.slot) - isAtHome(a.slot));
+  }
   return ranked.slice(ranked.length - count).flatMap(({ slot: { current } }) => tx.tasks.bySlot(current));
 }

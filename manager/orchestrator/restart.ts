@@ -10,6 +10,7 @@ import { type NewId, type Pass, type StepResult, earlier, visit } from "../pass.
 import type { StoreEvent } from "../store/events.ts";
 import { slotKey } from "../store/slot-name.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
+import { earlierWriters } from "../volumes/writers.ts";
 import { NO_RESTARTS, replaceTask } from "./new-task.ts";
 import { isOutdated } from "./outdated.ts";
 import {
@@ -23,7 +24,7 @@ import {
 } from "./restart-policy.ts";
 import { isOutOfTheWay, slotOf } from "./slots.ts";
 
-/** A task that does not stop holds the next one back for its grace period and this long, at least a minute in all. */
+/** A task that does not stop holds the next one back for its grace period and this long, at least a minute in all; one with data, until it ends. */
 const STOP_MARGIN_MS = 10_000;
 const STOP_WAIT_MIN_MS = 60_000;
 
@@ -42,6 +43,9 @@ export class RestartPass implements Pass {
   readonly #dirtyNodes = new Set<string>();
   /** When to look again at a slot whose task waits, by its key. */
   readonly #wakes = new Map<string, UnixMs>();
+  /** Keys of slots whose task waits for an earlier writer, which may be in another slot or service. */
+  readonly #blocked = new Set<string>();
+  #hasChanged = false;
 
   /** `draw` gives numbers from [0, 1), for the jitter of delays. */
   constructor(newId: NewId, draw: () => number) {
@@ -50,6 +54,7 @@ export class RestartPass implements Pass {
   }
 
   observe(event: StoreEvent): void {
+    this.#hasChanged = true;
     if (event.kind === "task") this.#mark(event.object);
     else if (event.kind === "node" && event.action !== "create") this.#dirtyNodes.add(event.object.id);
   }
@@ -61,6 +66,8 @@ export class RestartPass implements Pass {
       return tasks.length;
     });
     for (const [key, at] of this.#wakes) if (at <= now) this.#dirty.add(key);
+    if (this.#hasChanged) for (const key of this.#blocked) this.#dirty.add(key);
+    this.#hasChanged = false;
     const slotsSeen = visit(tx, this.#dirty, (key) => this.#slot(tx, key, { now, limit }));
     return nodesSeen && slotsSeen ? earlier([...this.#wakes.values()]) : now;
   }
@@ -73,6 +80,7 @@ export class RestartPass implements Pass {
     const slot = slotOf(tx, key);
     const service = slot === undefined ? undefined : tx.services.get(slot.current.serviceId);
     this.#wakes.delete(key);
+    this.#blocked.delete(key);
     if (slot === undefined || service === undefined || service.pendingDelete) return 1;
     const { current } = slot;
     if (!wantsToRun(current.desiredState)) return 1;
@@ -87,6 +95,10 @@ export class RestartPass implements Pass {
       return this.#ended(tx, { task: current, service }, run) ? 1 : "full";
     }
     if (current.desiredState !== TaskState.READY) return 1;
+    if (earlierWriters(tx, service, current).length > 0) {
+      this.#blocked.add(key);
+      return 1;
+    }
     const at = startsAt(tx, current, run.now);
     if (at > run.now) {
       this.#wakes.set(key, at);
@@ -117,7 +129,7 @@ export class RestartPass implements Pass {
 }
 
 /** The end of the task's restart delay. A delay longer than any of the policy's is one that a clock set back has made: it is over. */
-function delayedUntil(task: WholeTask, now: UnixMs): UnixMs {
+export function delayedUntil(task: WholeTask, now: UnixMs): UnixMs {
   return task.notBeforeMs - now > restartDelayMaxMs(unhurried(task.spec.restart)) ? now : task.notBeforeMs;
 }
 

@@ -6,10 +6,13 @@ import { NodeStatus_State, UpdateStatus } from "../../proto/gen/objects.ts";
 import type { WholeService, WholeTask } from "../../proto/model/objects.ts";
 import { taskName } from "../../proto/model/task-name.ts";
 import { isGlobal } from "../../proto/model/service-mode.ts";
+import { hasExclusiveData } from "../../proto/model/storage.ts";
 import { TaskState, wantsToRun } from "../../proto/model/task-state.ts";
 import { type UpdatePlan, currentPlan } from "../../proto/model/update-plan.ts";
 import { earlier } from "../pass.ts";
+import { isAvailable } from "../placement/filters.ts";
 import type { ReadTx } from "../store/tx.ts";
+import { isHeldByVolume } from "../volumes/obstacle.ts";
 import { isReturning, isServing } from "./new-task.ts";
 import { isExcluded, isOutdated } from "./outdated.ts";
 import { type Slot, isOutOfTheWay } from "./slots.ts";
@@ -86,7 +89,12 @@ export function lookAt(
     view.fresh.push(slot);
     if (isAway) continue;
     const stage = stageOf(slot, { service, plan, now, failure });
-    const isHeld = !plan.startFirst && slot.outgoing !== undefined && isMade(slot.current, service);
+    const { outgoing } = slot;
+    const isHeld =
+      !plan.startFirst &&
+      outgoing !== undefined &&
+      isMade(slot.current, service) &&
+      !awaitsSuccessor(tx, service, outgoing);
     if (isHeld) view.held.push(slot);
     else if (stage.isBusy) busyBeside += 1;
     if (stage.isBusy) busy += 1;
@@ -97,6 +105,17 @@ export function lookAt(
   // Slots without traffic first.
   view.outdated.sort((a, b) => Number(isServing(a.current)) - Number(isServing(b.current)));
   return { ...view, plan, slotCount: slots.length, busy, busyBeside, isSettled, trouble, wake: earlier(waits) };
+}
+
+/**
+ * Does a stop-first update leave the task running until its successor is prepared? It does when the task has data and the successor
+ * cannot simply follow it on its node: stopping first could then be an outage without end.
+ */
+export function awaitsSuccessor(tx: ReadTx, service: WholeService, task: WholeTask): boolean {
+  if (isGlobal(service.spec) || service.spec.task.container.mounts.length === 0) return false;
+  const node = tx.nodes.get(task.nodeId);
+  const isLeaving = node !== undefined && !isAvailable(node) && hasExclusiveData(service.spec);
+  return isLeaving || isHeldByVolume(tx, service, task);
 }
 
 /**

@@ -15,7 +15,7 @@ import { NO_RESTARTS, replaceTask, stopTask } from "./new-task.ts";
 import { isExcluded, isOutdated } from "./outdated.ts";
 import { type Slot, isHeld, slotsOf } from "./slots.ts";
 import { afterFailures, completed, held, progressing, started } from "./update-status.ts";
-import { type UpdateView, lookAt } from "./update-view.ts";
+import { type UpdateView, awaitsSuccessor, lookAt } from "./update-view.ts";
 
 interface Run {
   readonly now: UnixMs;
@@ -40,10 +40,13 @@ export class UpdatePass implements Pass {
   }
 
   observe(event: StoreEvent): void {
+    // A successor that is withdrawn leaves the slot to the task before it, which may be outdated.
+    if (event.kind === "task" && event.object.replaces !== "") this.#dirtyTasks.add(event.object.replaces);
     if (event.kind === "service") this.#dirty.add(event.object.id);
     else if (event.kind === "task" && event.action === "remove") this.#bereft.add(event.object.serviceId);
     else if (event.kind === "task") this.#dirtyTasks.add(event.object.id);
     else if (event.kind === "node" && event.action !== "create") this.#dirtyNodes.add(event.object.id);
+    else if (event.kind === "volume" && event.action === "update") this.#dirtyNodes.add(event.object.nodeId);
   }
 
   run(tx: WriteTx, now: UnixMs, limit: number): UnixMs | null {
@@ -108,7 +111,7 @@ export class UpdatePass implements Pass {
         if (!stopTask(tx, old, run.limit)) return false;
         continue;
       }
-      const { startFirst } = view.plan;
+      const startFirst = view.plan.startFirst || awaitsSuccessor(tx, service, old);
       const options = { ...run, id: this.#newId(), delayMs: 0, restarts: NO_RESTARTS, startFirst, cause: UPDATE_CAUSE };
       if (!replaceTask(tx, { old, service }, options)) return false;
     }

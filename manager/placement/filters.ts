@@ -95,8 +95,14 @@ function available(): Filter {
   };
 }
 
-function isAvailable({ status, spec }: WholeNode): boolean {
+/** Does the node take new tasks? */
+export function isAvailable({ status, spec }: WholeNode): boolean {
   return status.state === NodeStatus_State.READY && spec.availability === NodeSpec_Availability.ACTIVE;
+}
+
+/** Its tasks are to stop at once, whatever follows from that. */
+export function isForceDrained({ spec }: WholeNode): boolean {
+  return spec.availability === NodeSpec_Availability.DRAIN && spec.drainForce;
 }
 
 /** A node that is yet to be upgraded would leave out what it does not know of the task. */

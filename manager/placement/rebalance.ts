@@ -5,6 +5,7 @@
 import { Placement_Strategy } from "../../proto/gen/specs.ts";
 import { type WholeNode, type WholeService, type WholeTask, wholeTask } from "../../proto/model/objects.ts";
 import { replicasOf } from "../../proto/model/service-mode.ts";
+import { staysWithData } from "../../proto/model/storage.ts";
 import { TaskState, wantsToRun } from "../../proto/model/task-state.ts";
 import { isUnderWay } from "../../proto/model/update-plan.ts";
 import type { ReadTx } from "../store/tx.ts";
@@ -25,6 +26,7 @@ export function immovable(service: WholeService, tasks: readonly WholeTask[]): s
   const { preferences, strategy } = service.spec.task.placement;
   if (service.pendingDelete) return "it is being removed";
   if (replicas === undefined) return "only tasks of replicated services are moved";
+  if (staysWithData(service.spec)) return "its tasks stay with their data";
   if (isUnderWay(service.updateStatus)) return "it is being updated; wait for the end of that";
   if (strategy !== Placement_Strategy.SPREAD) return "its strategy is to fill nodes, not to spread";
   if (preferences.length > 0) return "its tasks are spread by placement preferences, which count for more than nodes";

@@ -1,7 +1,7 @@
 // What every node says to a task, by the very filters that the scheduler asks, and the smallest changes that would place it.
 
 import type { NodeVerdict } from "../../proto/gen/control.ts";
-import { filtersFor, type Wish } from "./filters.ts";
+import type { Filter } from "./filters.ts";
 import type { LoadBook } from "./load-book.ts";
 import { type Refusal, nodeTitle } from "./refusals.ts";
 
@@ -14,8 +14,7 @@ export interface Verdicts {
 const REMEDIES_MAX = 4;
 
 /** Nodes that refuse for the fewest reasons first, then by name; at most `limit`. */
-export function verdictsOf(book: LoadBook, wish: Wish, limit: number): Verdicts {
-  const filters = filtersFor(wish);
+export function verdictsOf(book: LoadBook, filters: readonly Filter[], limit: number): Verdicts {
   const asked = [...book.all()].map((load) => ({
     node: load.node,
     refusals: filters.flatMap((filter) => filter.refusals(load)),

@@ -2,6 +2,7 @@
 // has tasks that were not looked at, or when something happened that may let it find a place.
 
 import type { WholeTask } from "../../proto/model/objects.ts";
+import { isPerSlot } from "../../proto/model/storage.ts";
 
 export interface Group {
   readonly key: string;
@@ -102,7 +103,8 @@ export class Groups {
   }
 }
 
-function keyOf({ serviceId, specVersion, ports, slot, nodeId }: WholeTask): string {
+/** Tasks with per-slot mounts differ by their slot. */
+function keyOf({ serviceId, spec, specVersion, ports, slot, nodeId }: WholeTask): string {
   const published = ports.map((port) => `${port.publishedPort}/${port.protocol}`).join();
-  return `${serviceId}/${specVersion}/${published}/${slot === 0 ? nodeId : ""}`;
+  return `${serviceId}/${specVersion}/${published}/${slot === 0 ? nodeId : spec.container.mounts.some(isPerSlot) ? slot : ""}`;
 }

@@ -2,6 +2,7 @@
 // another task changes. How a node is chosen is manager/placement's.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
+import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import type { Placement } from "../../proto/gen/specs.ts";
 import type { WholeTask } from "../../proto/model/objects.ts";
 import { TaskState, isEnded, wantsToRun } from "../../proto/model/task-state.ts";
@@ -12,11 +13,17 @@ import { LoadBook } from "../placement/load-book.ts";
 import type { NodeLoad } from "../placement/node-load.ts";
 import type { StoreEvent } from "../store/events.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
+import { assignVolumes } from "../volumes/assignment.ts";
+import { putCopies } from "../volumes/copies.ts";
+import { volumeFilter } from "../volumes/filter.ts";
 import { type Group, Groups } from "./groups.ts";
 
 /** Tasks that one run looks at, and nodes, about: the last group takes as many as there are. A few milliseconds. */
 const TASKS_MAX = 200;
 const LOOKS_MAX = 4_000;
+
+/** A change of one of these may let a waiting task find a node. */
+const PLACING_KINDS: ReadonlySet<string> = new Set(["node", "service", "volume", "cluster"]);
 
 interface Run {
   readonly now: UnixMs;
@@ -41,7 +48,7 @@ export class SchedulePass implements Pass {
   observe(event: StoreEvent): void {
     this.#book.observe(event);
     if (event.kind === "task") this.#task(event.object, event.action === "remove" ? "removed" : event.old);
-    else if (event.kind === "node" || event.kind === "service") this.#groups.retry("all");
+    else if (PLACING_KINDS.has(event.kind)) this.#groups.retry("all");
   }
 
   run(tx: WriteTx, now: UnixMs, limit: number): UnixMs | null {
@@ -91,8 +98,11 @@ export class SchedulePass implements Pass {
         this.#groups.park(group, id);
         continue;
       }
-      const next = assigned(task, load, run.now);
+      const { copies, volumes } = assignVolumes(tx, task, load.node);
+      const next = { ...assigned(task, load, run.now), volumes };
+      if (copies.length > 0 && !tx.fits(run.limit, [next, ...copies])) return false;
       if (!this.#write(tx, next, run)) return false;
+      putCopies(tx, copies);
       this.#groups.forget(id);
       this.#book.put(next);
       asked.taken();
@@ -104,11 +114,14 @@ export class SchedulePass implements Pass {
   #ask(tx: ReadTx, task: WholeTask, run: Run): Asked {
     const book = this.#book;
     const wish = { task, placement: placementOf(tx, task) };
-    const filters = filtersFor(wish);
+    const general = filtersFor(wish);
+    const ofVolumes = volumeFilter({ tx, book, task, filters: general });
+    const filters = ofVolumes === undefined ? general : [...general, ofVolumes];
+    if (ofVolumes !== undefined) run.looks += book.size;
     let reason: string | undefined;
     const nothing = (): string => {
       if (reason === undefined) {
-        reason = explain(filters, askedNodes(book, wish));
+        reason = ofVolumes?.obstacle() ?? explain(general, askedNodes(book, wish));
         run.looks += task.slot === 0 ? 1 : book.size;
       }
       return reason;
@@ -145,12 +158,21 @@ function placementOf(tx: ReadTx, task: WholeTask): Placement {
   return tx.services.get(task.serviceId)?.spec.task.placement ?? task.spec.placement;
 }
 
-/** Its place may be held by the task before it, which is stopping: that is how updates go and nothing to complain about. */
+/** Its place may be held by the task before it, which is stopping: that is how updates go and nothing to complain about. A task
+ * before it that runs on, or whose node is down, frees nothing soon. */
 function followsLiving(tx: ReadTx, task: WholeTask): boolean {
   if (task.desiredState !== TaskState.READY) return false;
   return tx.tasks
     .bySlot(task)
-    .some((other) => other.status.state >= TaskState.ASSIGNED && !isEnded(other.status.state));
+    .some((other) => isLiving(other) && !wantsToRun(other.desiredState) && !isDown(tx, other));
+}
+
+function isLiving({ status }: WholeTask): boolean {
+  return status.state >= TaskState.ASSIGNED && !isEnded(status.state);
+}
+
+function isDown(tx: ReadTx, { nodeId }: WholeTask): boolean {
+  return tx.nodes.get(nodeId)?.status.state === NodeStatus_State.DOWN;
 }
 
 function assigned(task: WholeTask, load: NodeLoad, now: UnixMs): WholeTask {

@@ -146,6 +146,8 @@ const PLACES: Readonly<Record<string, readonly (readonly string[])[]>> = {
     ["service", "spec"],
     ["service", "previousSpec"],
     ["revision", "spec"],
+    ["deploymentStep", "service"],
+    ["deploymentStep", "specBefore"],
   ],
   TaskSpec: [
     ["task", "spec"],

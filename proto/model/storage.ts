@@ -63,6 +63,13 @@ export function hasExclusiveData(spec: WholeServiceSpec): boolean {
   return exclusiveMounts(spec).length > 0;
 }
 
+/** Whether rebalancing leaves the service alone: a move would interrupt its only writer, or take a reader away from a local volume. */
+export function staysWithData(spec: WholeServiceSpec): boolean {
+  const isBound = (mount: Mount): boolean =>
+    storageKindOf(mount) === "local" && (isSingleReplica(spec) || isPerSlot(mount));
+  return hasExclusiveData(spec) || spec.task.container.mounts.some(isBound);
+}
+
 export interface SlotOfService {
   readonly serviceId: string;
   readonly serviceName: string;

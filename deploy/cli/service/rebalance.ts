@@ -1,7 +1,7 @@
 // `tsswarm service rebalance`: running tasks go to nodes that have fewer.
 
 import type { Command } from "commander";
-import { type Context, print } from "../context.ts";
+import { type Context, print, warn } from "../context.ts";
 import { table } from "../format/table.ts";
 import { wholeNumber } from "../options.ts";
 
@@ -17,7 +17,11 @@ export function addRebalance(command: Command, context: Context): void {
     .action(async (refs: readonly string[], options: { maxMoves?: number; dryRun?: boolean }) => {
       const { dryRun = false, maxMoves = 0 } = options;
       const control = await context.control();
-      const { moves } = await control.rebalance({ refs: [...refs], maxMoves, dryRun }, { signal: context.signal });
+      const { moves, warnings } = await control.rebalance(
+        { refs: [...refs], maxMoves, dryRun },
+        { signal: context.signal },
+      );
+      for (const warning of warnings) warn(context, warning);
       if (moves.length === 0) {
         print(context, "Nothing to move: the tasks are spread as evenly as the nodes allow.");
         return;

@@ -5,6 +5,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { fc } from "../../support/fast-check.ts";
 import { placeFor } from "../../../manager/placement/choose.ts";
+import { filtersFor } from "../../../manager/placement/filters.ts";
 import { LoadBook } from "../../../manager/placement/load-book.ts";
 import { planMoves } from "../../../manager/placement/rebalance.ts";
 import { verdictsOf } from "../../../manager/placement/verdicts.ts";
@@ -378,7 +379,7 @@ test("a node that gives no reason against a task is one the scheduler takes, and
       const waiting = pending(fake, "s1");
       const book = LoadBook.of(fake.view);
       for (const task of fake.running("s1")) {
-        const { verdicts } = verdictsOf(book, { task, placement: task.spec.placement }, 10);
+        const { verdicts } = verdictsOf(book, filtersFor({ task, placement: task.spec.placement }), 10);
         assert.equal(verdicts.length, fake.view.nodes.all().length);
       }
       if (waiting === undefined) {
@@ -386,7 +387,7 @@ test("a node that gives no reason against a task is one the scheduler takes, and
         return;
       }
       const wish = { task: waiting, placement: waiting.spec.placement };
-      const { verdicts, remedies } = verdictsOf(book, wish, 10);
+      const { verdicts, remedies } = verdictsOf(book, filtersFor(wish), 10);
       assert.ok(verdicts.every(({ accepted, refusals }) => !accepted && refusals.length > 0));
       assert.ok(remedies.length > 0, "there is always something to do");
       assert.equal(placeFor(book, wish, fake.nowMs).kind, "none");
@@ -411,7 +412,7 @@ test("where one task would go is where the next one goes, and asking changes not
       };
       const wish = { task: asPending, placement: task.spec.placement };
       const place = placeFor(book, wish, fake.nowMs);
-      const accepting = verdictsOf(book, wish, 10).verdicts.filter(({ accepted }) => accepted);
+      const accepting = verdictsOf(book, filtersFor(wish), 10).verdicts.filter(({ accepted }) => accepted);
       assert.equal(place.kind === "node", accepting.length > 0);
       assert.equal(place.kind === "node" ? place.nodeId : "", task.nodeId);
       assert.deepEqual(placeFor(book, wish, fake.nowMs), place);

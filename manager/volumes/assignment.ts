@@ -1,0 +1,58 @@
+// What is recorded when the scheduler gives a task with named volumes its node: a first home, and on the task what its node has to check
+// and what the user has to know.
+
+import type { TaskVolumes } from "../../proto/gen/objects.ts";
+import type { WholeNode, WholeService, WholeTask, WholeVolumeCopy } from "../../proto/model/objects.ts";
+import { VOLUME_HOMES } from "../../proto/model/features.ts";
+import { nodeTitle } from "../placement/refusals.ts";
+import type { ReadTx, WriteTx } from "../store/tx.ts";
+import { copyOn, withHome } from "./copies.ts";
+import { nodesOf, waitsForVolumes } from "./obstacle.ts";
+import { ownHomeOf, requirementsOf, storedHomeOf } from "./requirements.ts";
+import { type VolumeUse, usesOf } from "./uses.ts";
+
+export interface VolumeAssignment {
+  readonly volumes: TaskVolumes | undefined;
+  /** Records to write with the task. */
+  readonly copies: readonly WholeVolumeCopy[];
+}
+
+interface Placed {
+  readonly service: WholeService;
+  readonly task: WholeTask;
+  readonly node: WholeNode;
+}
+
+export function assignVolumes(tx: WriteTx, task: WholeTask, node: WholeNode): VolumeAssignment {
+  const service = tx.services.get(task.serviceId);
+  const uses = service === undefined ? [] : usesOf(service, task);
+  if (service === undefined || uses.length === 0 || !tx.allows(VOLUME_HOMES)) return { volumes: undefined, copies: [] };
+  const placed = { service, task, node };
+  const here = (use: VolumeUse): WholeVolumeCopy => copyOn(tx, node, use.name);
+  const owned = uses.filter((use) => use.isOwner && !here(use).shared);
+  // An existing home moves only when the task has started: until then the move can be called off.
+  const moved = owned.filter(({ name }) => (ownHomeOf(tx, placed, name)?.nodeId ?? node.id) !== node.id);
+  const first = owned.filter((use) => !moved.includes(use) && storedHomeOf(tx, service, use.name) === undefined);
+  const required = waitsForVolumes(tx, service) ? uses.filter((use) => here(use).hasData || here(use).shared) : [];
+  const warning = uses.flatMap((use) => warningOf(tx, placed, use) ?? []).join("; ");
+  const volumes = { required: required.map(({ name }) => name), warning, movesHome: moved.length > 0 };
+  return {
+    volumes: required.length > 0 || warning !== "" || volumes.movesHome ? volumes : undefined,
+    copies: first.flatMap((use) => withHome(tx, here(use), [service.spec.name])),
+  };
+}
+
+function warningOf(tx: ReadTx, { service, task, node }: Placed, { name, isOwner }: VolumeUse): string | undefined {
+  const here = copyOn(tx, node, name);
+  const host = nodeTitle(node);
+  if (here.missing) return `volume ${name} is missing on ${host}; the task uses a new, empty volume`;
+  const requirement = requirementsOf(tx, service, task).find((each) => each.name === name);
+  const isRight = requirement?.copies.some(({ id }) => id === here.id) === true;
+  if (isRight && !requirement.isAmbiguous) return undefined;
+  const others = requirement?.copies ?? (isOwner ? tx.volumes.byName(name).filter(({ stale }) => !stale) : []);
+  const left = others.filter(({ hasData, id, shared }) => id !== here.id && (hasData || shared));
+  if (left.length === 0)
+    return here.stale && here.hasData ? `the task uses a stale copy of volume ${name} on ${host}` : undefined;
+  const uses = here.hasData ? "another copy" : "a new, empty volume";
+  return `the data of volume ${name} stayed on ${nodesOf(tx, left)}; the task uses ${uses} on ${host}`;
+}

@@ -1,0 +1,158 @@
+// The scheduler's filter for tasks with data: the nodes that have it, or under `empty` the best of the others, and none while an earlier
+// task may still write.
+
+import { NodeStatus_State } from "../../proto/gen/objects.ts";
+import type { WholeService, WholeTask, WholeVolumeCopy } from "../../proto/model/objects.ts";
+import { isJob } from "../../proto/model/service-mode.ts";
+import { TaskState, isEnded, wantsToRun } from "../../proto/model/task-state.ts";
+import { type Filter, acceptsAll, meetsPlacement } from "../placement/filters.ts";
+import type { LoadBook } from "../placement/load-book.ts";
+import type { NodeLoad } from "../placement/node-load.ts";
+import { nodeTitle } from "../placement/refusals.ts";
+import type { ReadTx } from "../store/tx.ts";
+import { copyId } from "./copies.ts";
+import { hostOf, nodesOf, obstacleOf, useCommand, waitsForVolumes } from "./obstacle.ts";
+import { type Requirement, requirementsOf, satisfies } from "./requirements.ts";
+import { type VolumeUse, sharersOf, usesOf } from "./uses.ts";
+import { earlierWriters, waitingFor } from "./writers.ts";
+
+export interface VolumeFilter extends Filter {
+  /** Why the task finds no node, where its data is the cause; it takes the place of the usual count of refusals. */
+  readonly obstacle: () => string | undefined;
+}
+
+interface Question {
+  readonly tx: ReadTx;
+  readonly book: LoadBook;
+  readonly service: WholeService;
+  readonly task: WholeTask;
+  /** All the other filters of the task. */
+  readonly filters: readonly Filter[];
+}
+
+/** Undefined for a task whose data does not restrict it. */
+export function volumeFilter(asked: Omit<Question, "service">): VolumeFilter | undefined {
+  const { tx, task } = asked;
+  const service = tx.services.get(task.serviceId);
+  if (service === undefined || task.spec.container.mounts.length === 0) return undefined;
+  // A task that is wanted READY can be prepared meanwhile; one that is wanted RUNNING would start as soon as it has a node.
+  const writer = earlierWriters(tx, service, task).find(
+    ({ isUnattended }) => isUnattended || task.desiredState !== TaskState.READY,
+  );
+  if (writer !== undefined) return nowhere(waitingFor(tx, writer));
+  const uses = usesOf(service, task);
+  if (uses.length === 0) return undefined;
+  const question = { ...asked, service };
+  const requirements = requirementsOf(tx, service, task);
+  if (waitsForVolumes(tx, service)) {
+    const ambiguous = requirements.some(({ isAmbiguous }) => isAmbiguous);
+    if (ambiguous) return nowhere(obstacleOf(tx, service, requirements) ?? "");
+    return onlyWithData(question, { uses, requirements });
+  }
+  const isBound = requirements.length > 0 && isWorthWaiting(question, requirements);
+  return isBound ? onlyWithData(question, { uses: [], requirements }) : preferred(question, uses, () => true);
+}
+
+function nowhere(reason: string): VolumeFilter {
+  return {
+    accepts: () => false,
+    reason: () => reason,
+    refusals: () => [{ sentence: reason, remedy: "" }],
+    obstacle: () => reason,
+  };
+}
+
+/** Nodes that have all the required copies, and no stale copy of the other `uses`. */
+function onlyWithData(
+  question: Question,
+  { uses, requirements }: { readonly uses: readonly VolumeUse[]; readonly requirements: readonly Requirement[] },
+): VolumeFilter {
+  const { tx, book, service, filters } = question;
+  const refusalOf = ({ node }: NodeLoad): string | undefined => {
+    const unmet = requirements.find((each) => !satisfies([each], node.id));
+    if (unmet !== undefined) return `volume ${unmet.name} has its data on ${nodesOf(tx, unmet.copies)}`;
+    const stale = staleCopyOn(tx, uses, node.id);
+    if (stale === undefined) return undefined;
+    return `volume ${stale.name} on ${nodeTitle(node)} is a stale copy: remove it there with "tsswarm volume rm ${stale.name}", or choose it with ${useCommand(stale.name)}`;
+  };
+  const isRight = (load: NodeLoad): boolean =>
+    satisfies(requirements, load.node.id) && staleCopyOn(tx, uses, load.node.id) === undefined;
+  const obstacle = (): string | undefined => {
+    const [copy] = requirements[0]?.copies ?? [];
+    const home = copy === undefined ? undefined : book.get(copy.nodeId);
+    const [refusal] = home === undefined ? [] : filters.flatMap((filter) => filter.refusals(home));
+    const durable = obstacleOf(tx, service, requirements);
+    if (durable !== undefined) return durable;
+    if (copy !== undefined && refusal !== undefined)
+      return `volume ${copy.name} is on ${hostOf(tx, copy)}, which cannot take the task (${refusal.sentence}): ${refusal.remedy}`;
+    const otherwiseFit = home ?? [...book.all()].find((load) => acceptsAll(filters, load));
+    return otherwiseFit === undefined ? undefined : refusalOf(otherwiseFit);
+  };
+  return {
+    ...(requirements.length === 0 ? preferred(question, uses, isRight) : only(isRight)),
+    refusals: (load) =>
+      [refusalOf(load) ?? []]
+        .flat()
+        .map((sentence) => ({ sentence, remedy: `choose a copy with ${useCommand("NAME")}` })),
+    obstacle,
+  };
+}
+
+/** Under `empty`: a node with the data takes the task now, or is about to. */
+function isWorthWaiting({ tx, book, service, task, filters }: Question, requirements: readonly Requirement[]): boolean {
+  const homes = (requirements[0]?.copies ?? []).flatMap(({ nodeId }) =>
+    satisfies(requirements, nodeId) ? (book.get(nodeId) ?? []) : [],
+  );
+  return homes.some((load) => {
+    const { node } = load;
+    if (acceptsAll(filters, load) || node.status.state === NodeStatus_State.UNKNOWN) return true;
+    const there = requirements.map((each) => ({
+      ...each,
+      isAmbiguous: false,
+      copies: each.copies.filter(({ nodeId }) => nodeId === node.id),
+    }));
+    if (obstacleOf(tx, service, there) !== undefined) return false;
+    // The slot's own task, or one that is stopping, holds the port or the reservation.
+    return tx.tasks
+      .byNode(node.id)
+      .some((other) => !isEnded(other.status.state) && (!wantsToRun(other.desiredState) || other.id === task.replaces));
+  });
+}
+
+/** For a task that is free to choose: each preference narrows the choice unless it would leave no node. */
+function preferred(
+  question: Question,
+  uses: readonly VolumeUse[],
+  isAllowed: (load: NodeLoad) => boolean,
+): VolumeFilter {
+  const { tx, book, service, task, filters } = question;
+  if (isJob(service.spec)) return only(isAllowed);
+  const sharers = sharersOf(tx, task, uses);
+  const beside = new Set(
+    sharers
+      .flatMap(({ id }) => tx.tasks.byService(id))
+      .filter((other) => wantsToRun(other.desiredState))
+      .map(({ nodeId }) => nodeId),
+  );
+  const preferences: readonly ((load: NodeLoad) => boolean)[] = [
+    ({ node }) => staleCopyOn(tx, uses, node.id) === undefined,
+    ({ node }) => sharers.every(({ spec }) => meetsPlacement(node, spec.task.placement)),
+    ({ node }) => beside.has(node.id),
+    ({ node }) =>
+      uses.some(({ isOwner, name }) => isOwner && tx.volumes.get(copyId({ name, nodeId: node.id })) !== undefined),
+  ];
+  let loads = [...book.all()].filter((load) => isAllowed(load) && acceptsAll(filters, load));
+  for (const prefers of preferences) if (loads.some(prefers)) loads = loads.filter(prefers);
+  const best = new Set(loads);
+  return only((load) => best.has(load));
+}
+
+function only(accepts: (load: NodeLoad) => boolean): VolumeFilter {
+  return { accepts, reason: () => "", refusals: () => [], obstacle: () => undefined };
+}
+
+function staleCopyOn(tx: ReadTx, uses: readonly VolumeUse[], nodeId: string): WholeVolumeCopy | undefined {
+  return uses
+    .map(({ name }) => tx.volumes.get(copyId({ name, nodeId })))
+    .find((copy) => copy !== undefined && copy.stale && copy.hasData);
+}

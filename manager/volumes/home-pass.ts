@@ -1,0 +1,125 @@
+// Keeps the homes of volumes true to the tasks: derives a home from a running task that has none, notes that a copy has data, moves a home
+// when a task has started elsewhere, and gives up one that was never used. It asks no node, so it works with workers of any version.
+
+import type { UnixMs } from "../../proto/base/clock.ts";
+import { VOLUME_HOMES } from "../../proto/model/features.ts";
+import type { WholeNode, WholeService, WholeTask, WholeVolumeCopy } from "../../proto/model/objects.ts";
+import { replicasOf } from "../../proto/model/service-mode.ts";
+import { TaskState, isEnded, wantsToRun } from "../../proto/model/task-state.ts";
+import { type Pass, type StepResult, visit } from "../pass.ts";
+import type { StoreEvent } from "../store/events.ts";
+import type { ReadTx, WriteTx } from "../store/tx.ts";
+import { copyId, copyOn, isHome, putCopies, withHome } from "./copies.ts";
+import { storedHomeOf } from "./requirements.ts";
+import { hasStarted, usesOf } from "./uses.ts";
+
+/** How often the pass asks whether the last manager has been upgraded; the store has no event for that. */
+const UPGRADE_CHECK_MS = 5_000;
+
+export class HomePass implements Pass {
+  readonly name = "homes";
+  readonly #dirtyServices = new Set<string>();
+  readonly #dirtyNodes = new Set<string>();
+  readonly #dirtyTasks = new Set<string>();
+  readonly #dirtyCopies = new Set<string>();
+
+  observe(event: StoreEvent): void {
+    if (event.kind === "task") this.#observeTask(event.object, event.action === "remove");
+    else if (event.kind === "service") {
+      if (event.action === "update" && event.object.spec !== event.old?.spec) this.#dirtyServices.add(event.object.id);
+      else if (event.action === "remove") this.#dirtyServices.delete(event.object.id);
+    } else if (event.kind === "node" && event.action === "remove") this.#dirtyNodes.add(event.object.id);
+    else if (event.kind === "volume") {
+      this.#dirtyCopies.add(event.object.id);
+      if (event.action === "remove") this.#dirtyNodes.add(event.object.nodeId);
+    }
+  }
+
+  run(tx: WriteTx, now: UnixMs, limit: number): UnixMs | null {
+    const servicesSeen = visit(tx, this.#dirtyServices, (id) =>
+      tx.services.get(id)?.spec.task.container.mounts.length === 0 ? 1 : this.#mark(tx.tasks.byService(id)),
+    );
+    if (!tx.allows(VOLUME_HOMES))
+      return servicesSeen ? (this.#dirtyTasks.size > 0 ? now + UPGRADE_CHECK_MS : null) : now;
+    const nodesSeen = visit(tx, this.#dirtyNodes, (id) => {
+      const copies = tx.nodes.get(id) === undefined ? tx.volumes.byNode(id) : [];
+      for (const copy of copies) this.#dirtyCopies.add(copy.id);
+      return copies.length + this.#mark(tx.tasks.byNode(id));
+    });
+    const tasksSeen = visit(tx, this.#dirtyTasks, (id) => this.#task(tx, id, limit));
+    // Tasks first: a copy must not be given up before its task's start has been noted.
+    const copiesSeen = tasksSeen && visit(tx, this.#dirtyCopies, (id) => tidyCopy(tx, id, limit));
+    return servicesSeen && nodesSeen && copiesSeen ? null : now;
+  }
+
+  #observeTask(task: WholeTask, isRemoved: boolean): void {
+    if (isRemoved) this.#dirtyTasks.delete(task.id);
+    else this.#mark([task]);
+  }
+
+  #mark(tasks: readonly WholeTask[]): number {
+    for (const { id, spec, status } of tasks)
+      if (status.state >= TaskState.ASSIGNED && spec.container.mounts.length > 0) this.#dirtyTasks.add(id);
+    return tasks.length;
+  }
+
+  #task(tx: WriteTx, id: string, limit: number): StepResult {
+    const task = tx.tasks.get(id);
+    const service = task === undefined ? undefined : tx.services.get(task.serviceId);
+    if (task === undefined || service === undefined) return 1;
+    const names = usesOf(service, task).flatMap(({ isOwner, name }) => (isOwner ? [name] : []));
+    if (isEnded(task.status.state))
+      for (const name of names) this.#dirtyCopies.add(copyId({ name, nodeId: task.nodeId }));
+    const node = tx.nodes.get(task.nodeId);
+    if (node === undefined) return 1;
+    const copies = names.flatMap((name) => changesOf(tx, { service, task, node }, name));
+    const { volumes } = task;
+    const isDecided = volumes?.movesHome === true && (hasTakenOver(tx, task) || isEnded(task.status.state));
+    if (!tx.fits(limit, isDecided ? [...copies, task] : copies)) return "full";
+    putCopies(tx, copies);
+    if (isDecided) tx.tasks.update({ ...task, volumes: { ...volumes, movesHome: false } });
+    return 1 + names.length;
+  }
+}
+
+function changesOf(
+  tx: ReadTx,
+  { service, task, node }: { readonly service: WholeService; readonly task: WholeTask; readonly node: WholeNode },
+  name: string,
+): readonly WholeVolumeCopy[] {
+  const copy = copyOn(tx, node, name);
+  const home = storedHomeOf(tx, service, name);
+  if (copy.shared) return [];
+  if (home?.id === copy.id) return !copy.hasData && hasStarted(task) ? [{ ...copy, hasData: true }] : [];
+  const isWanted = wantsToRun(task.desiredState) && !service.pendingDelete && replicasOf(service.spec) !== 0;
+  const becomesHome =
+    task.volumes?.movesHome === true
+      ? hasTakenOver(tx, task)
+      : home === undefined && !copy.stale && isWanted && hasTakenOver(tx, task);
+  return becomesHome ? withHome(tx, { ...copy, hasData: true }, [service.spec.name]) : [];
+}
+
+/** The task has started, and the one that it replaces will not carry on in its place. */
+function hasTakenOver(tx: ReadTx, task: WholeTask): boolean {
+  const before = tx.tasks.get(task.replaces);
+  const isAlone = before === undefined || !wantsToRun(before.desiredState);
+  return hasStarted(task) && (isAlone || task.status.state === TaskState.RUNNING);
+}
+
+/** A copy without data is a home only while a task may be about to start on it. Removed nodes keep only their homes. */
+function tidyCopy(tx: WriteTx, id: string, limit: number): StepResult {
+  const copy = tx.volumes.get(id);
+  if (copy === undefined) return 1;
+  const hasNode = tx.nodes.get(copy.nodeId) !== undefined;
+  const isKept = isHome(copy) ? copy.hasData || (hasNode && (copy.reported || isInUse(tx, copy))) : hasNode;
+  if (isKept) return 1;
+  if (!tx.fits(limit, [{ id }])) return "full";
+  tx.volumes.remove(id);
+  return 1;
+}
+
+function isInUse(tx: ReadTx, { homeOf, nodeId }: WholeVolumeCopy): boolean {
+  return tx.tasks
+    .byNode(nodeId)
+    .some((task) => homeOf.includes(task.serviceName) && (!isEnded(task.status.state) || hasStarted(task)));
+}

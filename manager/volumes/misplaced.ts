@@ -1,0 +1,24 @@
+// Whether a task is on a copy that is no longer the right one, because an operator chose another or gave this one up.
+
+import type { WholeService, WholeTask } from "../../proto/model/objects.ts";
+import type { ReadTx } from "../store/tx.ts";
+import { copyId, isHome } from "./copies.ts";
+import { obstacleFor, waitsForVolumes } from "./obstacle.ts";
+import { requirementsOf, storedHomeOf } from "./requirements.ts";
+import { usesOf } from "./uses.ts";
+
+export function isMisplaced(tx: ReadTx, service: WholeService, task: WholeTask): boolean {
+  if (task.volumes?.movesHome === true) return false;
+  const isWrong = usesOf(service, task).some(({ isOwner, name }) => {
+    const here = tx.volumes.get(copyId({ name, nodeId: task.nodeId }));
+    if (here?.shared === true) return false;
+    const home = isOwner ? storedHomeOf(tx, service, name) : undefined;
+    if (home !== undefined) return home.nodeId !== task.nodeId;
+    if (isOwner) return here?.stale === true;
+    // A reader follows when the home has left its copy, unless it was put there for want of a better node.
+    const follows = requirementsOf(tx, service, task).some((each) => each.name === name && each.copies.some(isHome));
+    return here?.stale === true && follows && (task.volumes?.warning ?? "") === "";
+  });
+  // Under `empty` a successor that cannot reach the right copy would be no better off.
+  return isWrong && (waitsForVolumes(tx, service) || obstacleFor(tx, service, task) === undefined);
+}

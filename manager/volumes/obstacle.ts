@@ -1,0 +1,87 @@
+// Why a task cannot get to its data, in a sentence that names the volume, the node and what an operator can do.
+
+import { NodeStatus_State } from "../../proto/gen/objects.ts";
+import { NodeSpec_Availability } from "../../proto/gen/specs.ts";
+import type { WholeService, WholeTask, WholeVolumeCopy } from "../../proto/model/objects.ts";
+import { volumePolicyOf } from "../../proto/model/storage.ts";
+import { meetsPlacement } from "../placement/filters.ts";
+import { nodeTitle } from "../placement/refusals.ts";
+import type { ReadTx } from "../store/tx.ts";
+import { type Requirement, requirementsOf, satisfies } from "./requirements.ts";
+import { type TaskFacts, hasStarted, nextTaskOf } from "./uses.ts";
+
+const NODES_NAMED_MAX = 5;
+
+/** Whether the policy in force is `wait`. */
+export function waitsForVolumes(tx: ReadTx, service: WholeService): boolean {
+  return volumePolicyOf(tx.clusters.all()[0], service.spec) === "wait";
+}
+
+/** Whether a successor of the task would have to wait for its data. Stopping the task would then be an outage. */
+export function isHeldByVolume(tx: ReadTx, service: WholeService, task: WholeTask): boolean {
+  const requirements = requirementsOf(tx, service, nextTaskOf(service, task.slot));
+  if (requirements.length === 0 || !waitsForVolumes(tx, service)) return false;
+  const hasData = hasStarted(task) || requirements.some(({ copies }) => copies.some((copy) => copy.hasData));
+  return hasData && obstacleOf(tx, service, requirements) !== undefined;
+}
+
+/** As `obstacleOf`, for the task's own volumes. */
+export function obstacleFor(tx: ReadTx, service: WholeService, task: TaskFacts): string | undefined {
+  return obstacleOf(tx, service, requirementsOf(tx, service, task));
+}
+
+/** Undefined when a node with all the data takes new tasks of the service. Whether it has room is not looked at. */
+export function obstacleOf(
+  tx: ReadTx,
+  service: WholeService,
+  requirements: readonly Requirement[],
+): string | undefined {
+  const ambiguous = requirements.find(({ isAmbiguous }) => isAmbiguous);
+  if (ambiguous !== undefined)
+    return `volume ${ambiguous.name} has data on ${nodesOf(tx, ambiguous.copies)}: choose the right copy with ${useCommand(ambiguous.name)}`;
+  const isUsable = (copy: WholeVolumeCopy): boolean => troubleOf(tx, service, copy) === undefined;
+  for (const { copies } of requirements)
+    if (!copies.some(isUsable)) return copies.map((copy) => troubleOf(tx, service, copy)).at(0);
+  const [first] = requirements;
+  if (first === undefined || first.copies.some((copy) => isUsable(copy) && satisfies(requirements, copy.nodeId)))
+    return undefined;
+  const places = requirements.map(({ copies, name }) => `volume ${name} is on ${nodesOf(tx, copies)}`);
+  return `${places.join(" and ")}, but the task needs them on one node: copy one over and choose it with ${useCommand("NAME")}`;
+}
+
+function troubleOf(tx: ReadTx, service: WholeService, copy: WholeVolumeCopy): string | undefined {
+  const node = tx.nodes.get(copy.nodeId);
+  const host = hostOf(tx, copy);
+  const forget = `start on an empty volume with "tsswarm volume forget ${copy.name}"`;
+  const leave = `leave the data behind with "tsswarm service update --on-volume-unavailable empty ${service.spec.name}"`;
+  const use = `choose another copy with ${useCommand(copy.name)}`;
+  const where = `volume ${copy.name} is on ${host}`;
+  if (node === undefined) return `${where}, which was removed from the cluster: ${use}, or ${forget}`;
+  if (node.status.state === NodeStatus_State.DOWN)
+    return `${where}, which is down: bring ${host} back, ${use}, or ${forget}`;
+  if (copy.missing) return `volume ${copy.name} is missing on ${host}: restore it there, ${use}, or ${forget}`;
+  if (node.spec.availability !== NodeSpec_Availability.ACTIVE) {
+    const word = node.spec.availability === NodeSpec_Availability.DRAIN ? "drained" : "paused";
+    return `${where}, which is ${word}: run "tsswarm node update --availability active ${host}", ${use}, or ${leave}`;
+  }
+  if (!meetsPlacement(node, service.spec.task.placement))
+    return `${where}, which the service's constraints exclude: change the constraints or the node's labels, ${use}, or ${leave}`;
+  if (node.status.state !== NodeStatus_State.READY) return `${where}, which has not reported yet: wait for ${host}`;
+  return undefined;
+}
+
+export function useCommand(name: string): string {
+  return `"tsswarm volume use ${name} NODE"`;
+}
+
+export function hostOf(tx: ReadTx, { hostname, nodeId }: WholeVolumeCopy): string {
+  const node = tx.nodes.get(nodeId);
+  return node === undefined ? hostname : nodeTitle(node);
+}
+
+/** "w1, w2" */
+export function nodesOf(tx: ReadTx, copies: readonly WholeVolumeCopy[]): string {
+  const names = copies.map((copy) => hostOf(tx, copy)).sort();
+  const rest = names.length - NODES_NAMED_MAX;
+  return `${names.slice(0, NODES_NAMED_MAX).join(", ")}${rest > 0 ? ` and ${rest} more` : ""}`;
+}

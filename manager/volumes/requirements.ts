@@ -1,0 +1,88 @@
+// On which copies of its volumes a task finds its data. Reads only.
+
+import type { WholeService, WholeVolumeCopy } from "../../proto/model/objects.ts";
+import { meetsPlacement } from "../placement/filters.ts";
+import type { ReadTx } from "../store/tx.ts";
+import { copyOn, isHome } from "./copies.ts";
+import { type TaskFacts, type VolumeUse, hasStarted, usesOf } from "./uses.ts";
+
+export interface Requirement {
+  readonly name: string;
+  /** Never empty. Any of them will do, unless it is ambiguous. */
+  readonly copies: readonly WholeVolumeCopy[];
+  /** Several copies have data and none is a home: only an operator knows which is right. */
+  readonly isAmbiguous: boolean;
+}
+
+/** One for each volume that exists somewhere in a form that binds the task. */
+export function requirementsOf(tx: ReadTx, service: WholeService, task: TaskFacts): readonly Requirement[] {
+  return usesOf(service, task).flatMap((use) => {
+    const own = use.isOwner ? ownHomeOf(tx, { service, task }, use.name) : undefined;
+    return own === undefined ? requirementWithoutHome(tx, service, use) : [anyOf(use, [own])];
+  });
+}
+
+/** The stored home of the service's volume. */
+export function storedHomeOf(tx: ReadTx, { spec }: WholeService, name: string): WholeVolumeCopy | undefined {
+  return tx.volumes.byName(name).find(({ homeOf }) => homeOf.includes(spec.name));
+}
+
+/** The stored home or, until one is stored, the copy on which the slot last ran. */
+export function ownHomeOf(
+  tx: ReadTx,
+  { service, task }: { readonly service: WholeService; readonly task: TaskFacts },
+  name: string,
+): WholeVolumeCopy | undefined {
+  const stored = storedHomeOf(tx, service, name);
+  if (stored !== undefined) return stored;
+  const last = tx.tasks
+    .bySlot({ serviceId: service.id, slot: task.slot, nodeId: "" })
+    .filter((each) => hasStarted(each) && usesOf(service, each).some((use) => use.name === name))
+    .sort((a, b) => a.generation - b.generation)
+    .at(-1);
+  const node = last === undefined ? undefined : tx.nodes.get(last.nodeId);
+  const copy = node === undefined ? undefined : copyOn(tx, node, name);
+  return copy === undefined || copy.stale || copy.shared ? undefined : { ...copy, hasData: true };
+}
+
+function requirementWithoutHome(tx: ReadTx, service: WholeService, use: VolumeUse): readonly Requirement[] {
+  const all = tx.volumes.byName(use.name).toSorted((a, b) => (a.id < b.id ? -1 : 1));
+  const allowed = all.filter(({ nodeId }) => mayRunOn(tx, service, nodeId));
+  if (allowed.some(isHome)) return [anyOf(use, allowed.filter(isHome))];
+  if (!use.isOwner) return [];
+  // Constraints may keep services apart, each on a copy of its own. What a removed service left is this service's data.
+  const homes = all.filter(isHome);
+  const isApart = homes.some(({ homeOf, nodeId }) =>
+    homeOf
+      .flatMap((name) => tx.services.byName(name))
+      .some((other) => !other.pendingDelete && mayRunOn(tx, other, nodeId)),
+  );
+  if (homes.length > 0 && !isApart) return [anyOf(use, homes)];
+  const shared = allowed.filter((copy) => copy.shared);
+  if (shared.length > 0) return [anyOf(use, shared)];
+  const found = allowed.filter(({ hasData, stale }) => hasData && !stale);
+  return found.length === 0 ? [] : [{ name: use.name, copies: found, isAmbiguous: found.length > 1 }];
+}
+
+function mayRunOn(tx: ReadTx, { spec }: WholeService, nodeId: string): boolean {
+  const node = tx.nodes.get(nodeId);
+  return node !== undefined && meetsPlacement(node, spec.task.placement);
+}
+
+function anyOf({ name }: VolumeUse, copies: readonly WholeVolumeCopy[]): Requirement {
+  return { name, copies, isAmbiguous: false };
+}
+
+/** Whether the node has a usable copy for each requirement. */
+export function satisfies(requirements: readonly Requirement[], nodeId: string): boolean {
+  return requirements.every(({ copies }) => copies.some((copy) => copy.nodeId === nodeId && !copy.missing));
+}
+
+/** Whether the task is on the home of one of its volumes. */
+export function isHomeNodeOf(
+  tx: ReadTx,
+  service: WholeService,
+  task: TaskFacts & { readonly nodeId: string },
+): boolean {
+  return usesOf(service, task).some(({ name }) => storedHomeOf(tx, service, name)?.nodeId === task.nodeId);
+}

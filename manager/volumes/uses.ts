@@ -1,0 +1,59 @@
+// The named local volumes that decide where a task runs, and the other services that mount them.
+
+import { type Mount, Mount_Type } from "../../proto/gen/specs.ts";
+import type { WholeService, WholeTask } from "../../proto/model/objects.ts";
+import { isGlobal, isJob } from "../../proto/model/service-mode.ts";
+import { isPerNode, isPerSlot, isSingleReplica, sourceIn, storageKindOf } from "../../proto/model/storage.ts";
+import { isTemplate } from "../../proto/model/task-template.ts";
+import { TaskState } from "../../proto/model/task-state.ts";
+import type { ReadTx } from "../store/tx.ts";
+
+export interface VolumeUse {
+  readonly name: string;
+  /** The task gives the volume a home. Read-only mounts and jobs do not: they only follow the home that another service has. */
+  readonly isOwner: boolean;
+}
+
+/** What the rules need of a task. A task that does not exist yet can be described too. */
+export type TaskFacts = Pick<WholeTask, "slot" | "spec" | "serviceId" | "serviceName" | "serviceLabels">;
+
+const STARTED: readonly TaskState[] = [TaskState.STARTING, TaskState.RUNNING, TaskState.COMPLETE, TaskState.FAILED];
+
+/** Each name once. Global services, and replicas that share a name, have one folder on each node and use none. */
+export function usesOf({ spec }: WholeService, task: TaskFacts): readonly VolumeUse[] {
+  const { mounts } = task.spec.container;
+  if (mounts.length === 0 || isGlobal(spec)) return [];
+  const owners = new Map<string, boolean>();
+  for (const mount of mounts) {
+    if (storageKindOf(mount) !== "local" || isPerNode(mount)) continue;
+    if (!isSingleReplica(spec) && !isJob(spec) && !isPerSlot(mount)) continue;
+    const name = sourceIn(mount, task);
+    if (!isTemplate(name)) owners.set(name, owners.get(name) === true || (!mount.readOnly && !isJob(spec)));
+  }
+  return [...owners].map(([name, isOwner]) => ({ name, isOwner }));
+}
+
+/** The task that the service would get for this slot now. */
+export function nextTaskOf({ id, spec }: WholeService, slot: number): TaskFacts {
+  return { slot, spec: spec.task, serviceId: id, serviceName: spec.name, serviceLabels: spec.labels };
+}
+
+/** The other services, jobs aside, whose task in this slot would use one of the volumes. */
+export function sharersOf(tx: ReadTx, task: TaskFacts, uses: readonly VolumeUse[]): readonly WholeService[] {
+  const isShared = ({ name }: VolumeUse): boolean => uses.some((use) => use.name === name);
+  return tx.services.all().filter((other) => {
+    if (other.id === task.serviceId || other.pendingDelete || isJob(other.spec)) return false;
+    return (
+      other.spec.task.container.mounts.some(isVolume) && usesOf(other, nextTaskOf(other, task.slot)).some(isShared)
+    );
+  });
+}
+
+function isVolume({ type }: Mount): boolean {
+  return type === Mount_Type.VOLUME;
+}
+
+/** Whether the task's program is known to have started, so that it may have written to its volumes. */
+export function hasStarted({ runningAtMs, status }: WholeTask): boolean {
+  return runningAtMs > 0 || STARTED.includes(status.state) || status.container?.exitCode !== undefined;
+}

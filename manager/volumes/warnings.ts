@@ -1,0 +1,100 @@
+// What users are told about homes when they change a service or drain a node.
+
+import { Service } from "../../proto/gen/objects.ts";
+import {
+  type WholeNode,
+  type WholeService,
+  type WholeServiceSpec,
+  type WholeTask,
+  wholeService,
+} from "../../proto/model/objects.ts";
+import { replicasOf } from "../../proto/model/service-mode.ts";
+import { taskName } from "../../proto/model/task-name.ts";
+import { isEnded, wantsToRun } from "../../proto/model/task-state.ts";
+import { isForceDrained, meetsPlacement } from "../placement/filters.ts";
+import { nodeTitle } from "../placement/refusals.ts";
+import type { ReadTx } from "../store/tx.ts";
+import { isHome } from "./copies.ts";
+import { hostOf, nodesOf, obstacleOf, useCommand, waitsForVolumes } from "./obstacle.ts";
+import { type Requirement, requirementsOf } from "./requirements.ts";
+import { type TaskFacts, nextTaskOf, sharersOf, usesOf } from "./uses.ts";
+
+/** Slots of one service that are looked at. */
+const SLOTS_MAX = 20;
+
+/** For a service as it is stored, or as it would be. */
+export function homeWarnings(view: ReadTx, spec: WholeServiceSpec): readonly string[] {
+  if (spec.task.container.mounts.length === 0) return [];
+  const stored = view.services.byName(spec.name).find(({ pendingDelete }) => !pendingDelete);
+  const service = { ...(stored ?? wholeService(Service.create())), spec };
+  const count = Math.min(SLOTS_MAX, replicasOf(service.spec) ?? 1);
+  const tasks = Array.from({ length: count }, (_, index) => nextTaskOf(service, index + 1));
+  return [...new Set(tasks.flatMap((task) => [...unavailable(view, service, task), ...apart(view, service, task)]))];
+}
+
+function unavailable(view: ReadTx, service: WholeService, task: TaskFacts): readonly string[] {
+  const requirements = requirementsOf(view, service, task).filter(({ copies }) =>
+    copies.some(({ hasData }) => hasData),
+  );
+  const obstacle = obstacleOf(view, service, requirements);
+  if (obstacle === undefined) return [];
+  if (waitsForVolumes(view, service)) return [`new tasks of service ${service.spec.name} wait, because ${obstacle}`];
+  return requirements.map(
+    ({ copies, name }) =>
+      `the data of volume ${name} is on ${nodesOf(view, copies)}, and a new task of service ${service.spec.name} may start without it: use --on-volume-unavailable wait to prevent that`,
+  );
+}
+
+/** Services that mount one name and do not get the same copy. */
+function apart(view: ReadTx, service: WholeService, task: TaskFacts): readonly string[] {
+  return usesOf(service, task).flatMap((use) => {
+    const own = nodesFor(view, { service, task }, use.name);
+    const others = sharersOf(view, task, [use]).filter((other) => {
+      const theirs = nodesFor(view, { service: other, task: nextTaskOf(other, task.slot) }, use.name);
+      return own.size > 0 && theirs.size > 0 && ![...own].some((id) => theirs.has(id));
+    });
+    if (others.length === 0) return [];
+    const names = [service, ...others].map(({ spec }) => spec.name).sort();
+    const homes = view.volumes.byName(use.name).filter(isHome);
+    const where = homes.map((copy) => `${copy.homeOf.join(", ")} on ${hostOf(view, copy)}`).sort();
+    return [
+      `services ${names.join(" and ")} mount volume ${use.name} on different nodes, so each has a copy of its own${where.length === 0 ? "" : ` (${where.join("; ")})`}: to share one, give them compatible constraints and run ${useCommand(use.name)}`,
+    ];
+  });
+}
+
+/** Ids of the nodes on which the task may come to use the volume. */
+function nodesFor(
+  view: ReadTx,
+  { service, task }: { readonly service: WholeService; readonly task: TaskFacts },
+  name: string,
+): ReadonlySet<string> {
+  const copies = requirementsOf(view, service, task).find((each) => each.name === name)?.copies;
+  const allowed = view.nodes.all().filter((node) => meetsPlacement(node, service.spec.task.placement));
+  const isShared = view.volumes.byName(name).some(({ shared }) => shared);
+  return new Set(isShared ? [] : (copies?.map(({ nodeId }) => nodeId) ?? allowed.map(({ id }) => id)));
+}
+
+/** What a drain of the node means for the tasks whose data is on it, whether the node is drained already or not. */
+export function drainWarnings(view: ReadTx, node: WholeNode): readonly string[] {
+  const tasks = view.tasks
+    .byNode(node.id)
+    .filter((task) => wantsToRun(task.desiredState) && !isEnded(task.status.state));
+  return tasks.flatMap((task) => drainWarning(view, node, task) ?? []).sort();
+}
+
+function drainWarning(view: ReadTx, node: WholeNode, task: WholeTask): string | undefined {
+  const service = view.services.get(task.serviceId);
+  const isOnlyHere = ({ copies }: Requirement): boolean => copies.every(({ nodeId }) => nodeId === node.id);
+  const names = (service === undefined ? [] : requirementsOf(view, service, task))
+    .filter(isOnlyHere)
+    .map(({ name }) => name);
+  if (service === undefined || names.length === 0) return undefined;
+  const host = nodeTitle(node);
+  const volumes = `${names.length === 1 ? "volume" : "volumes"} ${names.join(", ")}`;
+  if (!waitsForVolumes(view, service))
+    return `${taskName(task)} starts on another node without its data, which stays in ${volumes} on ${host}: use --on-volume-unavailable wait to prevent that`;
+  if (isForceDrained(node))
+    return `${taskName(task)} stops, and starts again only when ${host} is active: its data is in ${volumes} on ${host}`;
+  return `${taskName(task)} keeps running on ${host}, because its data is in ${volumes} there: stop it with "tsswarm node drain --force ${host}", choose another copy with ${useCommand(names[0] ?? "")}, or leave the data behind with "tsswarm service update --on-volume-unavailable empty ${service.spec.name}"`;
+}

@@ -1,0 +1,114 @@
+// One writer at a time: which earlier tasks may still write to the data of a task, so that it must not start. There is no time limit on
+// this wait. A node that is down cannot say that its tasks have ended; they count as ended only for a task that starts elsewhere.
+
+import { NodeStatus_State } from "../../proto/gen/objects.ts";
+import { type Mount, Mount_Type } from "../../proto/gen/specs.ts";
+import type { WholeNode, WholeService, WholeTask } from "../../proto/model/objects.ts";
+import { isGlobal } from "../../proto/model/service-mode.ts";
+import { exclusiveMounts, isSingleReplica, sourceIn, storageKindOf } from "../../proto/model/storage.ts";
+import { taskName } from "../../proto/model/task-name.ts";
+import { TaskState, isEnded, wantsToRun } from "../../proto/model/task-state.ts";
+import { UPDATE_CAUSE, currentPlan, planOf } from "../../proto/model/update-plan.ts";
+import { isForceDrained } from "../placement/filters.ts";
+import { nodeTitle } from "../placement/refusals.ts";
+import type { ReadTx } from "../store/tx.ts";
+import { copyId } from "./copies.ts";
+import { waitsForVolumes } from "./obstacle.ts";
+
+export interface Writer {
+  readonly task: WholeTask;
+  readonly node: WholeNode;
+  /** Its node is down, but the host answers: the daemon is gone and the container probably runs. */
+  readonly isUnattended: boolean;
+}
+
+export function earlierWriters(tx: ReadTx, service: WholeService, task: WholeTask): readonly Writer[] {
+  const mounts = exclusiveMounts(service.spec, task.spec.container.mounts);
+  if (mounts.length === 0) return [];
+  return candidatesOf(tx, { service, task, mounts }).flatMap((other) => {
+    const node = tx.nodes.get(other.nodeId);
+    if (node === undefined || other.id === task.id || !mayRun(other)) return [];
+    if (isGlobal(service.spec) && other.nodeId !== task.nodeId) return [];
+    const isReplaced = other.id === task.replaces && wantsToRun(other.desiredState);
+    if (node.status.state !== NodeStatus_State.DOWN)
+      return other.id === task.replaces && startsFirst(service, task)
+        ? []
+        : [{ task: other, node, isUnattended: false }];
+    const isUnattended = isAwaitedHost(tx, service, node) && sharedMountOf(tx, other) !== undefined;
+    return isUnattended || isReplaced || other.nodeId === task.nodeId ? [{ task: other, node, isUnattended }] : [];
+  });
+}
+
+/**
+ * Whether a task on a node that is down must not be given up, however long that lasts: under `wait`, because it is still wanted or its
+ * host answers. Giving it up would let a successor start beside it.
+ */
+export function isAwaitedWriter(tx: ReadTx, task: WholeTask): boolean {
+  const service = tx.services.get(task.serviceId);
+  const node = tx.nodes.get(task.nodeId);
+  if (service === undefined || node === undefined || isGlobal(service.spec) || !mayRun(task)) return false;
+  if (exclusiveMounts(service.spec, task.spec.container.mounts).length === 0) return false;
+  return isAwaitedHost(tx, service, node) || (wantsToRun(task.desiredState) && waitsForVolumes(tx, service));
+}
+
+/** Why a task waits for this writer. */
+export function waitingFor(tx: ReadTx, { isUnattended, node, task }: Writer): string {
+  const host = nodeTitle(node);
+  const mount = sharedMountOf(tx, task);
+  if (!isUnattended || mount === undefined)
+    return `it waits for task ${taskName(task)} (${task.id}) to stop on ${host}: only one task at a time may write to its data`;
+  const source = sourceIn(mount, task) || mount.target;
+  const what = mount.type === Mount_Type.BIND ? `bind mount ${source}` : `volume ${source}`;
+  return `${what} may still be in use on ${host}, whose host answers although its daemon does not: start tsswarmd on ${host}, or make sure that the container has stopped and run "tsswarm node drain --force ${host}"`;
+}
+
+/** Only an order that the service states lets two tasks overlap. */
+function startsFirst(service: WholeService, { cause }: WholeTask): boolean {
+  return (cause === UPDATE_CAUSE ? currentPlan(service) : planOf(service.spec.update)).startFirst;
+}
+
+/** With `drain --force` the operator vouches that the node's tasks have stopped. */
+function isAwaitedHost(tx: ReadTx, service: WholeService, node: WholeNode): boolean {
+  return node.status.hostAnswers === true && !isForceDrained(node) && waitsForVolumes(tx, service);
+}
+
+/** A task that is wanted READY has never been allowed to start. */
+function mayRun({ desiredState, status }: WholeTask): boolean {
+  return status.state >= TaskState.ASSIGNED && !isEnded(status.state) && desiredState !== TaskState.READY;
+}
+
+/** The tasks of the same slot, and those of removed services that mount the same data. */
+function candidatesOf(
+  tx: ReadTx,
+  facts: { readonly service: WholeService; readonly task: WholeTask; readonly mounts: readonly Mount[] },
+): readonly WholeTask[] {
+  const { service, task, mounts } = facts;
+  // A single replica may have had another slot before it was scaled to 0.
+  const own = isSingleReplica(service.spec) ? tx.tasks.byService(service.id) : tx.tasks.bySlot(task);
+  const removed = tx.services
+    .byState("removing")
+    .flatMap(({ id }) => (id === service.id ? [] : tx.tasks.byService(id)));
+  if (removed.length === 0) return own;
+  const keys = new Set(mounts.flatMap((mount) => keysOf(mount, task)));
+  const sharesData = (other: WholeTask): boolean =>
+    writableMountsOf(other).some((mount) => keysOf(mount, other).some((key) => keys.has(key)));
+  return [...own, ...removed.filter(sharesData)];
+}
+
+/** Mounts that have a key in common may reach the same files. */
+function keysOf(mount: Mount, task: WholeTask): readonly string[] {
+  return [sourceIn(mount, task), mount.volumeOptions["device"] ?? ""].filter((key) => key !== "");
+}
+
+function writableMountsOf({ spec }: WholeTask): readonly Mount[] {
+  return spec.container.mounts.filter((mount) => !mount.readOnly && storageKindOf(mount) !== "none");
+}
+
+/** A volume is also shared storage when it was created with a `device` on the node and the service only names it. */
+function sharedMountOf(tx: ReadTx, task: WholeTask): Mount | undefined {
+  return writableMountsOf(task).find(
+    (mount) =>
+      storageKindOf(mount) === "shared" ||
+      tx.volumes.get(copyId({ name: sourceIn(mount, task), nodeId: task.nodeId }))?.shared === true,
+  );
+}

@@ -1,0 +1,101 @@
+// A fake cluster of three nodes for tests of volumes. After every run it checks that no two tasks with the same data may be running.
+
+import assert from "node:assert/strict";
+import { Cluster, NodeStatus_State } from "../../proto/gen/objects.ts";
+import { ClusterSpec, Mount, Mount_Type, ServiceSpec, VolumePolicy } from "../../proto/gen/specs.ts";
+import { VolumeCopy } from "../../proto/gen/volumes.ts";
+import { type WholeServiceSpec, type WholeTask, wholeCluster, wholeServiceSpec } from "../../proto/model/objects.ts";
+import { withMeta } from "../../proto/model/stack.ts";
+import { TaskState, isEnded } from "../../proto/model/task-state.ts";
+import { FakeCluster } from "./fake-cluster.ts";
+
+export const local = (source: string, more: Partial<Mount> = {}): Mount => ({
+  ...Mount.create({ type: Mount_Type.VOLUME, source, target: `/${source.replace(/\W/g, "")}` }),
+  ...more,
+});
+export const NFS: Mount = local("share", { volumeOptions: { type: "nfs", device: ":/export" } });
+
+export interface SpecOptions extends Partial<WholeServiceSpec> {
+  readonly replicas?: number;
+  readonly constraints?: readonly string[];
+}
+
+export function specOf(name: string, mounts: readonly Mount[], options: SpecOptions = {}): WholeServiceSpec {
+  const { replicas = 1, constraints = [], ...rest } = options;
+  const base = wholeServiceSpec(ServiceSpec.create({ name, mode: { $case: "replicated", value: { replicas } } }));
+  const container = { ...base.task.container, image: "db:1", mounts };
+  return { ...base, task: { ...base.task, container, placement: { ...base.task.placement, constraints } }, ...rest };
+}
+
+export class VolumeCluster extends FakeCluster {
+  /** Names of services whose tasks may overlap. */
+  readonly exempt: Set<string> = new Set();
+
+  constructor(policy: VolumePolicy | "upgraded" = VolumePolicy.WAIT) {
+    super();
+    const spec = ClusterSpec.create(policy === "upgraded" ? {} : { onVolumeUnavailable: policy });
+    this.commit((tx) => tx.clusters.create(wholeCluster(Cluster.create({ id: "cluster", spec }))));
+    for (const id of ["a", "b", "c"]) this.addNode(id);
+    this.afterRun = () => this.#checkWriters();
+  }
+
+  /** Creates the service, lets the cluster settle, and answers the running task of its first slot. */
+  start(name: string, mounts: readonly Mount[], options: SpecOptions = {}): WholeTask {
+    this.createService(name, specOf(name, mounts, options));
+    this.settle();
+    return this.first(name);
+  }
+
+  first(serviceId: string): WholeTask {
+    const [task] = this.running(serviceId);
+    assert.ok(task, `a task of ${serviceId} runs: ${this.reasonOf(serviceId)}`);
+    return task;
+  }
+
+  /** Of the task that waits for a node. */
+  reasonOf(serviceId: string): string {
+    return this.wanted(serviceId).find(({ status }) => status.state < TaskState.ASSIGNED)?.status.error ?? "";
+  }
+
+  forceUpdate(id: string): void {
+    this.updateService(id, (spec) => ({ ...spec, task: { ...spec.task, forceUpdate: spec.task.forceUpdate + 1 } }));
+  }
+
+  /** "a: db", "b: stale" */
+  copies(name: string): readonly string[] {
+    return this.view.volumes
+      .byName(name)
+      .map(({ homeOf, nodeId, stale }) => `${nodeId}: ${stale ? "stale" : homeOf.join(" ")}`)
+      .sort();
+  }
+
+  /** As a node's report does it. */
+  addCopy(name: string, nodeId: string, more: Partial<VolumeCopy> = {}): void {
+    const copy = VolumeCopy.create({ id: `${nodeId}.${name}`, name, nodeId, hasData: true, reported: true });
+    this.commit((tx) => tx.volumes.create(withMeta({ ...copy, ...more })));
+  }
+
+  /** The node is down; `hostAnswers`: only its daemon is. */
+  lose(id: string, hostAnswers?: true): void {
+    this.setState(id, NodeStatus_State.DOWN);
+    this.changeNode(id, (node) => ({ ...node, status: { ...node.status, hostAnswers } }));
+  }
+
+  bringBack(id: string): void {
+    this.changeNode(id, (node) => ({ ...node, status: { state: NodeStatus_State.READY, message: "", addr: "" } }));
+  }
+
+  #checkWriters(): void {
+    const writers = new Set<string>();
+    for (const task of this.view.tasks.all()) {
+      const status = this.view.nodes.get(task.nodeId)?.status;
+      const isOff = status?.state === NodeStatus_State.DOWN && status.hostAnswers !== true;
+      if (isOff || task.status.state < TaskState.STARTING || isEnded(task.status.state)) continue;
+      if (this.exempt.has(task.serviceName) || task.spec.container.mounts.every(({ readOnly }) => readOnly)) continue;
+      const isPerSlot = task.spec.container.mounts.some(({ source }) => source.includes("Slot"));
+      const key = `${task.serviceName}.${isPerSlot ? task.slot : ""}`;
+      assert.ok(!writers.has(key), `two tasks of ${task.serviceName} run at once`);
+      writers.add(key);
+    }
+  }
+}
