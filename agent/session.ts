@@ -27,6 +27,7 @@ import {
 import type { Client } from "../proto/rpc/methods.ts";
 import type { ClusterLogins, LoginChanges } from "./cluster-logins.ts";
 import type { Reporter } from "./reporter.ts";
+import { type KnownNetworks, taskReport } from "./task-report.ts";
 import type { Assignment, Worker } from "./worker.ts";
 
 const ANSWER_MS_MAX = 5_000;
@@ -48,7 +49,7 @@ export interface SessionOptions {
   readonly describe: () => Promise<NodeDescription>;
   /** Cheap enough to ask often. Absent: it changes with the rest of the description. */
   readonly isDiskNearlyFull?: (() => Promise<boolean>) | undefined;
-  readonly worker: Pick<Worker, "assign">;
+  readonly worker: Pick<Worker, "assign" | "tasks">;
   readonly reporter: Reporter;
   readonly clock: Clock;
   /** How far apart (ms) the manager wants the beats, at each beat. */
@@ -85,6 +86,8 @@ export interface ImageFollower {
 }
 
 export interface NetworkFollower {
+  /** What this node was last told; absent: nothing. */
+  readonly table?: KnownNetworks;
   /** Settles when no node leads new connections to any task here; absent: none does. */
   withdrawAll?(signal: AbortSignal): Promise<void>;
   /** The answer: the sequence that this node has followed up to; undefined: nothing to confirm. */
@@ -121,14 +124,14 @@ export async function runSession(options: SessionOptions, signal: AbortSignal): 
   const group = new Group(signal);
   try {
     const description = await options.describe();
-    const request = { description, sessionId: options.sessionId };
+    const request = { description, sessionId: options.sessionId, reportsTasks: true };
     const messages = options.client.session(request, { signal: group.signal })[Symbol.asyncIterator]();
     const first = await withDeadline(
       { clock: options.clock, ms: ANSWER_MS_MAX, what: "registering at the manager", parent: signal },
       (deadline) => abortable(messages.next(), deadline),
     );
     if (first.done === true) throw over("session");
-    const { leaderAddr, managers, sessionId } = first.value;
+    const { leaderAddr, managers, sessionId, wantsTasks } = first.value;
     if (leaderAddr !== "") {
       await messages.return?.();
       return { kind: "redirect", leaderAddr, managers };
@@ -141,9 +144,13 @@ export async function runSession(options: SessionOptions, signal: AbortSignal): 
     const { images, networks } = options;
     if (images !== undefined) group.spawn((stop) => images.follower.run(images.client, stop));
     if (networks !== undefined) group.spawn((stop) => followNetworks(networks, sessionId, stop));
-    group.spawn((stop) =>
-      options.reporter.run((updates, until) => report(options, { sessionId, updates }, until), stop),
-    );
+    group.spawn(async (stop) => {
+      // First, for the manager drops the statuses of tasks that it does not know.
+      if (wantsTasks === true)
+        for (const page of taskReport(options.worker.tasks(), networks?.follower.table))
+          await report(options, { sessionId, updates: [], report: page }, stop);
+      await options.reporter.run((updates, until) => report(options, { sessionId, updates }, until), stop);
+    });
     group.spawn((stop) => watchDescription(options, { description, group }, stop));
     group.spawn((stop) => watchDisk(options, { description, group }, stop));
     await group.join();

@@ -31,6 +31,8 @@ export const ACCESS: AccessTable = {
   control: {
     getCluster: OPERATORS,
     updateCluster: OPERATORS,
+    getRestore: OPERATORS,
+    applyRestore: OPERATORS,
     setWebhook: OPERATORS,
     listWebhooks: OPERATORS,
     testWebhook: OPERATORS,

@@ -57,6 +57,8 @@ export interface JoinGroup {
 /** The state of a backup begins a cluster of one manager; the other managers of the backup become workers. */
 export interface RestoreGroup {
   readonly backup: AsyncIterable<Uint8Array>;
+  /** No hold: tasks that differ from the backup are removed as soon as their nodes connect. */
+  readonly apply?: boolean;
   /** Of a sealed one. */
   readonly passphrase?: string;
   /** Of this node: one of the backup's nodes, or a fresh one. */

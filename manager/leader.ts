@@ -18,12 +18,14 @@ import { DrainPass } from "./orchestrator/drain.ts";
 import { EnforcePass } from "./orchestrator/enforce.ts";
 import { GlobalPass } from "./orchestrator/global.ts";
 import { HandoverPass } from "./orchestrator/handover.ts";
+import { hidingKeptTasks } from "./orchestrator/hide-kept.ts";
 import { JobPass } from "./orchestrator/jobs.ts";
 import { PrunePass } from "./orchestrator/prune.ts";
 import { ReapPass } from "./orchestrator/reap.ts";
 import { RebalancePass } from "./orchestrator/rebalance.ts";
 import { ReplicatedPass } from "./orchestrator/replicated.ts";
 import { RestartPass } from "./orchestrator/restart.ts";
+import { RestorePass } from "./orchestrator/restore.ts";
 import { SucceedPass } from "./orchestrator/succeed.ts";
 import { UpdatePass } from "./orchestrator/update.ts";
 import { PassRunner } from "./pass-runner.ts";
@@ -35,9 +37,10 @@ import { HomePass } from "./volumes/home-pass.ts";
 
 /** Everything the leader does, in order. `draw` gives numbers from [0, 1), for jitter; absent: none. */
 export function leaderPasses(newTaskId: NewId, draw: () => number = () => 0): readonly Pass[] {
-  return [
+  const passes = [
     // The first: one of its steps may need a whole transaction.
     new DeployPass(newTaskId),
+    new RestorePass(),
     new FileRollPass(newTaskId),
     new JobPass(newTaskId),
     new GlobalPass(newTaskId),
@@ -58,6 +61,7 @@ export function leaderPasses(newTaskId: NewId, draw: () => number = () => 0): re
     new EpisodePass(newTaskId),
     new AnnouncePass(newTaskId),
   ];
+  return passes.map(hidingKeptTasks);
 }
 
 export interface LeaderOptions {

@@ -7,9 +7,11 @@ import { SwarmError, errorText } from "../proto/base/errors.ts";
 import type { Logger } from "../proto/base/log.ts";
 import type { RaftJoinRequest, RaftJoinResponse, RaftMembershipService } from "../proto/gen/raft.ts";
 import { NodeRole } from "../proto/gen/specs.ts";
+import { RESTORE_HOLD } from "../proto/model/features.ts";
 import { programOf } from "../proto/model/levels.ts";
 import type { WholeNode } from "../proto/model/objects.ts";
 import { hasRegistered } from "../proto/model/registered.ts";
+import { APPLY_COMMAND, holdOf } from "../proto/model/restore.ts";
 import type { CallContext, Caller } from "../proto/rpc/caller.ts";
 import type { Handlers } from "../proto/rpc/methods.ts";
 import { demotionProblem } from "./control/members.ts";
@@ -55,6 +57,11 @@ async function join(
   const { level, version } = programOf(request.program);
   const { needsLevel } = store;
   if (level < needsLevel) throw new SwarmError("FailedPrecondition", tooOld({ needsLevel, version }));
+  if (level < RESTORE_HOLD.level && holdOf(store.view()) !== undefined)
+    throw new SwarmError(
+      "FailedPrecondition",
+      `a restore is held, and a manager that runs ${version} would not keep it: upgrade this node, or run ${APPLY_COMMAND} first`,
+    );
   const node = nodeOf(store, nodeId);
   if (node.spec.role !== NodeRole.MANAGER || node.role !== NodeRole.MANAGER)
     throw new SwarmError(

@@ -9,6 +9,8 @@ export interface Pass {
   readonly name: string;
   /** It carries on what other passes began: they leave it half of a run's changes, so that what they begin does not pile up. */
   readonly carriesOn?: true;
+  /** It is shown the tasks that a restore keeps outside their slots. Other passes act as if those were not there. */
+  readonly seesKeptTasks?: true;
   /**
    * Marks what a change made dirty: a committed one, or one that an earlier pass made in this very run. Keeps ids, never objects,
    * for the change may be old. Idempotent; is fed every object once when leadership begins.

@@ -15,6 +15,7 @@ import { unsealBackup } from "./backup-seal.ts";
 import type { Bootstrapped } from "./bootstrap.ts";
 import { Authority } from "./ca/authority.ts";
 import { draftStore } from "./found.ts";
+import { beginHold, dropEarlierHold } from "./restore-hold.ts";
 import type { Store } from "./store/store.ts";
 
 /** Throws InvalidArgument for what is no whole backup, and for a bad signing request. */
@@ -61,6 +62,8 @@ export async function restoreGroup(
     else tx.nodes.update(self);
   });
   await endDeployments(draft);
+  await dropEarlierHold(draft);
+  if (request.apply !== true) await beginHold(draft, { nodeId: request.nodeId, advertiseAddr, random });
   return {
     draft,
     made: {

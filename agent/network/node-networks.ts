@@ -18,7 +18,7 @@ import type { Resolver } from "./names/resolvers.ts";
 import type { NodeAddress } from "./path/data-path.ts";
 import { isMacvlan } from "./device/macvlan.ts";
 import type { NodeNetwork } from "./bridge/node-network.ts";
-import { type NetworkPart, type Wiring, isEnclosed } from "./part.ts";
+import { type NetworkPart, type NetworkTable, type Wiring, isEnclosed } from "./part.ts";
 import { Survey, type SurveyedNode } from "./path/survey.ts";
 import type { ContainerWires, NetworkRequest, Reservation, TaskWires } from "./request.ts";
 import { Parts } from "./parts.ts";
@@ -235,6 +235,10 @@ export class NodeNetworks {
     if (options.remove) await this.#forget(signal);
     await this.#file.flush();
     await this.#options.bridge.stop(options, signal);
+  }
+
+  get table(): NetworkTable {
+    return this.#table;
   }
 
   /** Those that this node has a part in. */

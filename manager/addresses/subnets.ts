@@ -9,6 +9,7 @@ import type { IpRange } from "../../proto/model/ip-range.ts";
 import { complete, partsOf } from "../../proto/model/ipam.ts";
 import type { WholeNetwork, WholeNode } from "../../proto/model/objects.ts";
 import { MACVLAN_DRIVER } from "../../proto/model/network-driver.ts";
+import { holdOf } from "../../proto/model/restore.ts";
 import { networkOf, overlaps, parseCidr, printCidr } from "../../proto/model/subnet.ts";
 import type { ReadTx } from "../store/tx.ts";
 
@@ -19,6 +20,8 @@ import type { ReadTx } from "../store/tx.ts";
 export const INGRESS_VNI = 0x800000;
 const VNI_MIN: number = INGRESS_VNI + 1;
 const VNI_MAX = 16_777_215;
+/** During a held restore, nodes may still use the identifiers of networks that were created after the backup. */
+const RESTORE_VNI_GAP = 4_096;
 /** Where subnets of IPv6 come from: fd00:100::/32 has one of 64 bits for each network identifier, whatever it is. */
 const ULA = { address: 0xfd00_0100n << 96n, prefix: 64 } as const;
 /** Subnets of a pool that are tried. */
@@ -57,12 +60,12 @@ export function networkHolders(view: Pick<ReadTx, "networks">): readonly Holder[
  * Subnets and identifier of a new overlay. Throws InvalidArgument for a subnet that somebody has, ResourceExhausted where the pools have no room.
  */
 export function allot(
-  view: Pick<ReadTx, "networks" | "nodes">,
+  view: Pick<ReadTx, "clusters" | "networks" | "nodes">,
   spec: NetworkSpec,
   pools: readonly AddressPool[],
 ): Allotment {
   const holders = holdersOf(view);
-  const vni = freeVni(view.networks.all());
+  const vni = freeVni(view.networks.all(), holdOf(view) === undefined ? 0 : RESTORE_VNI_GAP);
   // The network that a device of the nodes is in is one that they have routes to.
   const others = spec.driver === MACVLAN_DRIVER ? networkHolders(view) : holders;
   for (const { subnet } of spec.ipam) checkFree(subnet, others);
@@ -144,9 +147,9 @@ function localSubnet(vni: number, holders: readonly Holder[]): string {
 }
 
 /** After the greatest in use, so that one that was just given up rests; then the first that is free. */
-function freeVni(networks: readonly WholeNetwork[]): number {
+function freeVni(networks: readonly WholeNetwork[], gap: number): number {
   const used = new Set(networks.map(({ vni }) => vni));
-  const next = Math.max(VNI_MIN - 1, ...used) + 1;
+  const next = Math.max(VNI_MIN - 1, ...used) + 1 + gap;
   if (next <= VNI_MAX) return next;
   let vni = VNI_MIN;
   while (used.has(vni)) vni += 1;

@@ -126,7 +126,7 @@ export class AddressBook {
 
   #holdings(tx: ReadTx, id: string): readonly Held[] {
     const task = tx.tasks.get(id);
-    if (task !== undefined) return holdsAddresses(task) ? this.#heldAt(task.networks) : [];
+    if (task !== undefined) return this.#heldAt([...(holdsAddresses(task) ? task.networks : []), ...keptVirtual(task)]);
     const attachment = tx.attachments.get(id);
     if (attachment !== undefined) return this.#heldAt([attachment]);
     const service = tx.services.get(id);
@@ -157,6 +157,11 @@ export class AddressBook {
       }),
     );
   }
+}
+
+/** The virtual addresses of a service that only a kept task still knows. */
+function keptVirtual({ kept }: WholeTask): readonly NetworkAttachment[] {
+  return (kept?.service?.virtualAddresses ?? []).map(({ networkId, address }) => ({ networkId, addresses: [address] }));
 }
 
 function* chained<T>(lists: readonly (readonly T[])[]): Generator<T, void, undefined> {

@@ -7,6 +7,7 @@ import type { WholeNetwork, WholeService, WholeTask } from "../../proto/model/ob
 import { isIngressPort } from "../../proto/model/port.ts";
 import { TaskState, wantsToRun } from "../../proto/model/task-state.ts";
 import { type NewId, type Pass, type StepResult, visit } from "../pass.ts";
+import { RestoreGate, mayOpenGate } from "../placement/restore-gate.ts";
 import type { StoreEvent } from "../store/events.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
 import { AddressBook } from "./address-book.ts";
@@ -19,10 +20,13 @@ import { Waiting } from "./waiting.ts";
 /** What a service waits for whose ports another has, and a task while there is no ingress network. */
 const PORTS = "ports";
 const INGRESS = "ingress";
+const RESTORE = "restore";
 
 interface Run {
   readonly now: UnixMs;
   readonly limit: number;
+  /** Undefined unless a restore is held. */
+  readonly gate: RestoreGate | undefined;
 }
 
 /** What holds a service up, and with it its tasks. */
@@ -35,6 +39,7 @@ interface Trouble {
 export class AllocatePass implements Pass {
   readonly name = "allocate";
   readonly carriesOn = true;
+  readonly seesKeptTasks = true;
   readonly #newNetworkId: NewId;
   #addresses: AddressBook = new AddressBook();
   #ports: PortBook = new PortBook();
@@ -55,6 +60,7 @@ export class AllocatePass implements Pass {
     this.#addresses.observe(event);
     this.#ports.observe(event);
     const { id } = event.object;
+    if (mayOpenGate(event)) this.#wake(RESTORE);
     if (event.kind === "service") this.#services.add(id);
     else if (event.kind === "node") this.#nodes.add(id);
     else if (event.kind === "attachment") {
@@ -72,7 +78,7 @@ export class AllocatePass implements Pass {
 
   run(tx: WriteTx, now: UnixMs, limit: number): UnixMs | null {
     try {
-      return this.#run(tx, { now, limit });
+      return this.#run(tx, { now, limit, gate: RestoreGate.of(tx) });
     } catch (error) {
       // What is dropped with this run is counted already.
       this.#addresses = new AddressBook();
@@ -112,6 +118,10 @@ export class AllocatePass implements Pass {
     }
     const ingress = this.#ingress(tx);
     if (ingress === undefined) return 1;
+    if (run.gate?.awaitedNodes !== undefined) {
+      this.#waiting.park(id, RESTORE);
+      return 1;
+    }
     const outcome = nodeAddressesFor(this.#addresses, ingress, node.ingressAddresses);
     if (outcome.kind === "waits") this.#waiting.park(id, ingress.id);
     else if (outcome.value.join() !== node.ingressAddresses.join()) {
@@ -130,7 +140,7 @@ export class AllocatePass implements Pass {
       this.#waiting.forget(id);
       return 1;
     }
-    const outcome = this.#endpointOf(tx, service);
+    const outcome = this.#endpointOf(tx, service, run);
     if (outcome.trouble !== undefined) {
       this.#troubles.set(id, outcome.trouble);
       this.#waiting.park(id, outcome.trouble.waitsFor);
@@ -149,10 +159,12 @@ export class AllocatePass implements Pass {
   #endpointOf(
     tx: ReadTx,
     service: WholeService,
+    { gate }: Run,
   ): { readonly endpoint: Endpoint; readonly trouble: Trouble | undefined } {
     const before = service.endpoint ?? Endpoint.create();
     // Nobody is sent to it any more, and others may have its ports; its addresses stay until it is gone.
     if (service.pendingDelete) return { endpoint: { ...before, ports: [] }, trouble: undefined };
+    if (gate?.awaitedNodes !== undefined) return { endpoint: before, trouble: { error: gate.awaitedNodes, waitsFor: RESTORE } };
     const virtual = virtualAddressesFor(tx, this.#addresses, service);
     const ports = this.#ports.portsFor(tx, service);
     const endpoint = {
@@ -171,6 +183,8 @@ export class AllocatePass implements Pass {
     if (service === undefined) return 1;
     const trouble = this.#troubles.get(service.id);
     if (trouble !== undefined) return this.#hold(tx, task, { ...trouble, waitsFor: service.id, limit: run.limit });
+    const held = run.gate?.reasonFor(task, service);
+    if (held !== undefined) return this.#hold(tx, task, { error: held, waitsFor: RESTORE, limit: run.limit });
     const ports = service.endpoint?.ports ?? [];
     const isPublished = ports.some(isIngressPort);
     const ingress = isPublished ? this.#ingress(tx) : undefined;

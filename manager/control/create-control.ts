@@ -26,6 +26,7 @@ import { rebalance } from "./rebalance.ts";
 import { setRedis } from "./redis.ts";
 import { type SendImageDeps, sendImage } from "./send-image.ts";
 import { listRegistryLogins, removeRegistryLogin, setRegistryLogin } from "./registry-logins.ts";
+import { applyRestore, restoreStatus } from "./restore.ts";
 import { cancelDeployment, deployStack, removeStack } from "./stack/stacks.ts";
 import { watchDeployment } from "./stack/watch.ts";
 import { stats } from "./stats/stats.ts";
@@ -60,6 +61,8 @@ export function createControl(deps: ControlDeps): ClusterControl {
     getCluster: answering((_request, context) => getCluster(deps, context)),
     setRedis: (request, { signal }) => setRedis(deps, request, signal),
     updateCluster: (request, context) => updateCluster(deps, request, context),
+    getRestore: answering(() => restoreStatus(store.view())),
+    applyRestore: () => applyRestore(store),
 
     setWebhook: (request, context) => setWebhook(deps, request, context),
     listWebhooks: answering((_request, context) => listWebhooks(store.view(), context)),

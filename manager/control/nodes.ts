@@ -21,6 +21,7 @@ import { mixedVersions } from "./mixed-versions.ts";
 import { nodeName } from "./node-name.ts";
 import { programPorts } from "./program-ports.ts";
 import { resolve } from "./resolve.ts";
+import { restoreWarnings } from "./restore.ts";
 import { compareText } from "./text.ts";
 import { validateNodeSpec } from "./validate-node.ts";
 import { refused } from "./validate.ts";
@@ -49,7 +50,7 @@ export function* listNodes(
   const group = members();
   const mixed = mixedVersions(store.view().nodes.all(), store.needsLevel);
   const shown = nodes.map((node) => withManagerStatus(node, group));
-  let rest = [...warnings, ...mixed, ...gateWarnings(nodes, imageGates)];
+  let rest = [...warnings, ...restoreWarnings(store.view()), ...mixed, ...gateWarnings(nodes, imageGates)];
   let ports = told === undefined ? [] : [...programPorts(store.view(), told())];
   for (const page of pagesOf(shown, Node)) {
     yield { nodes: [...page], warnings: rest, programPorts: ports };

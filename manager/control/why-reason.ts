@@ -5,6 +5,7 @@ import { printDuration } from "../../proto/base/units.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import type { WholeTask } from "../../proto/model/objects.ts";
 import { isPulling } from "../../proto/model/pulling.ts";
+import { APPLY_COMMAND } from "../../proto/model/restore.ts";
 import { taskName } from "../../proto/model/task-name.ts";
 import { TaskState, isEnded, taskStateName, wantsToRun } from "../../proto/model/task-state.ts";
 import type { ReadTx } from "../store/tx.ts";
@@ -16,6 +17,7 @@ export function reasonFor(view: ReadTx, task: WholeTask, now: UnixMs): string {
   if (isEnded(state)) return ended(task);
   if (!wantsToRun(task.desiredState))
     return state < TaskState.ASSIGNED ? "it is not wanted any more" : `it is told to stop${on(view, task)}`;
+  if (task.kept !== undefined) return `it differs from the restored backup, and runs until ${APPLY_COMMAND}`;
   const waits = state < TaskState.STARTING ? waitsFor(view, task, now) : "";
   if (state < TaskState.ASSIGNED) return error || waits || `it waits to be placed: ${message}`;
   const silent = silentNode(view, task);

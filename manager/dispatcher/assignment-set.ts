@@ -10,7 +10,7 @@ import {
 } from "../../proto/gen/dispatcher.ts";
 import { Task } from "../../proto/gen/objects.ts";
 import type { WholeTask } from "../../proto/model/objects.ts";
-import { TaskState } from "../../proto/model/task-state.ts";
+import { TaskState, wantsToRun } from "../../proto/model/task-state.ts";
 
 /** Of one message; a task may have 128 KiB. */
 const CHANGES_MAX = 10_000;
@@ -74,7 +74,7 @@ export class AssignmentSet {
 
   #update(task: WholeTask): AssignmentChange {
     this.#sent.set(task.id, task);
-    return { action: AssignmentChange_Action.UPDATE, item: { $case: "task", value: task } };
+    return { action: AssignmentChange_Action.UPDATE, item: { $case: "task", value: forAgent(task) } };
   }
 
   #remove(id: string): AssignmentChange {
@@ -87,6 +87,11 @@ export class AssignmentSet {
     this.#sequence += 1;
     return { type, appliesTo, resultsIn: String(this.#sequence), changes };
   }
+}
+
+/** Agents ignore an update that does not raise the desired state: a kept task stays as its node has it, and no node starts it. */
+function forAgent(task: WholeTask): WholeTask {
+  return task.kept !== undefined && wantsToRun(task.desiredState) ? { ...task, desiredState: TaskState.NEW } : task;
 }
 
 /** True when all that managers decide is equal. Status and meta are left out: the status came from the agent. */

@@ -25,6 +25,7 @@ import { AssignmentSet } from "./assignment-set.ts";
 import { attachContainer, detachContainer, findAttachable } from "./attachments.ts";
 import { BatchWindow } from "./batch-window.ts";
 import { BatchWriter } from "./batch-writer.ts";
+import { Census } from "./census.ts";
 import { LoginSet } from "./login-set.ts";
 import { nodeReady, taskStatus } from "./node-writes.ts";
 import { NetworkFeed } from "./network-feed.ts";
@@ -62,6 +63,7 @@ export class Dispatcher {
   readonly #options: DispatcherOptions;
   readonly #writer: BatchWriter;
   readonly #life: NodeLife;
+  readonly #census: Census;
   readonly #registrations: RateLimit;
   /** By node. Invariant: one session per node; ended ones are not here. */
   readonly #sessions = new Map<string, Session>();
@@ -77,6 +79,7 @@ export class Dispatcher {
       store,
       window: new BatchWindow({ clock, windowMs: WINDOW_MS, burst: STATUS_BURST }),
     });
+    this.#census = new Census({ store, writer: this.#writer });
     this.#registrations = new RateLimit({ clock, max: REGISTRATIONS_MAX, windowMs: REGISTRATIONS_WINDOW_MS });
     this.#life = new NodeLife({
       ...options,
@@ -89,8 +92,8 @@ export class Dispatcher {
     this.handlers = {
       session: (request, context) => this.#session(request, context),
       heartbeat: async ({ sessionId }, { caller }) => {
-        const { nodeId } = this.#current(caller, sessionId);
-        return Promise.resolve({ periodMs: this.#life.beat(nodeId) });
+        const session = this.#current(caller, sessionId);
+        return { periodMs: await this.#census.beat(session, this.#life.beat(session.nodeId)) };
       },
       updateTaskStatus: (request, context) => this.#updateTaskStatus(request, context),
       assignments: ({ sessionId }, context) => this.#assignments(sessionId, context),
@@ -103,6 +106,7 @@ export class Dispatcher {
         const { id } = this.#node(nodeOf(caller).nodeId);
         this.#end(id, new SwarmError("FailedPrecondition", `node ${id} has left the cluster`));
         await this.#life.left(id);
+        await this.#census.left(id);
         for (const each of options.store.view().attachments.byNode(id)) await detachContainer(options.store, each);
         return {};
       },
@@ -140,6 +144,7 @@ export class Dispatcher {
     const unsubscribe = this.#options.store.subscribe((commit) => {
       this.#observe(commit);
       feed.observe(commit);
+      this.#census.observe();
     });
     this.#findManagers();
     try {
@@ -161,6 +166,7 @@ export class Dispatcher {
     const { nodeId } = nodeOf(caller);
     const description = checkDescription(request.description);
     const session = this.#register(nodeId, request.sessionId);
+    const wantsTasks = this.#census.begin(session, request);
     const stream = session.open("session", signal);
     const { streams } = this.#options;
     const unlisten = streams.listen(nodeId, () => session.news.raise());
@@ -185,7 +191,7 @@ export class Dispatcher {
         announced = new Set(open.map((each) => each.streamId));
         if (fresh.length > 0 || told?.node !== node || told.managers !== this.#managers) {
           told = { node, managers: this.#managers };
-          yield { sessionId: session.id, node, managers: this.#managers, streams: fresh, leaderAddr: "" };
+          yield { sessionId: session.id, node, managers: this.#managers, streams: fresh, leaderAddr: "", wantsTasks };
         }
         await session.news.wait(stream.signal);
       }
@@ -222,6 +228,7 @@ export class Dispatcher {
     const window = new BatchWindow({ clock, windowMs: WINDOW_MS, burst: ASSIGNMENTS_BURST });
     const find = (id: string): WholeTask | undefined => store.view().tasks.get(id);
     try {
+      await this.#census.untilReported(session.nodeId, stream.signal);
       session.dirty.clear();
       yield set.complete(store.view().tasks.byNode(session.nodeId), logins.changes(store.view()));
       for (;;) {
@@ -245,7 +252,9 @@ export class Dispatcher {
     request: UpdateTaskStatusRequest,
     { caller, signal }: CallContext,
   ): Promise<Record<string, never>> {
-    const { nodeId } = this.#current(caller, request.sessionId);
+    const session = this.#current(caller, request.sessionId);
+    const { nodeId } = session;
+    if (await this.#census.take(session, request)) return {};
     const find = (id: string): WholeTask | undefined => this.#options.store.view().tasks.get(id);
     const updates = checkUpdates(request.updates, { nodeId, find });
     const begun = updates.filter(({ status }) => status.state === TaskState.RUNNING).map(({ taskId }) => taskId);
@@ -261,6 +270,7 @@ export class Dispatcher {
     const session = this.#current(caller, sessionId);
     const stream = session.open("networks", signal);
     try {
+      await this.#census.untilTable(session.nodeId, stream.signal);
       yield* this.#feed().table(session.nodeId, stream.signal);
     } finally {
       stream.release();

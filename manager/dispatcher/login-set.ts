@@ -72,7 +72,9 @@ export class LoginSet {
   }
 }
 
-function mayPull({ desiredState, status }: WholeTask): boolean {
+function mayPull({ desiredState, kept, status }: WholeTask): boolean {
+  // The node itself said what a kept task's image is.
+  if (kept !== undefined) return false;
   return status.state >= TaskState.ASSIGNED && !isEnded(status.state) && wantsToRun(desiredState);
 }
 

@@ -10,6 +10,7 @@ import type { NetworkTableMessage } from "../../proto/gen/networks.ts";
 import { TaskState } from "../../proto/model/task-state.ts";
 import type { Store, StoreCommit } from "../store/store.ts";
 import { BatchWindow } from "./batch-window.ts";
+import { KeptEntries } from "./kept-entries.ts";
 import { type Concern, type EntryKey, NetworkCatalog } from "./network-catalog.ts";
 import { NetworkSubscription } from "./network-subscription.ts";
 
@@ -41,6 +42,7 @@ interface Follower {
 export class NetworkFeed {
   readonly #options: NetworkFeedOptions;
   readonly #catalog: NetworkCatalog;
+  readonly #kept: KeptEntries;
   /** By node. */
   readonly #followers = new Map<string, Follower>();
   /** Those who wait for confirmations. */
@@ -50,10 +52,12 @@ export class NetworkFeed {
   constructor(options: NetworkFeedOptions) {
     this.#options = options;
     this.#catalog = new NetworkCatalog(() => options.store.view());
+    this.#kept = new KeptEntries(this.#catalog, () => options.store.view());
   }
 
   observe({ events }: StoreCommit): void {
     for (const event of events) this.#tell(this.#catalog.observe(event));
+    this.#tell(this.#kept.observe(events));
   }
 
   noteHost(nodeId: string, isGone: boolean): void {
@@ -62,7 +66,7 @@ export class NetworkFeed {
 
   /** The table of one node, until the signal aborts. A second one of the same node takes the place of the first. */
   async *table(nodeId: string, signal: AbortSignal): AsyncGenerator<NetworkTableMessage, void, undefined> {
-    const subscription = new NetworkSubscription(nodeId, this.#catalog);
+    const subscription = new NetworkSubscription(nodeId, this.#kept);
     const follower: Follower = { subscription, news: new Notice(), isLate: false, programPorts: [] };
     const window = new BatchWindow({ clock: this.#options.clock, windowMs: WINDOW_MS, burst: BURST });
     this.#followers.set(nodeId, follower);

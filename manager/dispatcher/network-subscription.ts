@@ -8,6 +8,8 @@ import { type Entry, type EntryKey, type NetworkCatalog, partsOf } from "./netwo
 const CHANGES_MAX = 5_000;
 const BYTES_MAX = 1_048_576;
 
+export type EntrySource = Pick<NetworkCatalog, "entryFor" | "keysFor">;
+
 interface Sent {
   readonly entry: Entry;
   readonly bytes: Uint8Array;
@@ -17,7 +19,7 @@ interface Sent {
 
 export class NetworkSubscription {
   readonly #nodeId: string;
-  readonly #catalog: NetworkCatalog;
+  readonly #catalog: EntrySource;
   readonly #sent = new Map<EntryKey, Sent>();
   readonly #dirty: Set<EntryKey>;
   /** Task ids that connections may still be led to by the node, and the sequence that ends it. */
@@ -27,7 +29,7 @@ export class NetworkSubscription {
   /** The first table is not whole yet. */
   #first = true;
 
-  constructor(nodeId: string, catalog: NetworkCatalog) {
+  constructor(nodeId: string, catalog: EntrySource) {
     this.#nodeId = nodeId;
     this.#catalog = catalog;
     this.#dirty = new Set(catalog.keysFor(nodeId));

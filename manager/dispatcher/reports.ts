@@ -32,6 +32,8 @@ export function checkUpdates(
     if (task === undefined) return [];
     if (task.nodeId !== from.nodeId)
       throw new SwarmError("PermissionDenied", `task ${taskId} is not assigned to node ${from.nodeId}`);
+    // An agent that first heard of the task as orphaned repeats that state.
+    if (task.status.state === TaskState.ORPHANED) return [];
     const checked = checkStatus(status);
     return supersedes(checked, task.status) ? [{ taskId, status: checked }] : [];
   });
@@ -43,7 +45,7 @@ export function supersedes(status: TaskStatus, before: TaskStatus): boolean {
   return Buffer.compare(TaskStatus.encode(status).finish(), TaskStatus.encode(before).finish()) !== 0;
 }
 
-function checkStatus(status: TaskStatus): TaskStatus {
+export function checkStatus(status: TaskStatus): TaskStatus {
   const known = Object.values(TaskState).includes(status.state);
   if (!known || status.state < TaskState.ASSIGNED || status.state > TaskState.REJECTED)
     throw new SwarmError("InvalidArgument", `an agent does not report state ${status.state}`);

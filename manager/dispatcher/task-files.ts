@@ -14,6 +14,7 @@ export function taskFiles(
   const task = view.tasks.get(taskId);
   if (
     task?.nodeId !== nodeId ||
+    task.kept !== undefined ||
     task.status.state < TaskState.ASSIGNED ||
     isEnded(task.status.state) ||
     !wantsToRun(task.desiredState)

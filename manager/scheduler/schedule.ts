@@ -42,6 +42,7 @@ interface Asked {
 export class SchedulePass implements Pass {
   readonly name = "schedule";
   readonly carriesOn = true;
+  readonly seesKeptTasks = true;
   readonly #groups = new Groups();
   readonly #book = new LoadBook();
 

@@ -220,7 +220,7 @@ export class Transactions {
   /** The object as it may be stored while managers of several releases are there. */
   #admitted<K extends Kind>(kind: K, object: Objects[K]): Objects[K] {
     const { features } = this.#levels;
-    const found = features.in(kind, object);
+    const found = features.in(kind, object).filter(({ otherwise }) => otherwise !== "store");
     let admitted = object;
     for (const feature of found) {
       if (feature.otherwise === "refuse" || this.#allows(feature)) this.#require(feature);

@@ -20,9 +20,9 @@ export interface Feature {
   /**
    * While it may not be stored: the write is refused with a sentence, or the fields are left out of it. What is "leave out" never closes
    * the way back to an older program: it is stored once something else needs its level. What is "leave out at first" is stored, and closes
-   * that way, as soon as every manager knows it.
+   * that way, as soon as every manager knows it. What is "store" is temporary and never closes it: its writer keeps older managers out meanwhile.
    */
-  readonly otherwise: "refuse" | "leave out" | "leave out at first";
+  readonly otherwise: "refuse" | "leave out" | "leave out at first" | "store";
   /** Tasks that have it go only to nodes of its level. */
   readonly onNodes?: boolean;
 }
@@ -123,6 +123,14 @@ const HOST_ANSWERS: Feature = {
   otherwise: "leave out",
 };
 
+/** A restored cluster has one manager, and no older one joins during the hold. */
+export const RESTORE_HOLD: Feature = {
+  level: 3,
+  what: "a held restore",
+  fields: ["Cluster.restore?", "Task.kept?"],
+  otherwise: "store",
+};
+
 /** One that is asked for by name (`tx.allows`, `tx.require`) is a constant of its own, and stands here too. */
 export const FEATURES: readonly Feature[] = [
   IMAGE_DIGEST,
@@ -135,6 +143,7 @@ export const FEATURES: readonly Feature[] = [
   NEARLY_FULL,
   WEBHOOKS,
   ATTACHMENTS,
+  RESTORE_HOLD,
   VOLUME_HOMES,
   VOLUME_POLICY,
   HOST_ANSWERS,

@@ -1,17 +1,16 @@
 // `tsswarm system`: the cluster's state as a file, and back; this machine's disk.
 
 import type { Command } from "commander";
-import { SwarmError } from "../../../proto/base/errors.ts";
 import { printBytes } from "../../../proto/base/units.ts";
 import { type Context, print } from "../context.ts";
 import { addDf } from "./df.ts";
 import { addEvents } from "./events.ts";
 import { addSystemPrune } from "./prune.ts";
-import { pipeBackup, readBackup, writeBackup } from "./backup-file.ts";
-import { readPassphrase, takeBackup, warnOfEmptySecrets } from "./backup-secrets.ts";
+import { pipeBackup, writeBackup } from "./backup-file.ts";
+import { readPassphrase, takeBackup } from "./backup-secrets.ts";
+import { addRestore } from "./restore.ts";
 
 export function addSystem(command: Command, context: Context): void {
-  const { signal } = context;
   addDf(command.command("df"), context);
   addEvents(command.command("events"), context);
   addSystemPrune(command.command("prune"), context);
@@ -37,26 +36,5 @@ export function addSystem(command: Command, context: Context): void {
       );
     });
 
-  command
-    .command("restore")
-    .description("Make this machine the one manager of a cluster with the state of a backup")
-    .argument("<file>", "what 'tsswarm system backup' wrote, - for standard input")
-    .option("--listen-addr <address>", "Listen address (format: ADDRESS[:PORT] or INTERFACE[:PORT])", "")
-    .option("--advertise-addr <address>", "Advertised address (format: ADDRESS[:PORT] or INTERFACE[:PORT])", "")
-    .option("--passphrase-file <file>", "File with the passphrase of a sealed backup")
-    .action(async (file: string, options: { listenAddr: string; advertiseAddr: string; passphraseFile?: string }) => {
-      const { advertiseAddr, listenAddr, passphraseFile } = options;
-      if (file === "-" && passphraseFile === "-")
-        throw new SwarmError(
-          "InvalidArgument",
-          "backup and passphrase cannot both come from standard input: name a file",
-        );
-      const passphrase = await readPassphrase(context, passphraseFile);
-      const backup = await readBackup(file, { advertiseAddr, listenAddr, passphrase }, context.stdin);
-      const local = await context.local();
-      for await (const restored of local.restoreCluster(backup, { signal })) {
-        print(context, `Swarm restored: current node (${restored.nodeId}) is now its manager, at ${restored.addr}.`);
-      }
-      await warnOfEmptySecrets(context);
-    });
+  addRestore(command.command("restore"), context);
 }

@@ -52,6 +52,8 @@ const CONTENT = Buffer.from("secret-fileVersion-data");
 /** One request for each call, about the object whose id is its kind. */
 const REQUESTS: { readonly [Call in keyof ClusterControl]: Parameters<ClusterControl[Call]>[0] } = {
   getCluster: {},
+  getRestore: {},
+  applyRestore: {},
   updateCluster: { version: 1, spec: ClusterSpec.create(), rotateWorkerToken: false, rotateManagerToken: false },
   setWebhook: {
     url: "https://h.example/secret-webhook-url",

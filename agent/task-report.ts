@@ -1,0 +1,41 @@
+// What this node tells a manager that was restored from a backup: its tasks, each with the entries of the network table that it depends on.
+// The backup may lack them all.
+
+import type { TaskReport } from "../proto/gen/dispatcher.ts";
+import type { NetworkEntry, NodeEntry, ServiceEntry } from "../proto/gen/networks.ts";
+import { Task } from "../proto/gen/objects.ts";
+import type { WholeTask } from "../proto/model/objects.ts";
+import { isEnded } from "../proto/model/task-state.ts";
+
+/** A message of 4 MiB is refused by the other end. */
+const PAGE_BYTES = 1_048_576;
+
+export interface KnownNetworks {
+  readonly networks: ReadonlyMap<string, NetworkEntry>;
+  readonly nodes: ReadonlyMap<string, NodeEntry>;
+  readonly services: ReadonlyMap<string, ServiceEntry>;
+}
+
+/** At least one page. */
+export function* taskReport(
+  tasks: readonly WholeTask[],
+  table: KnownNetworks | undefined,
+): Generator<TaskReport, void, undefined> {
+  let page: Task[] = [];
+  let bytes = 0;
+  for (const task of tasks) {
+    const reported = described(task, table);
+    page.push(reported);
+    bytes += Task.encode(reported).finish().byteLength;
+    if (bytes < PAGE_BYTES) continue;
+    yield { tasks: page, nodes: [], more: true };
+    [page, bytes] = [[], 0];
+  }
+  yield { tasks: page, nodes: [...(table?.nodes.values() ?? [])], more: false };
+}
+
+function described(task: WholeTask, table: KnownNetworks | undefined): Task {
+  if (isEnded(task.status.state)) return { ...Task.create({ id: task.id }), status: task.status };
+  const networks = task.networks.flatMap(({ networkId }) => table?.networks.get(networkId) ?? []);
+  return { ...task, kept: { service: table?.services.get(task.serviceId), networks } };
+}

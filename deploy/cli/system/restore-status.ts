@@ -1,0 +1,39 @@
+// Prints what differs between a restored backup and the nodes, and what the operator can do about it.
+
+import type { RestoreStatus } from "../../../proto/gen/restore.ts";
+import { APPLY_COMMAND, STATUS_COMMAND } from "../../../proto/model/restore.ts";
+import { type Context, print, warn } from "../context.ts";
+import { table } from "../format/table.ts";
+
+export function printDifferences(context: Context, status: RestoreStatus): void {
+  const { applying, differences, unknownNodes, unlistedDifferences } = status;
+  if (differences.length === 0) print(context, "No reported task differs from the backup.");
+  else {
+    print(context, `These tasks differ from the backup and ${applying ? "are being stopped" : "are kept"}:`);
+    const rows = differences.map(({ name, node, reason, state, taskId }) => [taskId, name, node, state, reason]);
+    print(context, table([["ID", "NAME", "NODE", "STATE", "DIFFERENCE"], ...rows]));
+    if (unlistedDifferences > 0) print(context, `... and ${unlistedDifferences} more.`);
+  }
+  const silent = [...status.awaitedNodes, ...status.downNodes.map((name) => `${name} (down)`)];
+  if (silent.length > 0)
+    print(context, `These nodes have not reported their tasks: ${silent.join(", ")}. See ${STATUS_COMMAND} later.`);
+  if (unknownNodes.length > 0)
+    print(
+      context,
+      `These nodes joined after the backup and cannot connect: ${unknownNodes.join(", ")}. Their tasks run until they leave the swarm.`,
+    );
+  warnOfLostSecrets(context, status);
+  if (!applying)
+    print(
+      context,
+      `To remove the tasks that differ, with their anonymous volumes, and start those of the backup, run ${APPLY_COMMAND}.`,
+    );
+}
+
+export function warnOfLostSecrets(context: Context, { servicesWithoutSecrets }: RestoreStatus): void {
+  for (const { secrets, service } of servicesWithoutSecrets)
+    warn(
+      context,
+      `WARNING: tasks of service ${service} that are stopped will not come back until 'tsswarm secret set' fills ${secrets.join(", ")}.`,
+    );
+}

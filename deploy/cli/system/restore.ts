@@ -1,0 +1,102 @@
+// `tsswarm system restore`: begins a cluster from a backup, lists what differs from it on the nodes, and applies it.
+
+import { setTimeout as sleep } from "node:timers/promises";
+import type { Command } from "commander";
+import { SwarmError } from "../../../proto/base/errors.ts";
+import type { RestoreStatus } from "../../../proto/gen/restore.ts";
+import { RESTORE_HOLD } from "../../../proto/model/features.ts";
+import { levelOfVersion } from "../../../proto/model/levels.ts";
+import { APPLY_COMMAND, STATUS_COMMAND } from "../../../proto/model/restore.ts";
+import { type Context, print, warn } from "../context.ts";
+import { readBackup } from "./backup-file.ts";
+import { readPassphrase, warnOfEmptySecrets } from "./backup-secrets.ts";
+import { printDifferences, warnOfLostSecrets } from "./restore-status.ts";
+
+/** Agents try again every 8 s at most. */
+const REPORTS_MS = 12_000;
+const APPLY_MS = 180_000;
+const POLL_MS = 200;
+const NOT_HELD = "No restore is waiting to be applied.";
+
+interface Options {
+  readonly listenAddr: string;
+  readonly advertiseAddr: string;
+  readonly passphraseFile?: string;
+  readonly apply?: true;
+  readonly status?: true;
+}
+
+export function addRestore(command: Command, context: Context): void {
+  command
+    .description("Make this machine the one manager of a cluster with the state of a backup")
+    .argument("[file]", "what 'tsswarm system backup' wrote, - for standard input")
+    .option("--listen-addr <address>", "Listen address (format: ADDRESS[:PORT] or INTERFACE[:PORT])", "")
+    .option("--advertise-addr <address>", "Advertised address (format: ADDRESS[:PORT] or INTERFACE[:PORT])", "")
+    .option("--passphrase-file <file>", "File with the passphrase of a sealed backup")
+    .option("--apply", "Remove the tasks that differ from the backup; without a file, those of an earlier restore")
+    .option("--status", "List what differs from the backup that was restored")
+    .action(async (file: string | undefined, options: Options) => {
+      check(file, options);
+      if (file !== undefined) return restore(context, file, options);
+      if (options.apply === true) return apply(context);
+      const status = await (await context.control()).getRestore({}, { signal: context.signal });
+      if (status.held) printDifferences(context, status);
+      else print(context, NOT_HELD);
+    });
+}
+
+function check(file: string | undefined, { advertiseAddr, apply, listenAddr, passphraseFile, status }: Options): void {
+  const invalid = (text: string): SwarmError => new SwarmError("InvalidArgument", text);
+  if (status === true && (file !== undefined || apply === true))
+    throw invalid("--status only lists differences: use it without a file and without --apply");
+  if (file === "-" && passphraseFile === "-")
+    throw invalid("backup and passphrase cannot both come from standard input: name a file");
+  if (file !== undefined) return;
+  if (apply !== true && status !== true)
+    throw invalid(`name the backup file to restore, or use ${STATUS_COMMAND} or ${APPLY_COMMAND} after a restore`);
+  if (advertiseAddr !== "" || listenAddr !== "" || passphraseFile !== undefined)
+    throw invalid("--advertise-addr, --listen-addr and --passphrase-file need a backup file");
+}
+
+async function restore(context: Context, file: string, options: Options): Promise<void> {
+  const { advertiseAddr, listenAddr } = options;
+  const passphrase = await readPassphrase(context, options.passphraseFile);
+  const header = { advertiseAddr, listenAddr, passphrase, apply: options.apply === true };
+  const backup = await readBackup(file, header, context.stdin);
+  const local = await context.local();
+  const { version } = await local.version({}, { signal: context.signal });
+  const isHeld = !header.apply && levelOfVersion(version) >= RESTORE_HOLD.level;
+  if (!header.apply && !isHeld)
+    warn(context, `WARNING: this daemon runs ${version}, which removes the tasks that differ from the backup at once.`);
+  for await (const restored of local.restoreCluster(backup, { signal: context.signal }))
+    print(context, `Swarm restored: current node (${restored.nodeId}) is now its manager, at ${restored.addr}.`);
+  await warnOfEmptySecrets(context);
+  if (!isHeld) return;
+  const status = await until(context, ({ awaitedNodes }) => awaitedNodes.length === 0, REPORTS_MS);
+  if (status.held) printDifferences(context, status);
+  else print(context, "All nodes have reported, and no task differs from the backup.");
+}
+
+async function apply(context: Context): Promise<void> {
+  const before = await (await context.control()).applyRestore({}, { signal: context.signal });
+  if (!before.held) return print(context, NOT_HELD);
+  warnOfLostSecrets(context, before);
+  const status = await until(context, ({ held }) => !held, APPLY_MS);
+  if (!status.held) return print(context, "The backup is applied: no task differs from it any more.");
+  printDifferences(context, status);
+  throw new SwarmError(
+    "DeadlineExceeded",
+    `the backup is still being applied: start or remove the nodes that are down, and follow it with ${STATUS_COMMAND}`,
+  );
+}
+
+/** Answers the last status when the time is up. */
+async function until(context: Context, isMet: (status: RestoreStatus) => boolean, ms: number): Promise<RestoreStatus> {
+  const { signal } = context;
+  const control = await context.control();
+  for (let left = ms; ; left -= POLL_MS) {
+    const status = await control.getRestore({}, { signal });
+    if (isMet(status) || left <= 0) return status;
+    await sleep(POLL_MS, undefined, { signal });
+  }
+}

@@ -1,0 +1,100 @@
+// What the operator sees of a held restore, and the order to apply it. The leader's restore pass carries that order out.
+
+import { type RestoreDifference, RestoreStatus, type ServiceWithoutSecrets } from "../../proto/gen/restore.ts";
+import { FILE_NOUNS, versionId } from "../../proto/model/files.ts";
+import type { WholeTask, WholeTaskSpec } from "../../proto/model/objects.ts";
+import {
+  APPLY_COMMAND,
+  STATUS_COMMAND,
+  holdOf,
+  isUnidentified,
+  keptTasks,
+  unreportedNodes,
+} from "../../proto/model/restore.ts";
+import { isJob } from "../../proto/model/service-mode.ts";
+import { taskName } from "../../proto/model/task-name.ts";
+import { isEnded, taskStateName, wantsToRun } from "../../proto/model/task-state.ts";
+import type { Store } from "../store/store.ts";
+import type { ReadTx } from "../store/tx.ts";
+import { equalValues } from "./equal.ts";
+import { nodeName } from "./node-name.ts";
+import { compareText } from "./text.ts";
+
+const LISTED_MAX = 1_000;
+
+export function restoreStatus(view: ReadTx): RestoreStatus {
+  const hold = holdOf(view);
+  if (hold === undefined) return RestoreStatus.create();
+  const { awaited, down } = unreportedNodes(view);
+  const kept = keptTasks(view)
+    .filter(({ desiredState, status }) => wantsToRun(desiredState) || !isEnded(status.state))
+    .sort((a, b) => compareText(a.serviceName, b.serviceName) || a.slot - b.slot || compareText(a.id, b.id));
+  return {
+    held: true,
+    applying: hold.applying,
+    differences: kept.slice(0, LISTED_MAX).map((task) => differenceOf(view, task)),
+    unlistedDifferences: Math.max(0, kept.length - LISTED_MAX),
+    awaitedNodes: awaited.map(nodeName).sort(compareText),
+    downNodes: down.map(nodeName).sort(compareText),
+    unknownNodes: hold.unknownNodes,
+    servicesWithoutSecrets: servicesWithoutSecrets(view).slice(0, LISTED_MAX),
+  };
+}
+
+/** Answers the status as it was before. */
+export function applyRestore(store: Store): Promise<RestoreStatus> {
+  return store.update((tx) => {
+    const before = restoreStatus(tx);
+    for (const cluster of tx.clusters.all())
+      if (cluster.restore?.applying === false)
+        tx.clusters.update({ ...cluster, restore: { ...cluster.restore, applying: true } });
+    return before;
+  });
+}
+
+export function restoreWarnings(view: ReadTx): readonly string[] {
+  const hold = holdOf(view);
+  if (hold === undefined) return [];
+  return hold.applying
+    ? [`a restored backup is being applied; ${STATUS_COMMAND} lists what is left`]
+    : [`a restored backup is not applied yet; ${STATUS_COMMAND} lists what differs, and ${APPLY_COMMAND} applies it`];
+}
+
+function differenceOf(view: ReadTx, task: WholeTask): RestoreDifference {
+  const node = view.nodes.get(task.nodeId);
+  return {
+    taskId: task.id,
+    name: isUnidentified(task) ? "" : taskName(task),
+    node: node === undefined ? task.nodeId : nodeName(node),
+    state: taskStateName(task.status.state),
+    reason: reasonOf(view, task),
+  };
+}
+
+function reasonOf(view: ReadTx, task: WholeTask): string {
+  if (isUnidentified(task)) return "not in the backup; its node is too old to say more";
+  const service = view.services.get(task.serviceId);
+  if (service === undefined) return "its service is not in the backup";
+  const [has, saved] = [fieldsOf(task.spec), fieldsOf(service.spec.task)];
+  const changed = Object.keys({ ...has, ...saved }).filter((name) => !equalValues(has[name], saved[name]));
+  if (changed.length > 0) return `differs in ${changed.join(", ")}`;
+  return isJob(service.spec) ? "a later run of the job" : "the backup has other replicas, ports or placement";
+}
+
+function fieldsOf({ container, ...rest }: WholeTaskSpec): Readonly<Record<string, unknown>> {
+  return { ...container, ...rest, forceUpdate: undefined };
+}
+
+function servicesWithoutSecrets(view: ReadTx): readonly ServiceWithoutSecrets[] {
+  return view.services
+    .all()
+    .filter(({ pendingDelete }) => !pendingDelete)
+    .map(({ spec }) => ({
+      service: spec.name,
+      secrets: FILE_NOUNS.flatMap((noun) => spec.task.container[`${noun}s`])
+        .filter((reference) => view.fileVersions.get(versionId(reference))?.data.length === 0)
+        .map(({ name }) => name),
+    }))
+    .filter(({ secrets }) => secrets.length > 0)
+    .sort((a, b) => compareText(a.service, b.service));
+}

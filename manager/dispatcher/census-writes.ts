@@ -1,0 +1,133 @@
+// What a node's report after a restore changes in the store. Tasks of the backup get their real status, or end if the node no longer has
+// them; tasks that the backup lacks are stored as kept. Writing a report twice does no harm.
+
+import { plainLine } from "../../proto/base/plain-text.ts";
+import type { NodeEntry } from "../../proto/gen/networks.ts";
+import { Cluster, type NetworkAttachment, Task } from "../../proto/gen/objects.ts";
+import { DEFAULTS } from "../../proto/model/defaults.ts";
+import { parseIpRange } from "../../proto/model/ip-range.ts";
+import { type WholeTask, wholeTask } from "../../proto/model/objects.ts";
+import { GONE_MESSAGE, holdOf } from "../../proto/model/restore.ts";
+import { overlaps } from "../../proto/model/subnet.ts";
+import { TaskState, isEnded, wantsToRun } from "../../proto/model/task-state.ts";
+import { withStatus } from "../../proto/model/task-times.ts";
+import { KIND_NAMES } from "../store/kinds.ts";
+import type { ReadTx } from "../store/tx.ts";
+import type { Write } from "./batch-writer.ts";
+import { taskOrphaned, taskStatus } from "./node-writes.ts";
+
+const UNKNOWN_NODES_MAX = 100;
+const HOSTNAME_LENGTH_MAX = 255;
+
+/** In an order in which an address is given up before a kept task takes it. */
+export function censusWrites(view: ReadTx, nodeId: string, reported: ReadonlyMap<string, Task>): readonly Write[] {
+  const hold = holdOf(view);
+  if (hold === undefined) return [];
+  const stored = reportedFor(view, nodeId).flatMap((id) => view.tasks.byNode(id));
+  const known = stored.flatMap((task): readonly Write[] => {
+    const status = reported.get(task.id)?.status;
+    if (status !== undefined)
+      return [
+        changed(task.id, (now) => (now.nodeId === nodeId ? now : { ...now, nodeId })),
+        taskStatus(nodeId, { taskId: task.id, status }),
+      ];
+    const message = task.nodeId === nodeId && nodeId !== hold.nodeId ? GONE_MESSAGE : "its machine was restored";
+    return [(tx) => taskOrphaned(task.id, { nowMs: tx.atMs, message })(tx)];
+  });
+  const kept = [...reported.values()]
+    .map(wholeTask)
+    .filter(({ id, status }) => !isEnded(status.state) && !isTaken(view, id))
+    .map((task) => keptTask(view, { ...task, nodeId }));
+  const silent = hold.unreportedNodeIds.filter((id) => id !== nodeId);
+  return [...known, ...addressesGivenUp(view, kept, silent), ...kept.map(created)];
+}
+
+/** `nodes` are those in the node's network table. */
+export function nodeReported(nodeId: string, nodes: readonly NodeEntry[]): Write {
+  return (tx) => {
+    const [cluster] = tx.clusters.all();
+    if (cluster?.restore === undefined) return 0;
+    const done = reportedFor(tx, nodeId);
+    const unknown = nodes
+      .filter(({ hostname, id }) => hostname !== "" && tx.nodes.get(id) === undefined)
+      .map(({ hostname }) => plainLine(hostname.slice(0, HOSTNAME_LENGTH_MAX)));
+    const restore = {
+      ...cluster.restore,
+      unreportedNodeIds: cluster.restore.unreportedNodeIds.filter((id) => !done.includes(id)),
+      unknownNodes: [...new Set([...cluster.restore.unknownNodes, ...unknown])].slice(0, UNKNOWN_NODES_MAX),
+    };
+    tx.clusters.update({ ...cluster, restore });
+    return Cluster.encode({ ...cluster, restore }).finish().byteLength;
+  };
+}
+
+/** The ids of the nodes that this node's report is about. */
+function reportedFor(view: ReadTx, nodeId: string): readonly string[] {
+  const hold = holdOf(view);
+  if (hold?.nodeId !== nodeId) return [nodeId];
+  return [nodeId, ...hold.replacedNodeIds.filter((id) => hold.unreportedNodeIds.includes(id))];
+}
+
+function isTaken(view: ReadTx, id: string): boolean {
+  return KIND_NAMES.some((kind) => view[`${kind}s`].get(id) !== undefined);
+}
+
+function keptTask(view: ReadTx, reported: WholeTask): WholeTask {
+  const task = reported.serviceId === "" ? unidentified(view, reported) : reported;
+  const networks = (task.kept?.networks ?? []).filter(({ id }) => view.networks.get(id) === undefined);
+  // One that was stopping goes on stopping. One that waited for the order to start never ran, and has nothing to keep.
+  const isWanted =
+    wantsToRun(task.desiredState) && task.desiredState !== TaskState.READY && task.status.state !== TaskState.READY;
+  const desiredState = isWanted ? TaskState.RUNNING : TaskState.REMOVE;
+  return { ...task, desiredState, kept: { service: task.kept?.service, networks } };
+}
+
+/** The agent takes this spec in place of its own when the task is told to stop, so it has the longest grace period that is known. */
+function unidentified(view: ReadTx, { id, nodeId, status }: WholeTask): WholeTask {
+  const stopGraceMs = view.services
+    .all()
+    .reduce<number>((most, { spec }) => Math.max(most, spec.task.container.stopGraceMs ?? 0), DEFAULTS.stopGraceMs);
+  const networks = (status.container?.addresses ?? []).flatMap((address) => attachmentAt(view, address));
+  const task = Task.create({ id, nodeId, serviceName: "unknown", spec: { container: { stopGraceMs } } });
+  return wholeTask({ ...task, status, networks });
+}
+
+function attachmentAt(view: ReadTx, address: string): readonly NetworkAttachment[] {
+  const range = parseIpRange(address);
+  const network = view.networks.all().find(({ ipam }) =>
+    ipam.some(({ subnet }) => {
+      const other = parseIpRange(subnet);
+      return range !== undefined && other !== undefined && overlaps(range, other);
+    }),
+  );
+  return network === undefined ? [] : [{ networkId: network.id, addresses: [address] }];
+}
+
+/** A task of the backup on a silent node no longer has an address that the lost manager gave to a kept task. */
+function addressesGivenUp(view: ReadTx, kept: readonly WholeTask[], silentNodeIds: readonly string[]): Write[] {
+  const keysOf = ({ addresses, networkId }: NetworkAttachment): string[] => addresses.map((at) => `${networkId}/${at}`);
+  const taken = new Set(kept.flatMap(({ networks }) => networks.flatMap(keysOf)));
+  const isFree = (network: NetworkAttachment): boolean => !keysOf(network).some((key) => taken.has(key));
+  return (taken.size === 0 ? [] : silentNodeIds)
+    .flatMap((id) => view.tasks.byNode(id))
+    .filter(({ networks, status }) => !isEnded(status.state) && !networks.every(isFree))
+    .map(({ id }) => changed(id, (task) => ({ ...task, networks: task.networks.filter(isFree) })));
+}
+
+function created(task: WholeTask): Write {
+  return (tx) => {
+    if (holdOf(tx) === undefined || tx.tasks.get(task.id) !== undefined) return 0;
+    tx.tasks.create(withStatus(task, task.status, tx.atMs));
+    return Task.encode(task).finish().byteLength;
+  };
+}
+
+function changed(id: string, change: (task: WholeTask) => WholeTask): Write {
+  return (tx) => {
+    const before = tx.tasks.get(id);
+    const after = before && change(before);
+    if (after === undefined || after === before) return 0;
+    tx.tasks.update(after);
+    return Task.encode(after).finish().byteLength;
+  };
+}

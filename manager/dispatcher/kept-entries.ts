@@ -1,0 +1,98 @@
+// Keeps the names, virtual addresses and ports of kept tasks working during a held restore. The entries that their nodes reported take
+// precedence over the catalog's. Where nodes cannot report any, they keep the table that they have.
+
+import type { ServiceEntry } from "../../proto/gen/networks.ts";
+import type { WholeTask } from "../../proto/model/objects.ts";
+import { holdOf, isUnidentified, keptTasks, unreportedNodes } from "../../proto/model/restore.ts";
+import { TaskState, isEnded, wantsToRun } from "../../proto/model/task-state.ts";
+import type { StoreEvent } from "../store/events.ts";
+import type { ReadTx } from "../store/tx.ts";
+import type { Concern, Entry, EntryKey } from "./network-catalog.ts";
+import type { EntrySource } from "./network-subscription.ts";
+
+interface KeptEntry {
+  readonly entry: Entry;
+  /** The nodes that are to know it. */
+  readonly nodeIds: Set<string> | "all";
+}
+
+export class KeptEntries implements EntrySource {
+  readonly #catalog: EntrySource;
+  readonly #view: () => ReadTx;
+  #entries: ReadonlyMap<EntryKey, KeptEntry> = new Map();
+  /** What kept services occupy, as `claimsOf` names it. */
+  #claims: ReadonlySet<string> = new Set();
+
+  constructor(catalog: EntrySource, view: () => ReadTx) {
+    this.#catalog = catalog;
+    this.#view = view;
+    this.#read();
+  }
+
+  observe(events: readonly StoreEvent[]): readonly Concern[] {
+    if (!events.some((event) => event.kind === "task" && (event.old ?? event.object).kept !== undefined)) return [];
+    const before = [...this.#entries.keys()];
+    this.#read();
+    const services = this.#view()
+      .services.all()
+      .map(({ id }): EntryKey => `service/${id}`);
+    return [{ keys: [...before, ...this.#entries.keys(), ...services], nodeIds: "all" }];
+  }
+
+  keysFor(nodeId: string): readonly EntryKey[] {
+    return [...this.#catalog.keysFor(nodeId), ...this.#entries.keys()];
+  }
+
+  entryFor(nodeId: string, key: EntryKey): Entry | undefined {
+    const kept = this.#entries.get(key);
+    if (kept !== undefined) return kept.nodeIds === "all" || kept.nodeIds.has(nodeId) ? kept.entry : undefined;
+    const entry = this.#catalog.entryFor(nodeId, key);
+    if (this.#claims.size === 0 || entry?.$case !== "service") return entry;
+    return claimsOf(entry.value).some((claim) => this.#claims.has(claim)) ? undefined : entry;
+  }
+
+  #read(): void {
+    const entries = new Map<EntryKey, KeptEntry>();
+    const claims = new Set<string>();
+    for (const { kept, nodeId } of keptTasks(this.#view()).filter(({ status }) => !isEnded(status.state))) {
+      if (kept?.service !== undefined) {
+        entries.set(`service/${kept.service.id}`, { entry: { $case: "service", value: kept.service }, nodeIds: "all" });
+        for (const claim of claimsOf(kept.service)) claims.add(claim);
+      }
+      for (const value of kept?.networks ?? []) {
+        const known = entries.get(`network/${value.id}`)?.nodeIds;
+        if (known instanceof Set) known.add(nodeId);
+        else entries.set(`network/${value.id}`, { entry: { $case: "network", value }, nodeIds: new Set([nodeId]) });
+      }
+    }
+    this.#entries = entries;
+    this.#claims = claims;
+  }
+}
+
+function claimsOf({ name, ports, virtualAddresses }: ServiceEntry): readonly string[] {
+  return [
+    `name ${name}`,
+    ...ports.map(({ protocol, publishedPort }) => `port ${publishedPort}/${protocol}`),
+    ...virtualAddresses.map(({ address, networkId }) => `address ${networkId}/${address}`),
+  ];
+}
+
+/** Whether the node must not be sent a table yet, because the restored manager's would lack tasks that are serving. */
+export function keepsItsTable(view: ReadTx, nodeId: string): boolean {
+  const hold = holdOf(view);
+  if (hold === undefined) return false;
+  if (unreportedNodes(view).awaited.length > 0) return true;
+  const isNew = nodeId === hold.nodeId || (view.nodes.get(nodeId)?.meta.createdAtMs ?? 0) > hold.restoredAtMs;
+  if (hold.applying || isNew || view.tasks.byNode(nodeId).some(needsTable)) return false;
+  return keptTasks(view).some((task) => isUnidentified(task) && !isEnded(task.status.state) && isNetworked(task));
+}
+
+function needsTable({ desiredState, kept, networks, status }: WholeTask): boolean {
+  return kept === undefined && networks.length > 0 && wantsToRun(desiredState) && status.state < TaskState.RUNNING;
+}
+
+/** Its first address is on the node's own bridge. */
+function isNetworked({ networks, status }: WholeTask): boolean {
+  return networks.length > 0 || (status.container?.addresses.length ?? 0) > 1;
+}

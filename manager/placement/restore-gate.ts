@@ -1,0 +1,141 @@
+// Which new tasks must wait during a held restore, and why. A task waits while another may be running in its place. Where that cannot be
+// known, a task with data waits and one without starts.
+
+import { NodeStatus_State, type RestoreHold } from "../../proto/gen/objects.ts";
+import type { Mount } from "../../proto/gen/specs.ts";
+import type { WholeNode, WholeService, WholeTask } from "../../proto/model/objects.ts";
+import { isIngressPort } from "../../proto/model/port.ts";
+import {
+  APPLY_COMMAND,
+  GONE_MESSAGE,
+  holdOf,
+  isUnidentified,
+  keptTasks,
+  unreportedNodes,
+} from "../../proto/model/restore.ts";
+import { isJob } from "../../proto/model/service-mode.ts";
+import { isPerSlot, isSingleReplica, storageKindOf } from "../../proto/model/storage.ts";
+import { TaskState, isEnded, wantsToRun } from "../../proto/model/task-state.ts";
+import type { StoreEvent } from "../store/events.ts";
+import { isSameSlot } from "../store/slot-name.ts";
+import type { ReadTx } from "../store/tx.ts";
+import { nodeTitle } from "./refusals.ts";
+
+const NAMED_MAX = 3;
+
+/** Whether a task that waits should ask again after this change. */
+export function mayOpenGate(event: StoreEvent): boolean {
+  if (event.kind === "task") return (event.old ?? event.object).kept !== undefined;
+  return event.kind === "cluster" || event.kind === "node" || event.kind === "service";
+}
+
+/** Valid for one run of a pass. */
+export class RestoreGate {
+  /** Why no task starts and no address is given out at all: nodes may still report some. Undefined once none may. */
+  readonly awaitedNodes: string | undefined;
+  readonly #view: ReadTx;
+  readonly #hold: RestoreHold;
+  readonly #down: readonly WholeNode[];
+  /** Kept tasks that have not ended; read when first needed. */
+  #live: readonly WholeTask[] | undefined;
+
+  private constructor(view: ReadTx, hold: RestoreHold) {
+    const { awaited, down } = unreportedNodes(view);
+    this.#view = view;
+    this.#hold = hold;
+    this.#down = down;
+    if (awaited.length > 0)
+      this.awaitedNodes = `the restore waits for a report of the tasks on ${named(awaited.map(nodeTitle))}`;
+  }
+
+  /** Undefined unless a restore is held. */
+  static of(view: ReadTx): RestoreGate | undefined {
+    const hold = holdOf(view);
+    return hold && new RestoreGate(view, hold);
+  }
+
+  /** Undefined: the task may start. */
+  reasonFor(task: WholeTask, service: WholeService): string | undefined {
+    if (this.awaitedNodes !== undefined) return this.awaitedNodes;
+    const hasData = dataOf(task.spec.container.mounts).length > 0;
+    this.#live ??= keptTasks(this.#view).filter(({ status }) => !isEnded(status.state));
+    const live = this.#live.filter((kept) => hasData || !this.#isDown(kept.nodeId));
+    const rival = live.find((kept) => this.#competes(kept, { task, service }));
+    if (rival !== undefined) return this.#waitsFor(rival, "runs in its place");
+    const earlier = this.#view.tasks
+      .bySlot(task)
+      .filter(({ kept, status }) => kept === undefined && status.state >= TaskState.ASSIGNED)
+      .sort((a, b) => a.generation - b.generation);
+    if (earlier.some((each) => this.#ranSinceRestore(each))) return undefined;
+    const { applying, unknownNodes } = this.#hold;
+    const suspect = live.find(
+      (kept) => isUnidentified(kept) && (hasData || applying || mayFollow(kept, earlier.at(-1))),
+    );
+    if (suspect !== undefined) return this.#waitsFor(suspect, "may run in its place");
+    if (!hasData || applying) return undefined;
+    if (this.#down.length > 0)
+      return `a task with the same data may run on ${named(this.#down.map(nodeTitle))}, unheard of since the restore: start or remove the node, or run ${APPLY_COMMAND}`;
+    if (unknownNodes.length > 0)
+      return `a task with the same data may run on ${named(unknownNodes)}, which the restored backup does not have: stop the node, then run ${APPLY_COMMAND}`;
+    return undefined;
+  }
+
+  #competes(kept: WholeTask, { service, task }: { readonly task: WholeTask; readonly service: WholeService }): boolean {
+    const shared = dataOf(task.spec.container.mounts).filter(
+      (mount) => mounts(kept.spec.container.mounts, mount) && (!isPerSlot(mount) || kept.slot === task.slot),
+    );
+    if (kept.serviceId === service.id)
+      return (
+        isSameSlot(kept, { b: task }) || isJob(service.spec) || (isSingleReplica(service.spec) && shared.length > 0)
+      );
+    // Services that share data in the backup go on sharing it.
+    const intended = this.#view.services.get(kept.serviceId)?.spec.task.container.mounts ?? [];
+    const ports = (service.endpoint?.ports ?? []).filter(isIngressPort);
+    return (
+      kept.serviceName === service.spec.name ||
+      shared.some((mount) => !mounts(intended, mount)) ||
+      (kept.kept?.service?.ports ?? []).some((taken) =>
+        ports.some((port) => port.publishedPort === taken.publishedPort && port.protocol === taken.protocol),
+      )
+    );
+  }
+
+  /** The lost manager cannot have replaced a task that still ran at the restore. */
+  #ranSinceRestore({ nodeId, status }: WholeTask): boolean {
+    if (this.#hold.unreportedNodeIds.includes(nodeId) || status.state === TaskState.ORPHANED) return false;
+    return !isEnded(status.state) || status.atMs >= this.#hold.restoredAtMs;
+  }
+
+  #waitsFor(kept: WholeTask, relation: string): string {
+    const node = this.#view.nodes.get(kept.nodeId);
+    const what = `task ${kept.id} on ${node === undefined ? kept.nodeId : nodeTitle(node)}`;
+    if (wantsToRun(kept.desiredState))
+      return `${what} differs from the restored backup and ${relation}: run ${APPLY_COMMAND} to replace it`;
+    const remedy = this.#isDown(kept.nodeId) ? ": start or remove that node, which is down" : "";
+    return `the restore waits for ${what} to stop${remedy}`;
+  }
+
+  #isDown(nodeId: string): boolean {
+    return this.#view.nodes.get(nodeId)?.status.state === NodeStatus_State.DOWN;
+  }
+}
+
+/** Whether an unidentified task may be the successor of `last`: that one was replaced on purpose, or ended before it started. */
+function mayFollow(kept: WholeTask, last: WholeTask | undefined): boolean {
+  if (last === undefined || !isEnded(last.status.state)) return false;
+  if (last.status.state === TaskState.ORPHANED) return last.status.message === GONE_MESSAGE;
+  return last.status.state === TaskState.SHUTDOWN || last.status.atMs <= kept.status.atMs;
+}
+
+function dataOf(list: readonly Mount[]): readonly Mount[] {
+  return list.filter((mount) => !mount.readOnly && storageKindOf(mount) !== "none");
+}
+
+function mounts(list: readonly Mount[], { source, type }: Mount): boolean {
+  return dataOf(list).some((mount) => mount.type === type && mount.source === source);
+}
+
+function named(names: readonly string[]): string {
+  const more = names.length > NAMED_MAX ? ` and ${names.length - NAMED_MAX} more` : "";
+  return `${names.slice(0, NAMED_MAX).join(", ")}${more}`;
+}

@@ -1,0 +1,67 @@
+// Prepares the state of a backup for a held restore, before it becomes the log of the new cluster. What the backup says of nodes and tasks
+// may be out of date, so nothing in it may start or remove a task before the nodes have reported.
+
+import type { Random } from "../proto/base/random.ts";
+import { NodeStatus_State, RestoreHold, TaskStatus } from "../proto/gen/objects.ts";
+import { newId } from "../proto/model/ids.ts";
+import type { WholeNode } from "../proto/model/objects.ts";
+import { keptTasks } from "../proto/model/restore.ts";
+import { TaskState, wantsToRun } from "../proto/model/task-state.ts";
+import { LEFT_MESSAGE } from "./dispatcher/node-life.ts";
+import type { Store } from "./store/store.ts";
+import type { WriteTx } from "./store/tx.ts";
+
+/** A backup that was made during a hold has its kept tasks. Those that still exist are reported again. */
+export async function dropEarlierHold(draft: Store): Promise<void> {
+  for (const { id } of keptTasks(draft.view())) await draft.update((tx) => tx.tasks.remove(id));
+  await draft.update((tx) => setHold(tx, undefined));
+}
+
+export async function beginHold(
+  draft: Store,
+  self: { readonly nodeId: string; readonly advertiseAddr: string; readonly random: Random },
+): Promise<void> {
+  const nodes = draft
+    .view()
+    .nodes.all()
+    .filter(({ status }) => status.message !== LEFT_MESSAGE);
+  // A node that was down may be back since: it gets the same time to connect as the others.
+  for (const node of nodes.filter(({ status }) => status.state === NodeStatus_State.DOWN)) {
+    const status = { ...node.status, state: NodeStatus_State.UNKNOWN, message: "", downAtMs: undefined };
+    await draft.update((tx) => tx.nodes.update({ ...node, status }));
+  }
+  await renewUnassigned(draft, self.random);
+  const replaced = nodes.filter((node) => node.id !== self.nodeId && hadAddress(node, self.advertiseAddr));
+  await draft.update((tx) =>
+    setHold(tx, {
+      ...RestoreHold.create(),
+      restoredAtMs: tx.atMs,
+      nodeId: self.nodeId,
+      unreportedNodeIds: nodes.map(({ id }) => id),
+      replacedNodeIds: replaced.map(({ id }) => id),
+    }),
+  );
+}
+
+/** A task that had no node in the backup may run on any by now. Its slot gets a copy with another id, which waits like every new task. */
+async function renewUnassigned(draft: Store, random: Random): Promise<void> {
+  const unassigned = draft
+    .view()
+    .tasks.all()
+    .filter(({ status }) => status.state < TaskState.ASSIGNED);
+  for (const task of unassigned)
+    await draft.update((tx) => {
+      tx.tasks.remove(task.id);
+      const status = TaskStatus.create({ state: TaskState.NEW, atMs: tx.atMs, message: "created" });
+      if (wantsToRun(task.desiredState))
+        tx.tasks.create({ ...task, id: newId(random), status, networks: [], ports: [] });
+    });
+}
+
+function hadAddress({ status }: WholeNode, advertiseAddr: string): boolean {
+  return status.addr === advertiseAddr.replace(/:\d+$/, "").replace(/^\[(.*)\]$/, "$1");
+}
+
+function setHold(tx: WriteTx, restore: RestoreHold | undefined): void {
+  for (const cluster of tx.clusters.all()) if (cluster.restore !== restore) tx.clusters.update({ ...cluster, restore });
+}

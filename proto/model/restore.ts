@@ -1,0 +1,41 @@
+// The terms of a held restore that managers and the command share. After a restore, tasks that the backup does not have are stored as
+// "kept" tasks, and run until the operator applies the backup (docs/decisions/0046).
+
+import { NodeStatus_State, type RestoreHold } from "../gen/objects.ts";
+import type { WholeCluster, WholeNode, WholeTask } from "./objects.ts";
+
+export const APPLY_COMMAND = "'tsswarm system restore --apply'";
+export const STATUS_COMMAND = "'tsswarm system restore --status'";
+
+/** The status message of a task of the backup that its node no longer has. */
+export const GONE_MESSAGE = "the task ended after the restored backup was made";
+
+interface View {
+  readonly clusters: { all(): readonly WholeCluster[] };
+  readonly nodes: { get(id: string): WholeNode | undefined };
+  readonly tasks: { all(): readonly WholeTask[] };
+}
+
+export function holdOf(view: Pick<View, "clusters">): RestoreHold | undefined {
+  return view.clusters.all()[0]?.restore;
+}
+
+/** Reads every task, but only during a hold. */
+export function keptTasks(view: View): readonly WholeTask[] {
+  return holdOf(view) === undefined ? [] : view.tasks.all().filter(({ kept }) => kept !== undefined);
+}
+
+/** A kept task of a node before 0.3.0: it may belong to any service. */
+export function isUnidentified({ kept, serviceId }: WholeTask): boolean {
+  return kept !== undefined && serviceId === "";
+}
+
+/** The nodes that have not reported their tasks. Those that are `awaited` have not been declared down yet. */
+export function unreportedNodes(view: View): {
+  readonly awaited: readonly WholeNode[];
+  readonly down: readonly WholeNode[];
+} {
+  const nodes = (holdOf(view)?.unreportedNodeIds ?? []).flatMap((id) => view.nodes.get(id) ?? []);
+  const isDown = ({ status }: WholeNode): boolean => status.state === NodeStatus_State.DOWN;
+  return { awaited: nodes.filter((node) => !isDown(node)), down: nodes.filter(isDown) };
+}
