@@ -189,7 +189,11 @@ export class SwarmNode {
       const nodeId = newId(this.#options.random);
       const availability = NodeSpec_Availability.ACTIVE;
       const { clusterId } = await this.#found(addresses, signal, (managers, options, csrPem) =>
-        managers.restore(options, { backup, passphrase: header.passphrase, apply: header.apply === true, nodeId, availability, csrPem }, signal),
+        managers.restore(
+          options,
+          { backup, passphrase: header.passphrase, apply: header.apply === true, nodeId, availability, csrPem },
+          signal,
+        ),
       );
       return { nodeId, clusterId, addr: addresses.advertiseAddr };
     });

@@ -164,7 +164,8 @@ export class AllocatePass implements Pass {
     const before = service.endpoint ?? Endpoint.create();
     // Nobody is sent to it any more, and others may have its ports; its addresses stay until it is gone.
     if (service.pendingDelete) return { endpoint: { ...before, ports: [] }, trouble: undefined };
-    if (gate?.awaitedNodes !== undefined) return { endpoint: before, trouble: { error: gate.awaitedNodes, waitsFor: RESTORE } };
+    if (gate?.awaitedNodes !== undefined)
+      return { endpoint: before, trouble: { error: gate.awaitedNodes, waitsFor: RESTORE } };
     const virtual = virtualAddressesFor(tx, this.#addresses, service);
     const ports = this.#ports.portsFor(tx, service);
     const endpoint = {

@@ -127,7 +127,7 @@ const HOST_ANSWERS: Feature = {
 export const RESTORE_HOLD: Feature = {
   level: 3,
   what: "a held restore",
-  fields: ["Cluster.restore?", "Task.kept?"],
+  fields: ["Cluster.restore", "Task.kept"],
   otherwise: "store",
 };
 

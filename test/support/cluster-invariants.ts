@@ -14,7 +14,8 @@ export function checkAlways(view: ReadTx): void {
   const outgoing = new Set(tasks.filter((task) => wantsToRun(task.desiredState)).map((task) => task.replaces));
   const slots = new Set<string>();
   for (const task of tasks) {
-    if (wantsToRun(task.desiredState) && !outgoing.has(task.id)) {
+    // A task that a restore keeps is outside its slot.
+    if (wantsToRun(task.desiredState) && task.kept === undefined && !outgoing.has(task.id)) {
       const slot = slotKey(task);
       assert.ok(!slots.has(slot), `slot ${slot} has two wanted tasks`);
       slots.add(slot);

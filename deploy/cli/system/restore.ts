@@ -79,10 +79,16 @@ async function restore(context: Context, file: string, options: Options): Promis
 
 async function apply(context: Context): Promise<void> {
   const before = await (await context.control()).applyRestore({}, { signal: context.signal });
-  if (!before.held) return print(context, NOT_HELD);
+  if (!before.held) {
+    print(context, NOT_HELD);
+    return;
+  }
   warnOfLostSecrets(context, before);
   const status = await until(context, ({ held }) => !held, APPLY_MS);
-  if (!status.held) return print(context, "The backup is applied: no task differs from it any more.");
+  if (!status.held) {
+    print(context, "The backup is applied: no task differs from it any more.");
+    return;
+  }
   printDifferences(context, status);
   throw new SwarmError(
     "DeadlineExceeded",

@@ -1,0 +1,221 @@
+// A held restore in the leader's passes: which reported tasks are kept or adopted, which slots start, and what applying the backup does.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { taskReport } from "../../../agent/task-report.ts";
+import { applyRestore, restoreStatus } from "../../../manager/control/restore.ts";
+import { censusWrites, nodeReported } from "../../../manager/dispatcher/census-writes.ts";
+import { beginHold, dropEarlierHold } from "../../../manager/restore-hold.ts";
+import { seededRandom } from "../../../proto/base/random.ts";
+import { NodeEntry, ServiceEntry } from "../../../proto/gen/networks.ts";
+import { FileVersion, NodeStatus_State, Task } from "../../../proto/gen/objects.ts";
+import {
+  FileReference,
+  Mount,
+  Mount_Type,
+  NetworkAttachmentConfig,
+  NodeSpec_Availability,
+} from "../../../proto/gen/specs.ts";
+import { type WholeServiceSpec, type WholeTask, wholeFileVersion } from "../../../proto/model/objects.ts";
+import { holdOf } from "../../../proto/model/restore.ts";
+import { TaskState, isEnded } from "../../../proto/model/task-state.ts";
+import { addCluster, webSpec } from "../../support/cluster-state.ts";
+import { FakeCluster } from "../../support/fake-cluster.ts";
+
+const DATA = { mounts: [Mount.create({ type: Mount_Type.BIND, source: "/srv/db", target: "/data" })] };
+
+function spec(name: string, container: Parameters<typeof webSpec>[0] = {}, replicas = 1): WholeServiceSpec {
+  const base = webSpec(container);
+  const networks = [NetworkAttachmentConfig.create({ target: "net" })];
+  return { ...base, name, task: { ...base.task, networks }, mode: { $case: "replicated", value: { replicas } } };
+}
+
+/** The services ran on n1 when the backup was made. It is restored, and neither n1 nor n2 has reported. */
+async function restored(...specs: readonly WholeServiceSpec[]): Promise<FakeCluster> {
+  const cluster = new FakeCluster();
+  await addCluster(cluster.store);
+  cluster.addNode("n1");
+  cluster.createNetwork("net");
+  for (const each of specs) cluster.createService(each.name, each);
+  cluster.settle();
+  cluster.addNode("n2");
+  cluster.settle();
+  cluster.nowMs += 60_000;
+  await hold(cluster);
+  return cluster;
+}
+
+async function hold(cluster: FakeCluster): Promise<void> {
+  await dropEarlierHold(cluster.store);
+  await beginHold(cluster.store, { nodeId: "m1", advertiseAddr: "10.0.0.1:2377", random: seededRandom(1) });
+  cluster.newLeader();
+  cluster.settle();
+}
+
+function report(cluster: FakeCluster, nodeId: string, tasks: readonly Task[], nodes: readonly NodeEntry[] = []): void {
+  const writes = censusWrites(cluster.view, nodeId, new Map(tasks.map((task) => [task.id, task])));
+  for (const write of [...writes, nodeReported(nodeId, nodes)]) cluster.commit(write);
+  cluster.settle();
+}
+
+function saved(cluster: FakeCluster, service: string, slot = 1): WholeTask {
+  const task = cluster.tasksOf(service).find((each) => each.slot === slot);
+  assert.ok(task !== undefined);
+  return task;
+}
+
+function younger(task: WholeTask, id: string, env: readonly string[] = []): WholeTask {
+  const taskSpec = { ...task.spec, forceUpdate: 1, container: { ...task.spec.container, env } };
+  return { ...task, id, generation: task.generation + 1, spec: taskSpec };
+}
+
+function at(address: string): WholeTask["networks"] {
+  return [{ networkId: "net", addresses: [address] }];
+}
+
+/** As a node before 0.3.0 reports it. */
+function bare({ id, status }: WholeTask): Task {
+  return { ...Task.create({ id }), status };
+}
+
+/** The ids of the tasks of a service that nodes have and that have not ended. */
+function live(cluster: FakeCluster, service: string): readonly string[] {
+  const tasks = cluster.tasksOf(service);
+  return tasks.filter(({ status }) => status.state >= TaskState.ASSIGNED && !isEnded(status.state)).map(({ id }) => id);
+}
+
+function waitsFor(cluster: FakeCluster, service: string): string {
+  return cluster.wanted(service).find(({ status }) => status.state === TaskState.NEW)?.status.error ?? "";
+}
+
+test("no slot gets a task before every node has reported; then a restarted task is adopted and the hold ends", async () => {
+  const cluster = await restored(spec("web"));
+  const restarted = younger(saved(cluster, "web"), "young");
+  report(cluster, "n1", []);
+  assert.deepEqual(live(cluster, "web"), []);
+  assert.match(waitsFor(cluster, "web"), /waits for a report of the tasks on host-n2/);
+  report(cluster, "n2", [restarted]);
+  assert.deepEqual(live(cluster, "web"), ["young"]);
+  assert.equal(holdOf(cluster.view), undefined);
+  assert.equal(cluster.store.needsLevel, 0, "older managers can still open the state");
+});
+
+test("a changed task is kept through a change of leader, an empty slot starts, and apply stops before it starts", async () => {
+  const cluster = await restored(spec("web", {}, 2));
+  report(cluster, "n1", [younger(saved(cluster, "web"), "young", ["V=2"])]);
+  report(cluster, "n2", []);
+  cluster.newLeader();
+  cluster.settle();
+  const slots = (): unknown => cluster.running("web").map(({ id, slot }) => [slot, id === "young"]);
+  assert.deepEqual(slots(), [
+    [1, true],
+    [2, false],
+  ]);
+  assert.deepEqual(restoreStatus(cluster.view).differences, [
+    { taskId: "young", name: "web.1", node: "host-n1", state: "running", reason: "differs in env" },
+  ]);
+  cluster.stubborn.add("web");
+  await applyRestore(cluster.store);
+  cluster.settle();
+  assert.match(waitsFor(cluster, "web"), /waits for task young on host-n1 to stop/);
+  cluster.stubborn.clear();
+  cluster.settle();
+  assert.deepEqual(slots(), [
+    [1, false],
+    [2, false],
+  ]);
+  assert.equal(holdOf(cluster.view), undefined);
+});
+
+test("further replicas, and a task on a node that the backup has drained, are kept", async () => {
+  const cluster = await restored(spec("web"), spec("api"));
+  const [web, api] = [saved(cluster, "web"), saved(cluster, "api")];
+  cluster.setAvailability("n2", NodeSpec_Availability.DRAIN);
+  report(cluster, "n1", [web, { ...web, id: "second", slot: 2, networks: at("10.0.0.50/16") }]);
+  report(cluster, "n2", [younger(api, "moved")]);
+  assert.deepEqual([live(cluster, "web"), live(cluster, "api")], [[web.id, "second"], ["moved"]]);
+  assert.equal(restoreStatus(cluster.view).differences.length, 2);
+});
+
+test("a service that was created again keeps its data and addresses from the one in the backup", async () => {
+  const cluster = await restored(spec("db", DATA), spec("web"));
+  const [own, virtual] = ["10.0.0.6/16", "10.0.0.7/16"];
+  const renamed = { ...saved(cluster, "db"), id: "young", serviceId: "pg", serviceName: "pg", networks: at(own) };
+  const entry = { ...ServiceEntry.create({ id: "pg" }), virtualAddresses: [{ networkId: "net", address: virtual }] };
+  const [page] = taskReport([renamed], { services: new Map([["pg", entry]]), networks: new Map(), nodes: new Map() });
+  report(cluster, "n1", page?.tasks ?? []);
+  report(cluster, "n2", []);
+  cluster.scale("web", 8);
+  cluster.settle();
+  assert.deepEqual([live(cluster, "db"), live(cluster, "pg")], [[], ["young"]]);
+  const given = cluster.running("web").flatMap((task) => task.networks.flatMap(({ addresses }) => addresses));
+  assert.equal(given.length, 8);
+  assert.ok(given.includes("10.0.0.8/16"), "the search went past both");
+  assert.ok(!given.includes(own) && !given.includes(virtual), given.join());
+});
+
+test("a task with data waits for a node that is down or not in the backup, and one without starts", async () => {
+  const cluster = await restored(spec("db", DATA), spec("web"));
+  report(cluster, "n1", [], [NodeEntry.create({ id: "n3", hostname: "joined-later" })]);
+  cluster.setState("n2", NodeStatus_State.DOWN);
+  cluster.settle();
+  assert.equal(cluster.running("web").length, 1);
+  assert.match(waitsFor(cluster, "db"), /may run on host-n2/);
+  cluster.removeNode("n2");
+  cluster.settle();
+  assert.match(waitsFor(cluster, "db"), /may run on joined-later/);
+  await applyRestore(cluster.store);
+  cluster.settle();
+  assert.equal(cluster.running("db").length, 1);
+});
+
+test("an older node's unknown task holds back the slots that it may fill, and no others", async () => {
+  const cluster = await restored(spec("db", DATA), spec("gone"), spec("crashed"), spec("up", DATA));
+  const failed = (task: WholeTask): Task =>
+    bare({ ...task, status: { ...task.status, state: TaskState.FAILED, atMs: cluster.nowMs - 1_000 } });
+  const up = saved(cluster, "up");
+  report(cluster, "n1", [failed(saved(cluster, "db")), failed(saved(cluster, "crashed")), bare(up)]);
+  report(cluster, "n2", [bare({ ...up, id: "young" })]);
+  cluster.report(up, TaskState.FAILED);
+  cluster.settle();
+  const counts = (): unknown => ["db", "gone", "crashed", "up"].map((name) => cluster.running(name).length);
+  assert.deepEqual(counts(), [0, 0, 1, 1]);
+  await applyRestore(cluster.store);
+  cluster.settle();
+  assert.deepEqual(counts(), [1, 1, 1, 1]);
+  assert.equal(cluster.view.tasks.get("young"), undefined);
+});
+
+test("updating a service to what runs adopts its kept task, and removing a service stops it", async () => {
+  const cluster = await restored(spec("web"), spec("api"));
+  report(cluster, "n1", [younger(saved(cluster, "web"), "w", ["V=2"]), younger(saved(cluster, "api"), "a", ["V=2"])]);
+  report(cluster, "n2", []);
+  cluster.updateService("web", () => spec("web", { env: ["V=2"] }));
+  cluster.removeService("api");
+  cluster.settle();
+  assert.deepEqual([live(cluster, "web"), cluster.tasksOf("api")], [["w"], []]);
+  assert.equal(holdOf(cluster.view), undefined);
+});
+
+test("a task that had no node in the backup may be running, and a backup of a hold begins a fresh one", async () => {
+  const cluster = await restored();
+  cluster.createService("web", { ...spec("web"), task: webSpec().task });
+  cluster.settle();
+  const pending = saved(cluster, "web");
+  await hold(cluster);
+  const started = { ...pending, status: { ...pending.status, state: TaskState.RUNNING, error: "" } };
+  report(cluster, "n1", [started, { ...started, id: "second", slot: 2 }]);
+  assert.deepEqual(live(cluster, "web"), [pending.id, "second"]);
+  await hold(cluster);
+  assert.deepEqual(live(cluster, "web"), [pending.id]);
+});
+
+test("the status names the services whose secrets the backup did not hold", async () => {
+  const cluster = await restored(spec("web"));
+  cluster.createService(
+    "db",
+    spec("db", { secrets: [FileReference.create({ id: "s", name: "password", version: 1 })] }),
+  );
+  cluster.commit((tx) => tx.fileVersions.create(wholeFileVersion(FileVersion.create({ id: "s.1", fileId: "s" }))));
+  assert.deepEqual(restoreStatus(cluster.view).servicesWithoutSecrets, [{ service: "db", secrets: ["password"] }]);
+});
