@@ -59,6 +59,8 @@ export interface RestoreGroup {
   readonly backup: AsyncIterable<Uint8Array>;
   /** No hold: tasks that differ from the backup are removed as soon as their nodes connect. */
   readonly apply?: boolean;
+  /** Of this machine. A node of the backup with this name and this node's address was this machine. */
+  readonly hostname?: string;
   /** Of a sealed one. */
   readonly passphrase?: string;
   /** Of this node: one of the backup's nodes, or a fresh one. */

@@ -10,11 +10,34 @@ import { TaskState, wantsToRun } from "../proto/model/task-state.ts";
 import { LEFT_MESSAGE } from "./dispatcher/node-life.ts";
 import type { Store } from "./store/store.ts";
 import type { WriteTx } from "./store/tx.ts";
+import { copyId, isHome, putCopies } from "./volumes/copies.ts";
 
 /** A backup that was made during a hold has its kept tasks. Those that still exist are reported again. */
 export async function dropEarlierHold(draft: Store): Promise<void> {
   for (const { id } of keptTasks(draft.view())) await draft.update((tx) => tx.tasks.remove(id));
   await draft.update((tx) => setHold(tx, undefined));
+}
+
+/**
+ * A machine that restores a backup in which it was a node gets a new node id, but may still have its volumes. If it does not, it rejects the
+ * tasks that need them, as any home does.
+ */
+export async function inheritHomes(
+  draft: Store,
+  self: { readonly nodeId: string; readonly advertiseAddr: string; readonly hostname: string },
+): Promise<void> {
+  const { hostname, nodeId } = self;
+  const { nodes, volumes } = draft.view();
+  const former = nodes
+    .all()
+    .filter(
+      (node) => node.id !== nodeId && node.description.hostname === hostname && hadAddress(node, self.advertiseAddr),
+    );
+  for (const home of former.flatMap(({ id }) => volumes.byNode(id)).filter(isHome))
+    await draft.update((tx) => {
+      tx.volumes.remove(home.id);
+      putCopies(tx, [{ ...home, id: copyId({ name: home.name, nodeId }), nodeId }]);
+    });
 }
 
 export async function beginHold(

@@ -15,7 +15,7 @@ import { unsealBackup } from "./backup-seal.ts";
 import type { Bootstrapped } from "./bootstrap.ts";
 import { Authority } from "./ca/authority.ts";
 import { draftStore } from "./found.ts";
-import { beginHold, dropEarlierHold } from "./restore-hold.ts";
+import { beginHold, dropEarlierHold, inheritHomes } from "./restore-hold.ts";
 import type { Store } from "./store/store.ts";
 
 /** Throws InvalidArgument for what is no whole backup, and for a bad signing request. */
@@ -63,6 +63,7 @@ export async function restoreGroup(
   });
   await endDeployments(draft);
   await dropEarlierHold(draft);
+  await inheritHomes(draft, { nodeId: request.nodeId, advertiseAddr, hostname: request.hostname ?? "" });
   if (request.apply !== true) await beginHold(draft, { nodeId: request.nodeId, advertiseAddr, random });
   return {
     draft,

@@ -1,6 +1,7 @@
 // This machine as a node: alone, or a member of one cluster. The local socket's calls end here.
 
 import { existsSync } from "node:fs";
+import { hostname } from "node:os";
 import { join } from "node:path";
 import {
   type IssuedIdentity,
@@ -191,7 +192,15 @@ export class SwarmNode {
       const { clusterId } = await this.#found(addresses, signal, (managers, options, csrPem) =>
         managers.restore(
           options,
-          { backup, passphrase: header.passphrase, apply: header.apply === true, nodeId, availability, csrPem },
+          {
+            backup,
+            passphrase: header.passphrase,
+            apply: header.apply === true,
+            hostname: hostname(),
+            nodeId,
+            availability,
+            csrPem,
+          },
           signal,
         ),
       );

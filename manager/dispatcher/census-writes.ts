@@ -3,11 +3,12 @@
 
 import { plainLine } from "../../proto/base/plain-text.ts";
 import type { NodeEntry } from "../../proto/gen/networks.ts";
-import { Cluster, type NetworkAttachment, Task } from "../../proto/gen/objects.ts";
+import { Cluster, type NetworkAttachment, Task, TaskVolumes } from "../../proto/gen/objects.ts";
 import { DEFAULTS } from "../../proto/model/defaults.ts";
 import { parseIpRange } from "../../proto/model/ip-range.ts";
 import { type WholeTask, wholeTask } from "../../proto/model/objects.ts";
 import { GONE_MESSAGE, holdOf } from "../../proto/model/restore.ts";
+import { storageKindOf } from "../../proto/model/storage.ts";
 import { overlaps } from "../../proto/model/subnet.ts";
 import { TaskState, isEnded, wantsToRun } from "../../proto/model/task-state.ts";
 import { withStatus } from "../../proto/model/task-times.ts";
@@ -28,7 +29,7 @@ export function censusWrites(view: ReadTx, nodeId: string, reported: ReadonlyMap
     const status = reported.get(task.id)?.status;
     if (status !== undefined)
       return [
-        changed(task.id, (now) => (now.nodeId === nodeId ? now : { ...now, nodeId })),
+        changed(task.id, (now) => (now.nodeId === nodeId ? now : withItsVolumes({ ...now, nodeId }))),
         taskStatus(nodeId, { taskId: task.id, status }),
       ];
     const message = task.nodeId === nodeId && nodeId !== hold.nodeId ? GONE_MESSAGE : "its machine was restored";
@@ -79,7 +80,14 @@ function keptTask(view: ReadTx, reported: WholeTask): WholeTask {
   const isWanted =
     wantsToRun(task.desiredState) && task.desiredState !== TaskState.READY && task.status.state !== TaskState.READY;
   const desiredState = isWanted ? TaskState.RUNNING : TaskState.REMOVE;
-  return { ...task, desiredState, kept: { service: task.kept?.service, networks } };
+  const kept = { ...task, desiredState, kept: { service: task.kept?.service, networks } };
+  return isWanted ? withItsVolumes(kept) : kept;
+}
+
+/** The data is where the task runs now, whatever home the backup names. */
+function withItsVolumes(task: WholeTask): WholeTask {
+  if (!task.spec.container.mounts.some((mount) => !mount.readOnly && storageKindOf(mount) === "local")) return task;
+  return { ...task, volumes: { ...(task.volumes ?? TaskVolumes.create()), movesHome: true } };
 }
 
 /** The agent takes this spec in place of its own when the task is told to stop, so it has the longest grace period that is known. */

@@ -18,6 +18,7 @@ const UPGRADE_CHECK_MS = 5_000;
 
 export class HomePass implements Pass {
   readonly name = "homes";
+  readonly seesKeptTasks = true;
   readonly #dirtyServices = new Set<string>();
   readonly #dirtyNodes = new Set<string>();
   readonly #dirtyTasks = new Set<string>();

@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { taskReport } from "../../../agent/task-report.ts";
 import { applyRestore, restoreStatus } from "../../../manager/control/restore.ts";
 import { censusWrites, nodeReported } from "../../../manager/dispatcher/census-writes.ts";
-import { beginHold, dropEarlierHold } from "../../../manager/restore-hold.ts";
+import { beginHold, dropEarlierHold, inheritHomes } from "../../../manager/restore-hold.ts";
 import { seededRandom } from "../../../proto/base/random.ts";
 import { NodeEntry, ServiceEntry } from "../../../proto/gen/networks.ts";
 import { FileVersion, NodeStatus_State, Task } from "../../../proto/gen/objects.ts";
@@ -21,6 +21,7 @@ import { holdOf } from "../../../proto/model/restore.ts";
 import { TaskState, isEnded } from "../../../proto/model/task-state.ts";
 import { addCluster, webSpec } from "../../support/cluster-state.ts";
 import { FakeCluster } from "../../support/fake-cluster.ts";
+import { VolumeCluster, local } from "../../support/volume-cluster.ts";
 
 const DATA = { mounts: [Mount.create({ type: Mount_Type.BIND, source: "/srv/db", target: "/data" })] };
 
@@ -218,4 +219,34 @@ test("the status names the services whose secrets the backup did not hold", asyn
   );
   cluster.commit((tx) => tx.fileVersions.create(wholeFileVersion(FileVersion.create({ id: "s.1", fileId: "s" }))));
   assert.deepEqual(restoreStatus(cluster.view).servicesWithoutSecrets, [{ service: "db", secrets: ["password"] }]);
+});
+
+for (const env of [[], ["V=2"]])
+  test(`the home of a volume follows a younger task on another node (${env.length === 0 ? "adopted" : "kept"})`, async () => {
+    const cluster = new VolumeCluster();
+    const before = cluster.start("db", [local("data")]);
+    const moved = before.nodeId === "a" ? "b" : "a";
+    await hold(cluster);
+    for (const id of ["a", "b", "c"]) report(cluster, id, id === moved ? [younger(before, "young", env)] : []);
+    assert.deepEqual(live(cluster, "db"), ["young"]);
+    await applyRestore(cluster.store);
+    cluster.settle();
+    assert.equal(cluster.first("db").id === "young", env.length === 0);
+    assert.equal(cluster.first("db").nodeId, moved);
+    assert.deepEqual(cluster.copies("data"), [`${before.nodeId}: stale`, `${moved}: db`].sort());
+  });
+
+test("a machine that restores inherits the homes that it had under the same name and address", async () => {
+  const cluster = new VolumeCluster();
+  const { nodeId } = cluster.start("db", [local("data")]);
+  cluster.changeNode(nodeId, (node) => ({ ...node, status: { ...node.status, addr: "10.0.0.1" } }));
+  cluster.addNode("m1");
+  const self = { nodeId: "m1", advertiseAddr: "10.0.0.1:2377", hostname: `host-${nodeId}` };
+  await inheritHomes(cluster.store, { ...self, hostname: "another" });
+  await inheritHomes(cluster.store, { ...self, advertiseAddr: "10.0.0.2:2377" });
+  assert.deepEqual(cluster.copies("data"), [`${nodeId}: db`]);
+  await inheritHomes(cluster.store, self);
+  await hold(cluster);
+  for (const id of ["m1", "a", "b", "c"].filter((each) => each !== nodeId)) report(cluster, id, []);
+  assert.deepEqual([cluster.first("db").nodeId, cluster.first("db").volumes?.required], ["m1", ["data"]]);
 });
