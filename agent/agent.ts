@@ -25,7 +25,7 @@ import type { ClusterLogins } from "./cluster-logins.ts";
 import { Journal } from "./journal.ts";
 import { Managers } from "./managers.ts";
 import { Reporter } from "./reporter.ts";
-import { type ImageFollower, type NetworkFollower, type Redirect, runSession } from "./session.ts";
+import { type ImageFollower, type NetworkFollower, type Redirect, type VolumeFollower, runSession } from "./session.ts";
 import { Streams } from "./streams.ts";
 import { type ServeFigures, type ServeProbe, Worker, type WorkerCounts } from "./worker.ts";
 
@@ -64,6 +64,8 @@ export interface AgentOptions {
   readonly networks?: NetworkFollower;
   /** Tells the leader which images are here, and hears who has others; absent: nobody does. */
   readonly images?: ImageFollower;
+  /** Reports the volumes of this node; absent: nobody does. */
+  readonly volumes?: VolumeFollower;
   /** Says what is used here; absent: nobody does. */
   readonly figures?: ServeFigures;
   /** Gets the cluster's logins to registries; absent: nobody does. */
@@ -105,7 +107,7 @@ export class Agent {
     const journal = new Journal({ dir: join(options.dir, "journal"), logger });
     const probe: ServeProbe | undefined = networks?.probe?.bind(networks);
     const receiveImage = options.images?.receive.bind(options.images);
-    const serves = { probe, receiveImage, figures: options.figures };
+    const serves = { probe, receiveImage, figures: options.figures, volumes: options.volumes?.serve };
     this.#worker = new Worker({ executor, journal, reporter: this.#reporter, ...serves, clock, random, logger });
   }
 
@@ -266,6 +268,7 @@ export class Agent {
             reporter: this.#reporter,
             networks,
             images,
+            volumes: this.#options.volumes,
             logins: this.#options.logins,
             onRedis: this.#options.onRedis,
             clock,

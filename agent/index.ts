@@ -36,6 +36,7 @@ export { registryOrigin } from "./image/registry-access.ts";
 export { ImageProvider, type ImageProviderOptions } from "./image/provide.ts";
 export { Transfers } from "./image/transfers.ts";
 export { createVolumeDoor, volumeMessage } from "./volume/volume-door.ts";
+export { VolumeReporter } from "./volume/reporter.ts";
 export { LocalVolumes } from "./volume/local.ts";
 export { Direct } from "./network/direct/direct.ts";
 export { Macvlans } from "./network/device/macvlan.ts";

@@ -28,7 +28,7 @@ import type { Client } from "../proto/rpc/methods.ts";
 import type { ClusterLogins, LoginChanges } from "./cluster-logins.ts";
 import type { Reporter } from "./reporter.ts";
 import { type KnownNetworks, taskReport } from "./task-report.ts";
-import type { Assignment, Worker } from "./worker.ts";
+import type { Assignment, ServeVolumes, Worker } from "./worker.ts";
 
 const ANSWER_MS_MAX = 5_000;
 /** The manager answers sooner: it does not wait for nodes that are silent. */
@@ -62,6 +62,8 @@ export interface SessionOptions {
   readonly networks?: NetworkLink | undefined;
   /** Absent: this node and others give each other no images. */
   readonly images?: ImageLink | undefined;
+  /** Absent: this node reports no volumes. */
+  readonly volumes?: VolumeFollower | undefined;
   /** Each message of the session, the first included. */
   readonly onMessage: (message: SessionMessage) => Promise<void>;
 }
@@ -83,6 +85,12 @@ export interface ImageFollower {
   run(client: Client<typeof ImageSourcesService>, signal: AbortSignal): Promise<void>;
   /** Gets an image that somebody sends here. */
   receive(open: ImageOpen, signal: AbortSignal): AsyncIterable<StreamFrame>;
+}
+
+export interface VolumeFollower {
+  /** Reports this node's volumes until the signal aborts. A failed report does not end the session. */
+  run(client: Client<typeof DispatcherService>, sessionId: string, signal: AbortSignal): Promise<void>;
+  readonly serve: ServeVolumes;
 }
 
 export interface NetworkFollower {
@@ -141,7 +149,8 @@ export async function runSession(options: SessionOptions, signal: AbortSignal): 
     group.spawn(() => follow(options, messages));
     group.spawn((stop) => beat(options, sessionId, stop));
     group.spawn((stop) => takeAssignments(options, sessionId, stop));
-    const { images, networks } = options;
+    const { images, networks, volumes } = options;
+    if (volumes !== undefined) group.spawn((stop) => volumes.run(options.client, sessionId, stop));
     if (images !== undefined) group.spawn((stop) => images.follower.run(images.client, stop));
     if (networks !== undefined) group.spawn((stop) => followNetworks(networks, sessionId, stop));
     group.spawn(async (stop) => {

@@ -11,6 +11,7 @@ import { Notice } from "../proto/base/notice.ts";
 import type { Random } from "../proto/base/random.ts";
 import type { FiguresOpen } from "../proto/gen/figures.ts";
 import type { CapsulesOpen, ImageOpen, ProbeOpen, StreamFrame, StreamOpen } from "../proto/gen/streams.ts";
+import type { VolumesOpen } from "../proto/gen/volumes.ts";
 import type { WholeTask } from "../proto/model/objects.ts";
 import { TaskState, isEnded } from "../proto/model/task-state.ts";
 import type { Executor } from "./exec/executor.ts";
@@ -31,6 +32,8 @@ export type ServeImage = (open: ImageOpen, signal: AbortSignal) => AsyncIterable
 
 export type ServeFigures = (open: FiguresOpen, signal: AbortSignal) => AsyncIterable<StreamFrame>;
 
+export type ServeVolumes = (open: VolumesOpen, signal: AbortSignal) => AsyncIterable<StreamFrame>;
+
 export interface WorkerOptions {
   readonly executor: Executor;
   readonly journal: Journal;
@@ -41,6 +44,8 @@ export interface WorkerOptions {
   readonly receiveImage?: ServeImage | undefined;
   /** Absent: this node measures nothing. */
   readonly figures?: ServeFigures | undefined;
+  /** Absent: this node lists no volumes. */
+  readonly volumes?: ServeVolumes | undefined;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
@@ -135,6 +140,7 @@ export class Worker {
     if (open.kind?.$case === "probe") return this.#probe(open.kind.value, input, signal);
     if (open.kind?.$case === "image") return this.#receiveImage(open.kind.value, signal);
     if (open.kind?.$case === "figures") return this.#figures(open.kind.value, signal);
+    if (open.kind?.$case === "volumes" && this.#options.volumes) return this.#options.volumes(open.kind.value, signal);
     const entry = this.#entries.get(open.taskId);
     if (entry === undefined) throw new SwarmError("NotFound", `task ${open.taskId} is not on this node`);
     return entry.manager.stream(open, input, signal);

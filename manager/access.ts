@@ -41,6 +41,9 @@ export const ACCESS: AccessTable = {
     getNode: OPERATORS,
     updateNode: OPERATORS,
     removeNode: OPERATORS,
+    listClusterVolumes: OPERATORS,
+    useVolume: OPERATORS,
+    forgetVolume: OPERATORS,
     createNetwork: OPERATORS,
     listNetworks: OPERATORS,
     getNetwork: OPERATORS,
@@ -87,6 +90,8 @@ export const ACCESS: AccessTable = {
     assignments: NODES,
     stream: NODES,
     taskFiles: NODES,
+    reportVolumes: NODES,
+    neededVolumes: NODES,
     leave: NODES,
   },
   networks: {

@@ -43,6 +43,8 @@ export function dispatcherDoor({ leadership, managers }: DispatcherDoorOptions):
     async *taskFiles(request, context: CallContext) {
       yield* leader(context).handlers.taskFiles(request, context);
     },
+    reportVolumes: (request, context) => Promise.try(() => leader(context).handlers.reportVolumes(request, context)),
+    neededVolumes: (request, context) => Promise.try(() => leader(context).handlers.neededVolumes(request, context)),
     leave: (request, context) => Promise.try(() => leader(context).handlers.leave(request, context)),
   };
 }

@@ -34,6 +34,7 @@ export const CONTROL_READS: readonly (keyof ClusterControl)[] = [
   "getCluster",
   "listNodes",
   "getNode",
+  "listClusterVolumes",
   "listNetworks",
   "getNetwork",
   "networkDoctor",

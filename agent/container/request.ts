@@ -17,6 +17,8 @@ export interface ContainerRequest {
   readonly variables: Readonly<Record<string, string>>;
   readonly annotations: Readonly<Record<string, string>>;
   readonly network: NetworkRequest;
+  /** Volumes that hold its data already: it is refused rather than given new ones. */
+  readonly requiredVolumes?: readonly string[] | undefined;
   /** A bind of Docker's socket gets the one that the machine has at that path, if any, and not this daemon's. */
   readonly prefersMachineDocker?: boolean;
   /** Its writable layer is used again after a restart of the machine. */

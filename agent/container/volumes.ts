@@ -11,17 +11,17 @@ import type { ContainerRequest } from "./request.ts";
 import type { ImageConfig } from "./spec-process.ts";
 
 /** The request with a folder in place of each volume, readied and held until the container gives it back. */
-export async function withVolumes<Request extends Pick<ContainerRequest, "id" | "spec" | "title">>(
+export async function withVolumes<Request extends Pick<ContainerRequest, "id" | "requiredVolumes" | "spec" | "title">>(
   request: Request,
   { image, volumes }: { readonly image: ContainerImage; readonly volumes: ContainerVolumes },
   signal: AbortSignal,
 ): Promise<Request> {
-  const { id, spec, title } = request;
+  const { id, requiredVolumes: required, spec, title } = request;
   const asked = spec.mounts;
   const mounts = [...asked, ...imageVolumes(asked, Object.keys(image.config.config?.Volumes ?? {}))];
   const ofVolumes = mounts.filter(({ type }) => type === Mount_Type.VOLUME);
   const uses = ofVolumes.map((mount) => useOf(mount, image));
-  const folders = await volumes.hold({ containerId: id, task: title, uses }, signal);
+  const folders = await volumes.hold({ containerId: id, task: title, uses, required }, signal);
   const withFolders = mounts.map((mount) => {
     const folder = folders[ofVolumes.indexOf(mount)];
     return folder === undefined ? mount : folderMount(mount, folder);

@@ -30,6 +30,7 @@ export function requestOf(asked: WholeTask, node: NodeFacts): ContainerRequest {
     },
     annotations: { "tsswarm.task": task.id, "tsswarm.service": task.serviceName },
     network: networkRequestOf(task),
+    requiredVolumes: task.volumes?.required,
     // Single services could bind a real Docker's socket before this daemon had one; stacks are as new as that.
     prefersMachineDocker: container.labels[STACK_LABEL] === undefined,
   };

@@ -95,7 +95,7 @@ async function withAddress(mount: VolumeMount): Promise<VolumeMount> {
   return { ...mount, data: words.with(at, `${ADDR}${address}`).join() };
 }
 
-async function isEmpty(folder: string): Promise<boolean> {
+export async function isEmpty(folder: string): Promise<boolean> {
   const entries = await opendir(folder);
   try {
     return (await entries.read()) === null;

@@ -1,8 +1,8 @@
 // The volumes of this machine: made when somebody asks or the first container needs them, kept while there is one that uses them, and those
-// without a name taken away with their container. Nothing of them is known to the cluster.
+// without a name taken away with their container. reporter.ts tells the cluster about the named ones.
 //
-// On the disk: <name>/_data and volume.json (record.ts), .users/<container id> (users.ts), .tmp/ (half made or half removed; emptied at the
-// start). Names of volumes do not begin with a dot.
+// On the disk: <name>/_data and volume.json (record.ts), .users/<container id> (users.ts), .removed/<name> (removals.ts), .tmp/ (half made
+// or half removed; emptied at the start). Names of volumes do not begin with a dot.
 
 import { createHash } from "node:crypto";
 import { mkdir, readdir, rename } from "node:fs/promises";
@@ -14,10 +14,12 @@ import { diskError } from "../../proto/base/disk-full.ts";
 import { SwarmError, errorText, isSwarmError } from "../../proto/base/errors.ts";
 import { KeyedLock } from "../../proto/base/keyed-lock.ts";
 import type { Logger } from "../../proto/base/log.ts";
+import { Notice } from "../../proto/base/notice.ts";
 import type { Random } from "../../proto/base/random.ts";
-import { checkVolumeDriver, checkVolumeName, volumeMount } from "../../proto/model/volume.ts";
+import { VOLUMES_MAX, checkVolumeDriver, checkVolumeName, volumeMount } from "../../proto/model/volume.ts";
 import { VolumeContent } from "./content.ts";
-import { DATA, type VolumeRecord, makeVolume, readVolume } from "./record.ts";
+import { DATA, type VolumeRecord, hasDataFolder, makeVolume, readVolume } from "./record.ts";
+import { type Removal, VolumeRemovals } from "./removals.ts";
 import { folderBytes } from "./size.ts";
 import { type VolumeUser, VolumeUsers } from "./users.ts";
 
@@ -52,6 +54,8 @@ export interface HoldRequest {
   /** As people know it. */
   readonly task: string;
   readonly uses: readonly VolumeUse[];
+  /** Names of volumes that must exist already, unless they were removed on request. */
+  readonly required?: readonly string[] | undefined;
 }
 
 export interface Volume extends VolumeRecord {
@@ -60,16 +64,23 @@ export interface Volume extends VolumeRecord {
   readonly containers: number;
 }
 
-const VOLUMES_MAX = 10_000;
 const TMP = ".tmp";
 const USERS = ".users";
+const REMOVED = ".removed";
 /** Docker's mark of a volume that nobody gave a name. */
 export const ANONYMOUS_LABEL = "com.docker.volume.anonymous";
 
+export function isAnonymous({ labels }: VolumeRecord): boolean {
+  return Object.hasOwn(labels, ANONYMOUS_LABEL);
+}
+
 export class LocalVolumes {
+  /** Raised when a named volume was created or removed, or may have been written to. */
+  readonly changed: Notice = new Notice();
   readonly #options: LocalVolumesOptions;
   readonly #content: VolumeContent;
   readonly #users: VolumeUsers;
+  readonly #removals: VolumeRemovals;
   readonly #volumes = new Map<string, VolumeRecord>();
   /** By name: a volume is made, filled, mounted or removed, one of these at a time. */
   readonly #lock = new KeyedLock();
@@ -78,6 +89,7 @@ export class LocalVolumes {
     this.#options = options;
     this.#content = new VolumeContent({ tool: new VolumeTool(options), clock: options.clock });
     this.#users = new VolumeUsers(join(options.dir, USERS));
+    this.#removals = new VolumeRemovals({ dir: join(options.dir, REMOVED), discard: (path) => this.#discard(path) });
   }
 
   /** Reads what is there and sweeps what a crash left. Before any other call, once. */
@@ -93,6 +105,28 @@ export class LocalVolumes {
       if (record !== "damaged" && record.name === name) this.#volumes.set(name, record);
       else logger.error("a volume is left out: its volume.json is damaged", { volume: name });
     }
+    await this.#removals.open((name) => this.#volumes.has(name));
+  }
+
+  /** Notices volumes whose folder has vanished or come back while the daemon runs, as when a disk is unmounted and mounted again. */
+  async rescan(signal: AbortSignal): Promise<void> {
+    const found = new Set((await readdir(this.#options.dir)).filter((name) => !name.startsWith(".")));
+    const differing = [...found, ...this.#volumes.keys()].filter((name) => found.has(name) !== this.#volumes.has(name));
+    for (const name of differing) await this.#inTurn(name, () => this.#reread(name), signal);
+  }
+
+  /** A volume has the same record for as long as it exists. */
+  named(): readonly VolumeRecord[] {
+    return [...this.#volumes.values()].filter((record) => !isAnonymous(record));
+  }
+
+  /** Removals on request that the leader has not acknowledged. */
+  removals(): readonly Removal[] {
+    return this.#removals.pending();
+  }
+
+  async acknowledge(removals: readonly Removal[], signal: AbortSignal): Promise<void> {
+    for (const removal of removals) await this.#inTurn(removal.name, () => this.#removals.drop(removal), signal);
   }
 
   /** The one of that name, made where there is none. Throws InvalidArgument for what cannot be. */
@@ -163,11 +197,12 @@ export class LocalVolumes {
    * Readies the volumes of a container, and keeps them until `forget`. Answers the folders to mount, in the order of `uses`. What it made
    * when it rejects goes with `release` and `forget`, too.
    */
-  async hold({ containerId, task, uses }: HoldRequest, signal: AbortSignal): Promise<readonly string[]> {
+  async hold({ containerId, required = [], task, uses }: HoldRequest, signal: AbortSignal): Promise<readonly string[]> {
     if (uses.length === 0) return [];
     const named = uses.map((use) => (use.name === "" ? anonymous(use, ownName(containerId, use.target)) : use));
     const volumes = named.map(({ name }) => name);
     await this.#users.put({ containerId, task, volumes, hasEnded: false });
+    for (const name of required) await this.#inTurn(name, () => this.#require(name), signal);
     for (const [index, use] of named.entries()) {
       const owner = uses[index]?.name === "" ? containerId : "";
       await this.#inTurn(use.name, () => this.#ready(use, owner, signal), signal);
@@ -183,6 +218,7 @@ export class LocalVolumes {
     for (const name of new Set(user.volumes)) {
       const letGo = async (): Promise<void> => {
         const record = this.#volumes.get(name);
+        if (record !== undefined && !isAnonymous(record)) this.changed.raise();
         if (record !== undefined && !this.#users.needsMounted(name))
           await this.#content.unmount(record, this.#path(name), signal);
       };
@@ -225,6 +261,24 @@ export class LocalVolumes {
     return abortable(turn, signal);
   }
 
+  async #reread(name: string): Promise<void> {
+    const record = await readVolume(this.#path(name));
+    if (record === "damaged" || record.name !== name) this.#volumes.delete(name);
+    else if (!this.#volumes.has(name)) this.#volumes.set(name, record);
+  }
+
+  /** Throws FailedPrecondition if the volume is gone although nobody removed it. */
+  async #require(name: string): Promise<void> {
+    checkVolumeName(name);
+    await this.#reread(name);
+    if (this.#volumes.has(name) ? await hasDataFolder(this.#path(name)) : this.#removals.wasRequested(name)) return;
+    this.changed.raise();
+    throw new SwarmError(
+      "FailedPrecondition",
+      `volume ${name} holds the data of this task but is missing from this node: restore ${this.#path(name)}, or run "tsswarm volume forget ${name}" on a manager to start with an empty volume`,
+    );
+  }
+
   async #ready(use: VolumeUse, owner: string, signal: AbortSignal): Promise<void> {
     const record = await this.#need(use, owner);
     const path = this.#path(use.name);
@@ -252,6 +306,8 @@ export class LocalVolumes {
       throw notMade(error, this.#path(name));
     }
     this.#volumes.set(name, record);
+    this.#removals.created(name);
+    if (!isAnonymous(record)) this.changed.raise();
     this.#options.onChange?.({ action: "create", name });
     return record;
   }
@@ -262,11 +318,20 @@ export class LocalVolumes {
     const users = this.#users.of(name);
     if (users.length > 0) throw inUse(name, users);
     await this.#content.unmount(record, this.#path(name), signal);
+    const onGone = (): void => {
+      this.#volumes.delete(name);
+      this.#options.onChange?.({ action: "destroy", name });
+    };
+    if (isAnonymous(record)) return this.#discard(this.#path(name)).then(onGone);
+    await this.#removals.remove({ name, path: this.#path(name) }, onGone);
+    this.changed.raise();
+  }
+
+  /** Frees the path at once; the files are deleted in the background. */
+  async #discard(path: string): Promise<void> {
     const rest = this.#temporary();
-    await rename(this.#path(name), rest);
-    this.#volumes.delete(name);
+    await rename(path, rest);
     this.#clear(rest);
-    this.#options.onChange?.({ action: "destroy", name });
   }
 
   /** Removes what belongs to no volume any more, one after the other: it may take long, and nobody waits for it. */

@@ -1,7 +1,7 @@
 // A volume on the disk: a folder with `_data`, which containers see, and `volume.json`, which says what it is. It appears whole or not
 // at all.
 
-import { mkdir, readFile, rename, rm, writeFile } from "node:fs/promises";
+import { mkdir, readFile, rename, rm, stat, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { syncFolder, writeDurably } from "../../proto/base/durable.ts";
 
@@ -38,6 +38,15 @@ export async function makeVolume(
     throw error;
   }
   if (isLasting) await syncFolder(dirname(path));
+}
+
+export async function hasDataFolder(path: string): Promise<boolean> {
+  try {
+    return (await stat(join(path, DATA))).isDirectory();
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === "ENOENT") return false;
+    throw error;
+  }
 }
 
 /** "damaged" when its file is missing or cannot be read as what it should be. */

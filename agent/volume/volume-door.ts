@@ -1,14 +1,15 @@
 // The volume calls of the Local service, over the volumes of this machine. Whoever serves Local adds these to its handlers.
 
 import { SwarmError } from "../../proto/base/errors.ts";
-import { ListVolumesResponse, type LocalService, Volume } from "../../proto/gen/local.ts";
+import { ListVolumesResponse, type LocalService, type PruneVolumesResponse, Volume } from "../../proto/gen/local.ts";
 import { compileFilters } from "../../proto/model/filters.ts";
 import { labelFilters } from "../../proto/model/prune-filters.ts";
 import { selectVolumes } from "../../proto/model/volume-filters.ts";
 import { VOLUME_DRIVER } from "../../proto/model/volume.ts";
 import type { Handlers } from "../../proto/rpc/methods.ts";
 import { pagesOf } from "../../proto/rpc/pages.ts";
-import { ANONYMOUS_LABEL, type LocalVolumes, type Volume as FoundVolume } from "./local.ts";
+import { type LocalVolumes, type Volume as FoundVolume, isAnonymous } from "./local.ts";
+import { type ClusterLink, pruneUnneeded } from "./prune.ts";
 
 export type VolumeHandlers = Pick<
   Handlers<typeof LocalService>,
@@ -20,11 +21,21 @@ const LABEL_LENGTH_MAX = 4_096;
 
 const PRUNE_FILTERS = labelFilters<FoundVolume>(({ labels }) => labels);
 
-export function createVolumeDoor(volumes: LocalVolumes): VolumeHandlers {
+/** `clusterOf` returns undefined while this node is in no cluster. */
+export function createVolumeDoor(volumes: LocalVolumes, clusterOf: () => ClusterLink | undefined): VolumeHandlers {
+  /** So that the next command, on any node, finds the homes given up. */
+  const reportRemovals = async (signal: AbortSignal): Promise<void> => {
+    const removals = volumes.removals();
+    if (removals.length > 0) await (clusterOf()?.flush(signal) ?? volumes.acknowledge(removals, signal));
+  };
   return {
     createVolume: async (request, { signal }) => {
       checkLabels(request.labels);
-      return { volume: volumeMessage(await volumes.create(request, signal)) };
+      const volume = await volumes.create(request, signal);
+      const cluster = clusterOf();
+      // Where a service that is created next may run depends on the shared volumes.
+      if (cluster?.isConnected === true && "device" in volume.options) await cluster.flush(signal);
+      return { volume: volumeMessage(volume) };
     },
     // eslint-disable-next-line @typescript-eslint/require-await -- a stream of what is at hand
     listVolumes: async function* ({ filters }) {
@@ -34,11 +45,17 @@ export function createVolumeDoor(volumes: LocalVolumes): VolumeHandlers {
     inspectVolume: ({ name }) => Promise.try(() => ({ volume: volumeMessage(volumes.get(name)) })),
     removeVolume: async ({ name }, { signal }) => {
       await volumes.remove(name, signal);
+      await reportRemovals(signal);
       return {};
     },
-    pruneVolumes: async function* ({ all, filters }, { signal }) {
+    pruneVolumes: async function* ({ all, filters, withWarnings }, { signal }) {
       const fits = compileFilters(filters, PRUNE_FILTERS);
-      yield* volumes.prune((volume) => (all || Object.hasOwn(volume.labels, ANONYMOUS_LABEL)) && fits(volume), signal);
+      const isWanted = (volume: FoundVolume): boolean => (all || isAnonymous(volume)) && fits(volume);
+      const cluster = clusterOf();
+      const pruned: AsyncIterable<PruneVolumesResponse> =
+        cluster === undefined ? volumes.prune(isWanted, signal) : pruneUnneeded({ cluster, volumes }, isWanted, signal);
+      for await (const each of pruned) if (each.warning === undefined || withWarnings) yield each;
+      await reportRemovals(signal);
     },
   };
 }

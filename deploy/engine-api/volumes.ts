@@ -49,10 +49,15 @@ export const VOLUME_ROUTES: Routes = {
     // Before 1.42 those with a name went too.
     const { isOn: all = request.version < 42, others: filters } = takeBoolean(request.query.filters(), "all");
     const removed = [];
-    for await (const volume of local.pruneVolumes({ all, filters }, request)) removed.push(volume);
+    const warnings = [];
+    for await (const each of local.pruneVolumes({ all, filters, withWarnings: true }, request)) {
+      if (each.warning === undefined) removed.push(each);
+      else warnings.push(each.warning);
+    }
     return json({
       VolumesDeleted: removed.map(({ name }) => name),
       SpaceReclaimed: removed.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0),
+      ...(warnings.length > 0 && { Warnings: warnings }),
     });
   },
 };

@@ -22,6 +22,7 @@ import {
   ImageProvider,
   ImageStore,
   LocalVolumes,
+  VolumeReporter,
   LogShipper,
   MachineNetworks,
   Macvlans,
@@ -85,6 +86,7 @@ export interface Machine {
   /** The cluster's Redis. */
   readonly archive: RedisArchive;
   readonly volumes: LocalVolumes;
+  readonly volumeReporter: VolumeReporter;
   /** Of tasks. */
   readonly network: NodeNetworks;
   /** Of people's containers. */
@@ -283,6 +285,7 @@ export async function openMachine(
     transfers,
     registries,
     volumes,
+    volumeReporter: new VolumeReporter({ volumes, clock, logger: logger.child("volumes") }),
     network,
     networks,
     engine,

@@ -90,6 +90,7 @@ export class Membership {
         run: (client, signal) => machine.peers.news.run(client, signal),
         receive: (open, signal) => receiveImage({ store: machine.images, peers: machine.peers, clock }, open, signal),
       },
+      volumes: machine.volumeReporter,
       logins: machine.logins,
       onRedis: (setting) => machine.archive.use(setting),
       clock,

@@ -84,7 +84,9 @@ export class SwarmNode {
   constructor(options: SwarmNodeOptions) {
     this.#options = options;
     this.imageDoor = withImageEvents(createImageDoor(options.machine), options.machine.engine.events);
-    this.volumeDoor = createVolumeDoor(options.machine.volumes);
+    this.volumeDoor = createVolumeDoor(options.machine.volumes, () =>
+      this.#membership === undefined && this.#damage === "" ? undefined : options.machine.volumeReporter,
+    );
   }
 
   /**

@@ -33,6 +33,9 @@ import { stats } from "./stats/stats.ts";
 import { steerUpdate } from "./steer-update.ts";
 import { getTask, listTasks } from "./tasks.ts";
 import { updateService } from "./update-service.ts";
+import { forgetVolume } from "./volumes/forget.ts";
+import { listClusterVolumes } from "./volumes/list.ts";
+import { useVolume } from "./volumes/use.ts";
 import { watch } from "./watch.ts";
 import { type WebhookDeps, listWebhooks, removeWebhook, setWebhook, testWebhook } from "./webhooks.ts";
 import { type WhyDeps, why } from "./why.ts";
@@ -73,6 +76,10 @@ export function createControl(deps: ControlDeps): ClusterControl {
     getNode: answering(({ ref }) => getNode(deps, ref)),
     updateNode: (request) => updateNode(deps, request),
     removeNode: (request) => removeNode(deps, request),
+
+    listClusterVolumes: (request, { signal }) => listClusterVolumes(deps, request, signal),
+    useVolume: (request) => store.update((tx) => useVolume(tx, request)),
+    forgetVolume: (request) => store.update((tx) => forgetVolume(tx, request)),
 
     createNetwork: (request) => createNetwork(deps, request),
     listNetworks: paged((request) => listNetworks(store.view(), request)),

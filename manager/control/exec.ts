@@ -72,6 +72,8 @@ function checkOpen(open: StreamOpen): StreamOpen {
       throw refused("open.probe", "the ways between nodes are tried with the NetworkDoctor call");
     case "image":
       throw refused("open.image", "images are sent with the SendImage call");
+    case "volumes":
+      throw refused("open.volumes", "volumes are listed with the ListClusterVolumes call");
     case undefined:
       throw refused("open", "the first frame says neither exec nor attach");
   }

@@ -5,7 +5,7 @@ import type {
   ListNodesResponse,
   ListRequest,
   RemoveNodeRequest,
-  RemoveResponse,
+  RemoveNodeResponse,
   UpdateNodeRequest,
 } from "../../proto/gen/control.ts";
 import { Node, NodeStatus_State } from "../../proto/gen/objects.ts";
@@ -26,6 +26,7 @@ import { compareText } from "./text.ts";
 import { validateNodeSpec } from "./validate-node.ts";
 import { refused } from "./validate.ts";
 import { checkVersion } from "./versions.ts";
+import { lostHomes } from "./volumes/lost-homes.ts";
 
 export interface NodeDeps {
   readonly store: Store;
@@ -93,9 +94,12 @@ export async function updateNode(deps: NodeDeps, request: UpdateNodeRequest): Pr
 }
 
 /** Refused for a member of the group of managers, and without `force` for a node that is not down. */
-export async function removeNode({ store, members }: NodeDeps, request: RemoveNodeRequest): Promise<RemoveResponse> {
+export async function removeNode(
+  { store, members }: NodeDeps,
+  request: RemoveNodeRequest,
+): Promise<RemoveNodeResponse> {
   const { id } = findNode(store.view(), request.ref);
-  await store.update((tx) => {
+  return store.update((tx) => {
     const node = findNode(tx, id);
     if (members().some((member) => member.nodeId === id))
       throw new SwarmError(
@@ -104,9 +108,10 @@ export async function removeNode({ store, members }: NodeDeps, request: RemoveNo
       );
     if (node.status.state !== NodeStatus_State.DOWN && !request.force)
       throw new SwarmError("FailedPrecondition", `node ${request.ref} is not down and can't be removed`);
+    const warnings = lostHomes(tx, node);
     tx.nodes.remove(id);
+    return { id, warnings };
   });
-  return { id };
 }
 
 const FILTERS: FilterTable<WholeNode> = {

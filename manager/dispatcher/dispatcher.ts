@@ -36,6 +36,7 @@ import { checkUpdates, checkProgramPorts } from "./reports.ts";
 import { Session } from "./session.ts";
 import type { StreamBroker } from "./stream-broker.ts";
 import { taskFiles } from "./task-files.ts";
+import { neededVolumes, reportVolumes } from "./volume-reports.ts";
 
 const WINDOW_MS = 100;
 /** Batches that go at once after a quiet time. */
@@ -102,6 +103,10 @@ export class Dispatcher {
         const nodeId = this.#node(nodeOf(caller).nodeId).id;
         return unhurried(taskFiles(store.view(), { nodeId, taskId }), { clock, signal });
       },
+      reportVolumes: (request, { caller }) =>
+        reportVolumes(store, request, () => this.#current(caller, request.sessionId).nodeId),
+      neededVolumes: ({ names }, { caller }) =>
+        Promise.try(() => neededVolumes(store.view(), this.#node(nodeOf(caller).nodeId), names)),
       leave: async (_request, { caller }) => {
         const { id } = this.#node(nodeOf(caller).nodeId);
         this.#end(id, new SwarmError("FailedPrecondition", `node ${id} has left the cluster`));

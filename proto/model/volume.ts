@@ -5,6 +5,11 @@ import { SwarmError } from "../base/errors.ts";
 /** The one driver there is. */
 export const VOLUME_DRIVER = "local";
 
+/** The most volumes that a node has. */
+export const VOLUMES_MAX = 10_000;
+/** The most volumes in one call between a node and the leader. */
+export const VOLUME_PAGE_MAX = 500;
+
 /** A file system to mount, as mount(2) takes it. */
 export interface VolumeMount {
   readonly type: string;

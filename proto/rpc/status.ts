@@ -39,6 +39,11 @@ export function toWire(error: unknown): WireError {
   return { code: GRPC_STATUS[code], details: errorText(error).slice(0, MESSAGE_LENGTH_MAX), metadata };
 }
 
+/** The call failed because the server is of a release that does not have it. */
+export function isUnknownCall(error: unknown): boolean {
+  return isSwarmError(error) && (error.cause as Partial<WireError> | undefined)?.code === status.UNIMPLEMENTED;
+}
+
 /** The SwarmError behind what a call failed with. `peer` names the server for failures of the connection itself. */
 export function fromWire(error: unknown, peer: string): SwarmError {
   if (isSwarmError(error)) return error;

@@ -93,6 +93,8 @@ export class FakeManager {
     assignments: (_request, { signal }) => this.#serve(this.#assignments, signal),
     stream: (requests, { signal }) => this.#stream(requests, signal),
     taskFiles: async function* () {},
+    reportVolumes: () => Promise.resolve({ stored: true }),
+    neededVolumes: () => Promise.resolve({ names: [] }),
     leave: () => {
       this.onFarewell();
       if (this.down !== undefined) return Promise.reject(this.down);

@@ -4,7 +4,7 @@ import type { Command } from "commander";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { wholeNode } from "../../../proto/model/objects.ts";
 import { nodeJson } from "../../docker/objects.ts";
-import { type Context, print } from "../context.ts";
+import { type Context, print, warn } from "../context.ts";
 import { inspectObjects } from "../inspect.ts";
 import { FORMAT_HELP, collect, collectFilter } from "../options.ts";
 import { forEachRef } from "../refs.ts";
@@ -107,7 +107,9 @@ export function addNode(command: Command, context: Context): void {
     .action(async (refs: readonly string[], options: { force?: boolean }) => {
       const control = await context.control();
       await forEachRef(context, refs, async (ref) => {
-        await control.removeNode({ ref: await nodeRef(context, ref), force: options.force === true }, { signal });
+        const request = { ref: await nodeRef(context, ref), force: options.force === true };
+        const { warnings } = await control.removeNode(request, { signal });
+        for (const warning of warnings) warn(context, `WARNING: ${warning}`);
         print(context, ref);
       });
     });

@@ -2,7 +2,7 @@
 
 import type { PruneVolumesRequest } from "../../../proto/gen/local.ts";
 import { takeBoolean } from "../../../proto/model/filters.ts";
-import { type Context, print } from "../context.ts";
+import { type Context, print, warn } from "../context.ts";
 import { filtersOf } from "../options.ts";
 
 export interface PruneOptions {
@@ -12,7 +12,7 @@ export interface PruneOptions {
 }
 
 /** `--all` is short for `--filter all=true`. Throws InvalidArgument. */
-export function volumePruneRequest({ all, filter = [] }: PruneOptions): PruneVolumesRequest {
+export function volumePruneRequest({ all, filter = [] }: PruneOptions): Omit<PruneVolumesRequest, "withWarnings"> {
   const { isOn = false, others } = takeBoolean(filtersOf(all === true ? [...filter, "all=true"] : filter), "all");
   return { all: isOn, filters: others };
 }
@@ -22,8 +22,12 @@ export async function removeUnusedVolumes(context: Context, options: PruneOption
   const local = await context.local();
   let sizeBytes = 0;
   let isFirst = true;
-  const request = volumePruneRequest(options);
+  const request = { ...volumePruneRequest(options), withWarnings: true };
   for await (const removed of local.pruneVolumes(request, { signal: context.signal })) {
+    if (removed.warning !== undefined) {
+      warn(context, `WARNING: ${removed.warning}`);
+      continue;
+    }
     print(context, isFirst ? `Deleted Volumes:\n${removed.name}` : removed.name);
     isFirst = false;
     sizeBytes += removed.sizeBytes;

@@ -1,4 +1,4 @@
-// `tsswarm volume`: the volumes of this node.
+// `tsswarm volume`: the volumes of this node. The commands about those of the whole cluster are in cluster.ts.
 
 import type { Command } from "commander";
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
@@ -13,6 +13,7 @@ import { type Columns, type Row, formatList } from "../format/list.ts";
 import { inspectObjects } from "../inspect.ts";
 import { FORMAT_HELP, collect, collectFilter, filtersOf, labelsOf } from "../options.ts";
 import { forEachRef } from "../refs.ts";
+import { addHomeCommands, listClusterVolumes } from "./cluster.ts";
 import { type PruneOptions, removeUnusedVolumes, volumePruneRequest } from "./prune.ts";
 
 const COLUMNS: Columns = [
@@ -46,10 +47,16 @@ export function addVolume(command: Command, context: Context): void {
     .command("ls")
     .alias("list")
     .description("List volumes")
-    .option("-f, --filter <filter>", "Provide filter values (dangling, driver, label, name)", collectFilter)
+    .option("--cluster", "List the named volumes of all nodes, with their size, users and status")
+    .option(
+      "-f, --filter <filter>",
+      "Provide filter values (dangling, driver, label, name; with --cluster also node, service, status)",
+      collectFilter,
+    )
     .option("--format <string>", FORMAT_HELP)
     .option("-q, --quiet", "Only display volume names")
-    .action(async (options: { filter?: readonly string[]; format?: string; quiet?: boolean }) => {
+    .action(async (options: { cluster?: boolean; filter?: readonly string[]; format?: string; quiet?: boolean }) => {
+      if (options.cluster === true) return listClusterVolumes(context, options);
       const local = await context.local();
       const { volumes } = await gather(local.listVolumes({ filters: filtersOf(options.filter) }, { signal }));
       context.stdout.write(formatList({ rows: volumes.map(volumeRow), columns: COLUMNS, id: "Name" }, options));
@@ -100,6 +107,8 @@ export function addVolume(command: Command, context: Context): void {
     .option("--filter <filter>", "Provide filter values (all, label, label!)", collectFilter)
     .option("-f, --force", "Do not prompt for confirmation")
     .action((options: PruneOptions) => pruneVolumes(context, options));
+
+  addHomeCommands(command, context);
 }
 
 async function createVolume(context: Context, name: string | undefined, options: CreateOptions): Promise<void> {

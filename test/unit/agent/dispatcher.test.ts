@@ -127,6 +127,8 @@ function clientOf(dispatcher: () => Dispatcher | undefined): Client<typeof Dispa
       yield* handlers().stream(requests, context(signal));
     },
     taskFiles: (request, { signal }) => handlers().taskFiles(request, context(signal)),
+    reportVolumes: async (request, { signal }) => handlers().reportVolumes(request, context(signal)),
+    neededVolumes: async (request, { signal }) => handlers().neededVolumes(request, context(signal)),
     leave: async (request, { signal }) => handlers().leave(request, context(signal)),
   };
 }

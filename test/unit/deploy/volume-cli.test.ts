@@ -35,7 +35,7 @@ interface Said {
 }
 
 async function run(words: readonly string[], input = ""): Promise<Said> {
-  const door = createVolumeDoor(volumes);
+  const door = createVolumeDoor(volumes, () => undefined);
   const calls = Object.entries(door).map(([name, handler]) => [
     name,
     (request: never) => (handler as (input: never, context: object) => unknown)(request, { signal }),

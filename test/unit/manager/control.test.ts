@@ -242,7 +242,7 @@ test("a node is updated, and is removed only when down or by force", async () =>
     control.removeNode({ ref: "host-n1", force: false }, LOCAL),
     refusal("FailedPrecondition", "node host-n1 is not down and can't be removed"),
   );
-  assert.deepEqual(await control.removeNode({ ref: "host-n1", force: true }, LOCAL), { id: "n1" });
+  assert.deepEqual(await control.removeNode({ ref: "host-n1", force: true }, LOCAL), { id: "n1", warnings: [] });
   await assert.rejects(control.getNode({ ref: "n1" }, LOCAL), refusal("NotFound", "node n1 not found"));
 });
 

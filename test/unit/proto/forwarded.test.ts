@@ -36,6 +36,8 @@ const ACCESS = {
   assignments: ["worker"],
   stream: ["local"],
   taskFiles: ["local"],
+  reportVolumes: ["local"],
+  neededVolumes: ["local"],
   leave: ["local"],
 } as const;
 
@@ -76,6 +78,8 @@ async function withDoors(body: (ends: Ends) => Promise<void>): Promise<void> {
       for await (const frame of requests) yield frame;
     },
     taskFiles: async function* () {},
+    reportVolumes: () => Promise.resolve({ stored: true }),
+    neededVolumes: () => Promise.resolve({ names: [] }),
     leave: () => Promise.resolve({}),
   };
   const server = new RpcServer({ logger: silentLogger, callerOf });

@@ -26,6 +26,7 @@ const worker = ["worker"] as const;
 const ACCESS = {
   ...{ session: worker, heartbeat: worker, updateTaskStatus: worker },
   ...{ assignments: worker, stream: worker, taskFiles: worker, leave: worker },
+  ...{ reportVolumes: worker, neededVolumes: worker },
 };
 
 async function serving(

@@ -33,6 +33,8 @@ const access = {
   assignments: everyone,
   stream: everyone,
   taskFiles: everyone,
+  reportVolumes: everyone,
+  neededVolumes: everyone,
   leave: everyone,
 };
 
@@ -55,6 +57,8 @@ async function withServer(
       for await (const frame of requests) yield frame;
     },
     taskFiles: async function* () {},
+    reportVolumes: () => Promise.resolve({ stored: true }),
+    neededVolumes: () => Promise.resolve({ names: [] }),
     leave: () => Promise.resolve({}),
     ...overrides,
   };

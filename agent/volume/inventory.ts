@@ -1,0 +1,92 @@
+// What this node can say about its named volumes: which exist, which have files, and how large they are.
+
+import type { StreamFrame } from "../../proto/gen/streams.ts";
+import { NodeVolume, type VolumeReport, type VolumesOpen } from "../../proto/gen/volumes.ts";
+import { byLabels, compileFilters } from "../../proto/model/filters.ts";
+import { portionsOf } from "../../proto/rpc/pages.ts";
+import { isEmpty } from "./content.ts";
+import type { LocalVolumes } from "./local.ts";
+import type { VolumeRecord } from "./record.ts";
+import type { Removal } from "./removals.ts";
+import { folderBytes } from "./size.ts";
+
+/** Volumes that were empty last time and are looked at again in one check. With more of them, they take turns. */
+const RECHECKS_MAX = 256;
+
+export interface Inventory {
+  /** By name. */
+  readonly reports: readonly VolumeReport[];
+  readonly removals: ReadonlyMap<string, Removal>;
+}
+
+export class VolumeInventory {
+  readonly #volumes: LocalVolumes;
+  readonly #filled = new WeakSet<VolumeRecord>();
+  /** The number of the check that last found the volume empty. */
+  readonly #emptyAt = new WeakMap<VolumeRecord, number>();
+  #checks = 0;
+
+  constructor(volumes: LocalVolumes) {
+    this.#volumes = volumes;
+  }
+
+  /** Volumes and removals are those of one moment. */
+  async take(signal: AbortSignal): Promise<Inventory> {
+    await this.#volumes.rescan(signal);
+    await this.#check(signal);
+    const removals = new Map(this.#volumes.removals().map((removal) => [removal.name, removal]));
+    const records = new Map(this.#volumes.named().map((record) => [record.name, record]));
+    const reports = [...new Set([...removals.keys(), ...records.keys()])].sort().map((name) => {
+      const record = records.get(name);
+      return {
+        name,
+        removed: removals.has(name),
+        present: record !== undefined,
+        hasData: record !== undefined && this.#filled.has(record),
+        shared: record !== undefined && isShared(record),
+      };
+    });
+    return { reports, removals };
+  }
+
+  /** Names come first, so that a listing is complete even if measuring takes longer than the manager waits. */
+  async *list({ labels, sizes }: VolumesOpen, signal: AbortSignal): AsyncGenerator<StreamFrame, void, undefined> {
+    const label = byLabels((record: VolumeRecord) => record.labels);
+    const records = this.#volumes.named().filter(compileFilters([{ key: "label", values: labels }], { label }));
+    const listed = records.map((record) => ({ name: record.name, shared: isShared(record) }));
+    for (const volumes of portionsOf<NodeVolume>(listed, NodeVolume)) yield frameOf(volumes);
+    for (const volume of sizes ? listed.filter(({ shared }) => !shared) : [])
+      yield frameOf([{ ...volume, sizeBytes: await folderBytes(this.#volumes.folderOf(volume.name), signal) }]);
+    yield { frame: { $case: "exit", value: { code: 0 } } };
+  }
+
+  /** A shared volume is never opened: its file server may hang. */
+  async #check(signal: AbortSignal): Promise<void> {
+    this.#checks += 1;
+    const lastCheck = (record: VolumeRecord): number => this.#emptyAt.get(record) ?? 0;
+    const open = this.#volumes.named().filter((record) => !isShared(record) && !this.#filled.has(record));
+    const unchecked = open.filter((record) => lastCheck(record) === 0).length;
+    for (const record of open.sort((a, b) => lastCheck(a) - lastCheck(b)).slice(0, unchecked + RECHECKS_MAX)) {
+      signal.throwIfAborted();
+      if (await hasFiles(this.#volumes.folderOf(record.name))) this.#filled.add(record);
+      else this.#emptyAt.set(record, this.#checks);
+    }
+  }
+}
+
+function isShared({ options }: VolumeRecord): boolean {
+  return options["device"] !== undefined;
+}
+
+function frameOf(volumes: readonly NodeVolume[]): StreamFrame {
+  return { frame: { $case: "volumes", value: { volumes } } };
+}
+
+/** A folder that cannot be read counts as having files, unless it is gone. */
+async function hasFiles(folder: string): Promise<boolean> {
+  try {
+    return !(await isEmpty(folder));
+  } catch (error) {
+    return (error as NodeJS.ErrnoException).code !== "ENOENT";
+  }
+}

@@ -1,0 +1,109 @@
+// Named volumes that were removed on request, until the leader has acknowledged it. Without this record the leader could not tell a
+// removal from a lost disk. The record is the volume's own folder, renamed and then emptied: that is atomic and needs no free space.
+
+import { lstat, mkdir, readdir, rename } from "node:fs/promises";
+import { dirname, join } from "node:path";
+import { syncFolder } from "../../proto/base/durable.ts";
+import { VOLUMES_MAX } from "../../proto/model/volume.ts";
+
+/** Each removal is an object of its own, so that acknowledging one does not drop a later one of the same name. */
+export interface Removal {
+  readonly name: string;
+}
+
+interface RemovalsOptions {
+  readonly dir: string;
+  /** Moves a file or folder away and deletes it. */
+  readonly discard: (path: string) => Promise<void>;
+}
+
+/** Calls for one name must not overlap. */
+export class VolumeRemovals {
+  readonly #options: RemovalsOptions;
+  readonly #pending = new Map<string, Removal>();
+  /** The pending removals that have a folder. */
+  readonly #recorded = new Set<string>();
+  /** Removed and not created since, acknowledged or not: a task that was placed before the removal may still arrive. Oldest first. */
+  readonly #requested = new Set<string>();
+
+  constructor(options: RemovalsOptions) {
+    this.#options = options;
+  }
+
+  /** `exists` says whether there is a volume of that name again. */
+  async open(exists: (name: string) => boolean): Promise<void> {
+    if (!(await unlessFull(mkdir(this.#options.dir, { recursive: true, mode: 0o700 })))) return;
+    for (const name of await readdir(this.#options.dir)) {
+      this.#pending.set(name, { name });
+      this.#recorded.add(name);
+      if (!exists(name)) this.#requested.add(name);
+      await this.#empty(name);
+    }
+  }
+
+  pending(): readonly Removal[] {
+    return [...this.#pending.values()];
+  }
+
+  wasRequested(name: string): boolean {
+    return this.#requested.has(name);
+  }
+
+  created(name: string): void {
+    this.#requested.delete(name);
+  }
+
+  /**
+   * Removes the volume's folder. `onGone` is called at the moment the removal becomes pending. A removal that cannot be recorded still
+   * happens; the leader may then take the volume for missing, which loses nothing.
+   */
+  async remove({ name, path }: { readonly name: string; readonly path: string }, onGone: () => void): Promise<void> {
+    const { dir, discard } = this.#options;
+    const fits = this.#pending.has(name) || this.#pending.size < VOLUMES_MAX;
+    const record = async (): Promise<void> => {
+      await mkdir(dir, { recursive: true, mode: 0o700 });
+      await rename(path, join(dir, name));
+    };
+    const isRecorded = fits && !this.#recorded.has(name) && (await unlessFull(record()));
+    if (!isRecorded) await discard(path);
+    if (fits) this.#pending.set(name, { name });
+    this.#requested.add(name);
+    for (const oldest of this.#requested) {
+      if (this.#requested.size <= VOLUMES_MAX) break;
+      this.#requested.delete(oldest);
+    }
+    onGone();
+    if (!isRecorded) return;
+    this.#recorded.add(name);
+    await this.#empty(name);
+    await unlessFull(Promise.all([syncFolder(dir), syncFolder(dirname(path))]));
+  }
+
+  async drop(removal: Removal): Promise<void> {
+    const { dir, discard } = this.#options;
+    const { name } = removal;
+    if (this.#pending.get(name) !== removal) return;
+    this.#pending.delete(name);
+    if (!this.#recorded.delete(name)) return;
+    await discard(join(dir, name));
+    await unlessFull(syncFolder(dir));
+  }
+
+  async #empty(name: string): Promise<void> {
+    const path = join(this.#options.dir, name);
+    // A volume may have been a link to another disk, whose files are not ours to delete.
+    if (!(await lstat(path)).isDirectory()) return;
+    for (const entry of await readdir(path)) await this.#options.discard(join(path, entry));
+  }
+}
+
+/** False if the action failed because the disk is full. */
+async function unlessFull(action: Promise<unknown>): Promise<boolean> {
+  try {
+    await action;
+    return true;
+  } catch (error) {
+    if (["ENOSPC", "EDQUOT"].includes((error as NodeJS.ErrnoException).code ?? "")) return false;
+    throw error;
+  }
+}

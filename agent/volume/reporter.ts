@@ -1,0 +1,158 @@
+// The link between this node's volumes and the leader: reports all of them at the start of a session and changes after that, and asks
+// which ones the services need.
+
+import { abortable, withDeadline } from "../../proto/base/abort.ts";
+import { AssertionError } from "../../proto/base/assert.ts";
+import type { Clock } from "../../proto/base/clock.ts";
+import { errorText, isSwarmError } from "../../proto/base/errors.ts";
+import type { Logger } from "../../proto/base/log.ts";
+import type { DispatcherService } from "../../proto/gen/dispatcher.ts";
+import type { StreamFrame } from "../../proto/gen/streams.ts";
+import type { VolumeReport, VolumesOpen } from "../../proto/gen/volumes.ts";
+import { VOLUME_PAGE_MAX } from "../../proto/model/volume.ts";
+import type { Client } from "../../proto/rpc/methods.ts";
+import { isUnknownCall } from "../../proto/rpc/status.ts";
+import { VolumeInventory } from "./inventory.ts";
+import type { LocalVolumes } from "./local.ts";
+
+const CHECK_EVERY_MS = 5_000;
+const REPORT_MS_MAX = 10_000;
+/** How long a command waits for the leader to hear of its change. */
+const FLUSH_MS_MAX = 2_000;
+/** How long a prune waits for the leader: enough for an election. */
+const ASK_MS_MAX = 10_000;
+const ASK_AGAIN_MS = 200;
+
+type Leader = Pick<Client<typeof DispatcherService>, "neededVolumes" | "reportVolumes">;
+/** What the leader has stored, by name. */
+type Stored = ReadonlyMap<string, VolumeReport>;
+
+interface ReporterOptions {
+  readonly volumes: LocalVolumes;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+export class VolumeReporter {
+  readonly #options: ReporterOptions;
+  readonly #inventory: VolumeInventory;
+  /** Callers of `flush` that wait for the next report. */
+  readonly #waiting = new Set<() => void>();
+  #leader: Leader | undefined;
+
+  constructor(options: ReporterOptions) {
+    this.#options = options;
+    this.#inventory = new VolumeInventory(options.volumes);
+  }
+
+  get isConnected(): boolean {
+    return this.#leader !== undefined;
+  }
+
+  readonly serve = (open: VolumesOpen, signal: AbortSignal): AsyncIterable<StreamFrame> =>
+    this.#inventory.list(open, signal);
+
+  /** Reports for one session, until the signal aborts. */
+  async run(leader: Leader, sessionId: string, signal: AbortSignal): Promise<void> {
+    const { clock, logger, volumes } = this.#options;
+    let stored: Stored | undefined;
+    this.#leader = leader;
+    try {
+      for (;;) {
+        const waiting = [...this.#waiting];
+        try {
+          stored = await abortable(this.#report({ leader, sessionId, stored }, signal), signal);
+          for (const wake of waiting) wake();
+        } catch (error) {
+          signal.throwIfAborted();
+          if (error instanceof AssertionError) throw error;
+          stored = undefined;
+          logger.warn("cannot report this node's volumes; trying again", { error: errorText(error) });
+        }
+        const cancel = clock.after(CHECK_EVERY_MS, () => volumes.changed.raise());
+        await volumes.changed.wait(signal).finally(cancel);
+      }
+    } finally {
+      this.#leader = undefined;
+    }
+  }
+
+  /** Waits briefly until the leader knows the volumes as they are now. If it does not answer, it is told later. */
+  async flush(signal: AbortSignal): Promise<void> {
+    const { promise, resolve } = Promise.withResolvers<undefined>();
+    const wake = (): void => resolve(undefined);
+    const cancel = this.#options.clock.after(FLUSH_MS_MAX, wake);
+    this.#waiting.add(wake);
+    this.#options.volumes.changed.raise();
+    try {
+      await abortable(promise, signal);
+    } finally {
+      cancel();
+      this.#waiting.delete(wake);
+    }
+  }
+
+  /** Those of the volumes (a page at most) that a service names, or why that is not known. */
+  async needed(
+    names: readonly string[],
+    parent: AbortSignal,
+  ): Promise<readonly string[] | "no leader" | "older leader"> {
+    const { clock } = this.#options;
+    try {
+      return await withDeadline({ clock, ms: ASK_MS_MAX, what: "asking the leader", parent }, async (signal) => {
+        for (;;) {
+          try {
+            if (this.#leader !== undefined) return (await this.#leader.neededVolumes({ names }, { signal })).names;
+          } catch (error) {
+            if (isUnknownCall(error)) return "older leader";
+            if (!isSwarmError(error)) throw error;
+          }
+          await clock.sleep(ASK_AGAIN_MS, signal);
+        }
+      });
+    } catch (error) {
+      parent.throwIfAborted();
+      if (isSwarmError(error, "DeadlineExceeded")) return "no leader";
+      throw error;
+    }
+  }
+
+  /** Returns what the leader has stored afterwards; undefined if it cannot store volumes yet. */
+  async #report(
+    to: { readonly leader: Leader; readonly sessionId: string; readonly stored: Stored | undefined },
+    signal: AbortSignal,
+  ): Promise<Stored | undefined> {
+    const { leader, sessionId, stored } = to;
+    const { volumes } = this.#options;
+    const { removals, reports } = await this.#inventory.take(signal);
+    const names = new Set(reports.map(({ name }) => name));
+    // Only a complete report says that a volume has vanished.
+    const isComplete = stored === undefined || [...stored.keys()].some((name) => !names.has(name));
+    const due = isComplete ? reports : reports.filter((report) => differs(report, stored.get(report.name)));
+    for (let from = 0; from < due.length || (isComplete && from === 0); from += VOLUME_PAGE_MAX) {
+      const page = due.slice(from, from + VOLUME_PAGE_MAX);
+      const through = from + page.length < due.length ? (page.at(-1)?.name ?? "") : "";
+      const complete = isComplete ? { after: due[from - 1]?.name ?? "", through } : undefined;
+      const answer = await leader
+        .reportVolumes({ sessionId, volumes: page, complete }, { signal, timeoutMs: REPORT_MS_MAX })
+        .catch((error: unknown) => {
+          if (isUnknownCall(error)) return { stored: false };
+          throw error;
+        });
+      if (!answer.stored) {
+        // Such a cluster has no home to give up, and a removal that was kept could end a later one.
+        await volumes.acknowledge([...removals.values()], signal);
+        return undefined;
+      }
+      await volumes.acknowledge(
+        page.flatMap(({ name }) => removals.get(name) ?? []),
+        signal,
+      );
+    }
+    return new Map(reports.filter(({ present }) => present).map((report) => [report.name, report]));
+  }
+}
+
+function differs(report: VolumeReport, stored: VolumeReport | undefined): boolean {
+  return report.removed || report.hasData !== stored?.hasData || report.shared !== stored.shared;
+}

@@ -1,0 +1,92 @@
+// The volume commands that ask the managers: `volume ls --cluster`, `volume use` and `volume forget`.
+
+import type { Command } from "commander";
+import { printDecimalBytes } from "../../../proto/base/units.ts";
+import type { ClusterVolume } from "../../../proto/gen/volumes.ts";
+import { VOLUME_DRIVER } from "../../../proto/model/volume.ts";
+import { gather } from "../../../proto/rpc/pages.ts";
+import { confirmed } from "../confirm.ts";
+import { type Context, print, warn } from "../context.ts";
+import { type Columns, type ListOptions, type Row, formatList } from "../format/list.ts";
+import { nodeRef } from "../node/node.ts";
+import { filtersOf } from "../options.ts";
+
+const COLUMNS: Columns = [
+  ["VOLUME NAME", "Name"],
+  ["NODE", "Node"],
+  ["SIZE", "Size"],
+  ["USERS", "Users"],
+  ["STATUS", "Status"],
+];
+
+export async function listClusterVolumes(
+  context: Context,
+  options: ListOptions & { readonly filter?: readonly string[] },
+): Promise<void> {
+  const control = await context.control();
+  const { format = "table", quiet = false } = options;
+  // Measuring reads every folder of every volume.
+  const sizes = !quiet && (format === "table" || /Size|json/.test(format));
+  const request = { filters: filtersOf(options.filter), sizes };
+  const { volumes, warnings } = await gather(control.listClusterVolumes(request, { signal: context.signal }));
+  const shown = quiet ? [...new Map(volumes.map((volume) => [volume.name, volume])).values()] : volumes;
+  context.stdout.write(formatList({ rows: shown.map(rowOf), columns: COLUMNS, id: "Name" }, options));
+  warnAll(context, warnings);
+}
+
+export function addHomeCommands(command: Command, context: Context): void {
+  const { signal } = context;
+
+  command
+    .command("use")
+    .description("Run services on the copy of a volume that a node has")
+    .argument("<volume>")
+    .argument("<node>")
+    .option("--service <string>", "Only change the home of this service")
+    .option("-f, --force", "Assume that a node older than 0.3.0 has the volume")
+    .action(async (name: string, node: string, options: { service?: string; force?: boolean }) => {
+      const control = await context.control();
+      const { force = false, service: serviceRef = "" } = options;
+      const request = { name, nodeRef: await nodeRef(context, node), serviceRef, force };
+      const { hostname, services, warnings } = await control.useVolume(request, { signal });
+      print(context, `Volume ${name} on node ${hostname} is now the home of ${services.join(", ")}.`);
+      warnAll(context, warnings);
+    });
+
+  command
+    .command("forget")
+    .description("Give up the home of a volume, so that its task starts on a new, empty volume")
+    .argument("<volume>")
+    .option("--node <string>", "The node of the home, if the volume has several")
+    .option("-f, --force", "Do not prompt for confirmation")
+    .action(async (name: string, options: { node?: string; force?: boolean }) => {
+      const control = await context.control();
+      const request = { name, nodeRef: await nodeRef(context, options.node ?? ""), dryRun: true };
+      const { hostname, nodeId, services } = await control.forgetVolume(request, { signal });
+      const question = `WARNING! ${services.join(", ")} will start on a new, empty volume instead of ${name} on node ${hostname}. No files are deleted.`;
+      if (options.force !== true && !(await confirmed(context, question))) {
+        context.exit(1);
+        return;
+      }
+      const { warnings } = await control.forgetVolume({ name, nodeRef: nodeId, dryRun: false }, { signal });
+      print(context, `Volume ${name} on node ${hostname} is no longer the home of ${services.join(", ")}.`);
+      warnAll(context, warnings);
+    });
+}
+
+function warnAll(context: Context, warnings: readonly string[]): void {
+  for (const warning of warnings) warn(context, `WARNING: ${warning}`);
+}
+
+function rowOf({ homeOf, hostname, name, nodeId, sizeBytes, status, users }: ClusterVolume): Row {
+  return {
+    Driver: VOLUME_DRIVER,
+    HomeOf: homeOf.join(","),
+    Name: name,
+    Node: hostname,
+    NodeID: nodeId,
+    Size: sizeBytes === undefined ? "N/A" : printDecimalBytes(sizeBytes, 4),
+    Status: status,
+    Users: users.join(","),
+  };
+}

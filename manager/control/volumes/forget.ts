@@ -1,0 +1,86 @@
+// `volume forget`: an operator gives up the home of a volume, so that its task starts on a new, empty one. Only records change.
+
+import { SwarmError } from "../../../proto/base/errors.ts";
+import { NodeStatus_State } from "../../../proto/gen/objects.ts";
+import type { ForgetVolumeRequest, VolumeHomeResponse } from "../../../proto/gen/volumes.ts";
+import { VOLUME_HOMES } from "../../../proto/model/features.ts";
+import type { WholeTask, WholeVolumeCopy } from "../../../proto/model/objects.ts";
+import { taskName } from "../../../proto/model/task-name.ts";
+import { isEnded } from "../../../proto/model/task-state.ts";
+import { checkVolumeName } from "../../../proto/model/volume.ts";
+import type { ReadTx, WriteTx } from "../../store/tx.ts";
+import { isHome, putCopies, withoutHome } from "../../volumes/copies.ts";
+import { hasStarted, usesOf } from "../../volumes/uses.ts";
+import { findNode } from "../nodes.ts";
+import { resolve } from "../resolve.ts";
+import { reportsVolumes } from "./use.ts";
+
+export function forgetVolume(tx: WriteTx, { dryRun, name, nodeRef }: ForgetVolumeRequest): VolumeHomeResponse {
+  checkVolumeName(name);
+  // Says which manager to upgrade.
+  if (!tx.allows(VOLUME_HOMES)) tx.require(VOLUME_HOMES);
+  const home = findHome(tx, name, nodeRef);
+  const { homeOf: services, hostname, nodeId } = home;
+  const node = tx.nodes.get(nodeId);
+  const tasks = node === undefined ? [] : tasksOn(tx, home);
+  if (node?.status.state !== NodeStatus_State.DOWN) checkUnused(tasks, home);
+  const isNeverReported = node?.status.state === NodeStatus_State.READY && reportsVolumes(node) && !home.reported;
+  const isGone = node === undefined || home.missing || isNeverReported;
+  if (!dryRun) {
+    putCopies(tx, withoutHome(tx, home));
+    // Without a record the home would be derived again from the tasks that ran on it. The node's next complete report drops it.
+    const placeholder = { ...home, homeOf: [], stale: true, hasData: false, missing: false, reported: false };
+    if (isGone && tasks.length > 0) tx.volumes.update(placeholder);
+    else if (isGone) tx.volumes.remove(home.id);
+  }
+  const kept = `volume ${name} stays on node ${hostname} as a stale copy, and no task that needs it starts there until you run "tsswarm volume rm ${name}" on that node`;
+  return { nodeId, hostname, services, warnings: isGone ? [] : [kept] };
+}
+
+/** The node may have been removed: it is then known by the id and host name in the record. */
+function findHome(tx: ReadTx, name: string, nodeRef: string): WholeVolumeCopy {
+  const homes = tx.volumes.byName(name).filter(isHome);
+  const nodeId = nodeRef === "" ? undefined : nodeIdOf(tx, homes, nodeRef);
+  const [home, ...others] = homes.filter((each) => nodeId === undefined || each.nodeId === nodeId);
+  if (home === undefined) {
+    const where = nodeRef === "" ? "" : ` on node ${nodeRef}`;
+    throw new SwarmError(
+      "NotFound",
+      `volume ${name} has no home${where}: "tsswarm volume ls --cluster" lists the homes`,
+    );
+  }
+  if (others.length === 0) return home;
+  const hostnames = homes.map(({ hostname }) => hostname).sort();
+  throw new SwarmError(
+    "InvalidArgument",
+    `volume ${name} has homes on ${hostnames.join(", ")}: choose one with --node`,
+  );
+}
+
+function nodeIdOf(tx: ReadTx, homes: readonly WholeVolumeCopy[], ref: string): string {
+  const nodes = homes.map(({ hostname, nodeId }) => ({ id: nodeId, hostname }));
+  if (!nodes.some(({ hostname, id }) => hostname === ref || id.startsWith(ref))) return findNode(tx, ref).id;
+  return resolve(ref, {
+    noun: "node",
+    byId: (id) => nodes.find((node) => node.id === id),
+    byName: (hostname) => nodes.filter((node) => node.hostname === hostname),
+    all: () => nodes,
+  }).id;
+}
+
+/** The tasks that have started on the copy, whether or not they still run. */
+function tasksOn(tx: ReadTx, { homeOf, name, nodeId }: WholeVolumeCopy): readonly WholeTask[] {
+  return tx.tasks.byNode(nodeId).filter((task) => {
+    const service = homeOf.includes(task.serviceName) ? tx.services.get(task.serviceId) : undefined;
+    return service !== undefined && hasStarted(task) && usesOf(service, task).some((use) => use.name === name);
+  });
+}
+
+function checkUnused(tasks: readonly WholeTask[], { hostname, name }: WholeVolumeCopy): void {
+  const running = tasks.find(({ status }) => !isEnded(status.state));
+  if (running === undefined) return;
+  throw new SwarmError(
+    "FailedPrecondition",
+    `task ${taskName(running)} is running on volume ${name} on node ${hostname}: stop it first with "tsswarm service scale ${running.serviceName}=0"`,
+  );
+}

@@ -1,0 +1,136 @@
+// `volume ls --cluster`: the stored records, joined with what the nodes say about their volumes now.
+
+import type { Filter, ListClusterVolumesRequest } from "../../../proto/gen/control.ts";
+import { NodeStatus_State } from "../../../proto/gen/objects.ts";
+import type { StreamFrame } from "../../../proto/gen/streams.ts";
+import {
+  ClusterVolume,
+  type ListClusterVolumesResponse,
+  type NodeVolume,
+  type VolumesOpen,
+} from "../../../proto/gen/volumes.ts";
+import { byBoolean, byPattern, compileFilters, oneOf, valuesOf } from "../../../proto/model/filters.ts";
+import type { WholeNode, WholeVolumeCopy } from "../../../proto/model/objects.ts";
+import { VOLUMES_MAX, VOLUME_DRIVER } from "../../../proto/model/volume.ts";
+import { pagesOf, unhurried } from "../../../proto/rpc/pages.ts";
+import type { Store } from "../../store/store.ts";
+import type { ReadTx } from "../../store/tx.ts";
+import { copyOn, isHome } from "../../volumes/copies.ts";
+import { VolumeNames } from "../../volumes/names.ts";
+import { type AskDeps, askEach, askNode } from "../ask-nodes.ts";
+import { nodeName } from "../node-name.ts";
+import { compareText } from "../text.ts";
+import { reportsVolumes } from "./use.ts";
+
+/** Longest a node may take to list and measure its volumes. */
+const ANSWER_MS_MAX = 10_000;
+const STATUSES = ["home", "stale", "missing", "node down", "node removed", "shared", "local"] as const;
+
+interface Answer {
+  readonly nodeId: string;
+  /** By name. */
+  readonly volumes: ReadonlyMap<string, NodeVolume>;
+  readonly warning?: string;
+}
+
+export async function* listClusterVolumes(
+  deps: AskDeps & { readonly store: Pick<Store, "view"> },
+  { filters, sizes }: ListClusterVolumesRequest,
+  signal: AbortSignal,
+): AsyncGenerator<ListClusterVolumesResponse, void, undefined> {
+  // Refuses a bad filter before any node is asked.
+  select([], filters);
+  const open = { sizes, labels: valuesOf(filters, "label") };
+  const view = deps.store.view();
+  const answers = await Array.fromAsync(askEach(view.nodes.all(), (node) => ask(deps, { node, open }, signal)));
+  const rows = select(rowsOf(view, answers, { onlyAnswered: open.labels.length > 0 }), filters);
+  rows.sort((a, b) => compareText(a.name, b.name) || compareText(a.hostname, b.hostname));
+  const warnings = answers.flatMap(({ warning }) => warning ?? []).sort();
+  const pages = pagesOf(rows, ClusterVolume).map((volumes, at) => ({ volumes, warnings: at === 0 ? warnings : [] }));
+  yield* unhurried(pages, { clock: deps.clock, signal });
+}
+
+function select(volumes: readonly ClusterVolume[], filters: readonly Filter[]): ClusterVolume[] {
+  return volumes.filter(
+    compileFilters<ClusterVolume>(filters, {
+      dangling: byBoolean(({ users }) => users.length === 0),
+      driver: (value) => () => value === VOLUME_DRIVER,
+      // Only the nodes know the labels; they apply this filter.
+      label: () => () => true,
+      name: byPattern(volumes, ({ name }) => [name]),
+      node: (value) => (volume) => volume.hostname === value || volume.nodeId === value,
+      service: (value) => (volume) => volume.users.includes(value),
+      status: oneOf("status", STATUSES, ({ status }) => status),
+    }),
+  );
+}
+
+async function ask(
+  deps: AskDeps,
+  { node, open }: { readonly node: WholeNode; readonly open: VolumesOpen },
+  signal: AbortSignal,
+): Promise<Answer> {
+  const volumes = new Map<string, NodeVolume>();
+  const incomplete = (why: string): Answer => ({ nodeId: node.id, volumes, warning: `node ${nodeName(node)} ${why}` });
+  if (node.status.state === NodeStatus_State.DOWN)
+    return incomplete("is down: its volumes are shown as last reported, without sizes or labels");
+  if (!reportsVolumes(node))
+    return incomplete("is older than 0.3.0: only volumes that its tasks used are shown, without sizes or labels");
+  const take = (frame: StreamFrame["frame"]): boolean => {
+    if (frame?.$case === "volumes") for (const volume of frame.value.volumes) volumes.set(volume.name, volume);
+    return volumes.size <= VOLUMES_MAX;
+  };
+  const failure = await askNode(
+    deps,
+    { node, kind: { $case: "volumes", value: open }, ms: ANSWER_MS_MAX, take },
+    signal,
+  );
+  return failure === undefined ? { nodeId: node.id, volumes } : incomplete(`did not answer in full: ${failure}`);
+}
+
+function rowsOf(
+  view: ReadTx,
+  answers: readonly Answer[],
+  { onlyAnswered }: { readonly onlyAnswered: boolean },
+): ClusterVolume[] {
+  const live = new Map(answers.map(({ nodeId, volumes }) => [nodeId, volumes]));
+  // Not those that only say that a lost home was given up.
+  const records = view.volumes.all().filter(({ hasData, reported, stale }) => hasData || reported || !stale);
+  const homed = new Set(records.filter(isHome).map(({ name }) => name));
+  const names = new VolumeNames(view, ({ spec }) => spec.task.container.mounts);
+  const copies = new Map(onlyAnswered ? [] : records.map((copy) => [copy.id, copy]));
+  // While a manager is older than 0.3.0 there are no records, only answers.
+  for (const node of view.nodes.all()) {
+    for (const { name, shared } of live.get(node.id)?.values() ?? []) {
+      const copy = copyOn(view, node, name);
+      copies.set(copy.id, { ...copy, shared });
+    }
+  }
+  return [...Map.groupBy(copies.values(), ({ nodeId }) => nodeId)].flatMap(([nodeId, own]) => {
+    const node = view.nodes.get(nodeId);
+    const usersOf = names.on(node ?? { id: nodeId });
+    return own.map((copy) => ({
+      name: copy.name,
+      nodeId,
+      hostname: node === undefined ? copy.hostname : nodeName(node),
+      sizeBytes: live.get(nodeId)?.get(copy.name)?.sizeBytes,
+      users: usersOf(copy.name),
+      homeOf: copy.homeOf,
+      status: statusOf(copy, node, homed),
+    }));
+  });
+}
+
+/** `homed`: the names that have a home somewhere. */
+function statusOf(
+  copy: WholeVolumeCopy,
+  node: WholeNode | undefined,
+  homed: ReadonlySet<string>,
+): (typeof STATUSES)[number] {
+  if (node === undefined) return "node removed";
+  if (copy.missing) return "missing";
+  if (node.status.state === NodeStatus_State.DOWN) return "node down";
+  if (copy.shared) return "shared";
+  if (isHome(copy)) return "home";
+  return copy.stale || (copy.hasData && homed.has(copy.name)) ? "stale" : "local";
+}

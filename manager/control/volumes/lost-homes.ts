@@ -1,0 +1,22 @@
+// The warning for removing a node that holds the data of services.
+
+import type { WholeNode } from "../../../proto/model/objects.ts";
+import type { ReadTx } from "../../store/tx.ts";
+import { isHome } from "../../volumes/copies.ts";
+import { nodeName } from "../node-name.ts";
+
+const SHOWN_MAX = 20;
+
+export function lostHomes(tx: ReadTx, node: WholeNode): readonly string[] {
+  const homes = tx.volumes
+    .byNode(node.id)
+    .filter(isHome)
+    .map(({ homeOf, name }) => `${name} (${homeOf.join(", ")})`)
+    .sort();
+  if (homes.length === 0) return [];
+  const more = homes.length > SHOWN_MAX ? ` and ${homes.length - SHOWN_MAX} more` : "";
+  return [
+    `node ${nodeName(node)} is the home of ${homes.length === 1 ? "volume" : "volumes"} ${homes.slice(0, SHOWN_MAX).join(", ")}${more}. ` +
+      'The data stays on that machine. Choose another copy with "tsswarm volume use NAME NODE", or start empty with "tsswarm volume forget NAME".',
+  ];
+}

@@ -1,0 +1,81 @@
+// `volume use`: an operator chooses which copy of a volume is the home. Only records change; the passes move the tasks.
+
+import { SwarmError } from "../../../proto/base/errors.ts";
+import { NodeStatus_State } from "../../../proto/gen/objects.ts";
+import type { Mount } from "../../../proto/gen/specs.ts";
+import type { UseVolumeRequest, VolumeHomeResponse } from "../../../proto/gen/volumes.ts";
+import { VOLUME_HOMES } from "../../../proto/model/features.ts";
+import { levelOfVersion } from "../../../proto/model/levels.ts";
+import type { WholeNode, WholeService, WholeVolumeCopy } from "../../../proto/model/objects.ts";
+import { isGlobal } from "../../../proto/model/service-mode.ts";
+import { exclusiveMounts, isPerNode, storageKindOf } from "../../../proto/model/storage.ts";
+import { checkVolumeName } from "../../../proto/model/volume.ts";
+import type { ReadTx, WriteTx } from "../../store/tx.ts";
+import { copyOn, putCopies, withHome } from "../../volumes/copies.ts";
+import { VolumeNames } from "../../volumes/names.ts";
+import { nodeName } from "../node-name.ts";
+import { findNode } from "../nodes.ts";
+import { findService } from "../services.ts";
+
+export function reportsVolumes({ description }: WholeNode): boolean {
+  return levelOfVersion(description.engineVersion) >= VOLUME_HOMES.level;
+}
+
+export function useVolume(tx: WriteTx, { force, name, nodeRef, serviceRef }: UseVolumeRequest): VolumeHomeResponse {
+  checkVolumeName(name);
+  tx.require(VOLUME_HOMES);
+  const node = findNode(tx, nodeRef);
+  const hostname = nodeName(node);
+  const copy = usableCopy(tx, node, { name, force });
+  const services = chosenServices(tx, node, { name, serviceRef });
+  putCopies(tx, withHome(tx, copy, services));
+  const warnings = [
+    ...(copy.hasData ? [] : [`volume ${name} on node ${hostname} is empty`]),
+    ...(node.status.state === NodeStatus_State.DOWN ? [`node ${hostname} is down`] : []),
+  ];
+  return { nodeId: node.id, hostname, services, warnings };
+}
+
+function usableCopy(
+  tx: ReadTx,
+  node: WholeNode,
+  { force, name }: Pick<UseVolumeRequest, "force" | "name">,
+): WholeVolumeCopy {
+  const copy = copyOn(tx, node, name);
+  const where = `node ${nodeName(node)}`;
+  if (copy.shared) throw refusal(`volume ${name} on ${where} has a device option: shared storage has no home`);
+  if (copy.missing)
+    throw refusal(`volume ${name} is missing from ${where}: restore its folder, or choose another copy`);
+  if (tx.volumes.get(copy.id) !== undefined) return copy;
+  if (reportsVolumes(node))
+    throw new SwarmError("NotFound", `${where} has no volume ${name}: "tsswarm volume ls --cluster" lists the copies`);
+  if (force) return { ...copy, hasData: true };
+  throw refusal(`${where} is older than 0.3.0 and does not report its volumes: if it has volume ${name}, add --force`);
+}
+
+/** The services that have a home for the volume, which includes removed ones, and those that need one. */
+function chosenServices(
+  tx: ReadTx,
+  node: WholeNode,
+  { name, serviceRef }: Pick<UseVolumeRequest, "name" | "serviceRef">,
+): readonly string[] {
+  const homed = tx.volumes.byName(name).flatMap(({ homeOf }) => homeOf);
+  const all = [...new Set([...homed, ...new VolumeNames(tx, homedMounts).on(node)(name)])].sort();
+  const rule = "only writable volumes of single-replica services and per-slot volumes have a home";
+  if (serviceRef === "") {
+    if (all.length > 0) return all;
+    throw refusal(`no service needs a home for volume ${name}: ${rule}`);
+  }
+  const service = all.includes(serviceRef) ? serviceRef : findService(tx, serviceRef).spec.name;
+  if (all.includes(service)) return [service];
+  throw refusal(`service ${service} needs no home for volume ${name}: ${rule}`);
+}
+
+function homedMounts({ spec }: WholeService): readonly Mount[] {
+  if (isGlobal(spec)) return [];
+  return exclusiveMounts(spec).filter((mount) => storageKindOf(mount) === "local" && !isPerNode(mount));
+}
+
+function refusal(message: string): SwarmError {
+  return new SwarmError("FailedPrecondition", message);
+}

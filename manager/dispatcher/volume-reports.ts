@@ -1,0 +1,48 @@
+// The dispatcher's calls about volumes: checks what a node sends and stores it, in as many transactions as it takes.
+
+import { SwarmError } from "../../proto/base/errors.ts";
+import type { ReportVolumesRequest, ReportVolumesResponse, VolumeReport } from "../../proto/gen/volumes.ts";
+import type { WholeNode } from "../../proto/model/objects.ts";
+import { VOLUME_PAGE_MAX } from "../../proto/model/volume.ts";
+import type { Store } from "../store/store.ts";
+import type { ReadTx } from "../store/tx.ts";
+import { VolumeNames, currentAndPreviousMounts } from "../volumes/names.ts";
+import { storeReports, withAbsent } from "../volumes/reports.ts";
+
+const NAME_LENGTH_MAX = 255;
+
+/** `sessionNode` throws once the session is over, so that an old report never overwrites a newer one. */
+export async function reportVolumes(
+  store: Pick<Store, "update">,
+  request: ReportVolumesRequest,
+  sessionNode: () => string,
+): Promise<ReportVolumesResponse> {
+  checkNames(request.volumes.map(({ name }) => name));
+  let rest: readonly VolumeReport[] | undefined;
+  do {
+    const due = rest;
+    rest = await store.update((tx) => {
+      const nodeId = sessionNode();
+      return storeReports(tx, nodeId, due ?? withAbsent(tx, nodeId, request));
+    });
+  } while (rest !== undefined && rest.length > 0);
+  return { stored: rest !== undefined };
+}
+
+export function neededVolumes(
+  view: ReadTx,
+  node: WholeNode,
+  names: readonly string[],
+): { readonly names: readonly string[] } {
+  checkNames(names);
+  const servicesOf = new VolumeNames(view, currentAndPreviousMounts).on(node);
+  return { names: names.filter((name) => servicesOf(name).length > 0) };
+}
+
+function checkNames(names: readonly string[]): void {
+  if (names.length <= VOLUME_PAGE_MAX && names.every((name) => name !== "" && name.length <= NAME_LENGTH_MAX)) return;
+  throw new SwarmError(
+    "InvalidArgument",
+    `a call may name ${VOLUME_PAGE_MAX} volumes, each with 1 to ${NAME_LENGTH_MAX} characters`,
+  );
+}

@@ -1,0 +1,85 @@
+// Which services name a volume on a node, whether or not a task of theirs uses it now. Templates are filled in for that node.
+
+import { isSwarmError } from "../../proto/base/errors.ts";
+import { type Mount, Mount_Type } from "../../proto/gen/specs.ts";
+import type { WholeNode, WholeService } from "../../proto/model/objects.ts";
+import { taskName } from "../../proto/model/task-name.ts";
+import { type TemplateFacts, fillIn, isTemplate } from "../../proto/model/task-template.ts";
+import type { ReadTx } from "../store/tx.ts";
+
+/** Stands for any slot while a template is filled in. */
+const ANY_SLOT = "7391846205";
+
+interface Named {
+  readonly service: WholeService;
+  readonly source: string;
+}
+
+export class VolumeNames {
+  readonly #tx: ReadTx;
+  readonly #plain: ReadonlyMap<string, readonly Named[]>;
+  readonly #templates: readonly Named[];
+
+  /** `mountsOf` chooses the mounts that count. Services that are being removed name nothing. */
+  constructor(tx: ReadTx, mountsOf: (service: WholeService) => readonly Mount[]) {
+    const named = tx.services
+      .all()
+      .filter(({ pendingDelete }) => !pendingDelete)
+      .flatMap((service) => {
+        const mounts = mountsOf(service).filter(({ source, type }) => type === Mount_Type.VOLUME && source !== "");
+        return [...new Set(mounts.map(({ source }) => source))].map((source) => ({ service, source }));
+      });
+    this.#tx = tx;
+    this.#plain = Map.groupBy(named, ({ source }) => source);
+    this.#templates = named.filter(({ source }) => isTemplate(source));
+  }
+
+  /** Returns a function from the name of a volume on this node to the sorted names of the services. */
+  on(node: Pick<WholeNode, "id"> & Partial<Pick<WholeNode, "description">>): (name: string) => readonly string[] {
+    const { architecture = "", os = "" } = node.description?.platform ?? {};
+    const hostname = node.description?.hostname ?? "";
+    const Node = { ID: node.id, Hostname: hostname, Platform: { OS: os, Architecture: architecture } };
+    const tasks = Map.groupBy(this.#templates.length === 0 ? [] : this.#tx.tasks.byNode(node.id), (t) => t.serviceId);
+    const patterns = this.#templates.map(({ service, source }) => {
+      const Service = { ID: service.id, Name: service.spec.name, Labels: service.spec.labels };
+      // A name with a task's id is needed only while that task exists: no later task gets it.
+      const own = (tasks.get(service.id) ?? []).map((task) => ({
+        ID: task.id,
+        Name: `${taskName(task)}.${task.id}`,
+        Slot: task.slot === 0 ? node.id : String(task.slot),
+      }));
+      const others = [ANY_SLOT, "1", node.id].map((Slot) => ({ ID: "/", Name: "/", Slot }));
+      const names = [...others, ...own].flatMap((Task) => filledIn(source, { Service, Node, Task }));
+      return { service, forms: [...new Set(names)].map((name) => name.split(ANY_SLOT)) };
+    });
+    return (name) => {
+      const filled = patterns.filter(({ forms }) => forms.some((parts) => isJoinedBySlot(name, parts)));
+      const found = [...(this.#plain.get(name) ?? []), ...filled];
+      return [...new Set(found.map(({ service }) => service.spec.name))].sort();
+    };
+  }
+}
+
+/** The mounts that a service has now, and those that a rollback would give it. */
+export function currentAndPreviousMounts({ previousSpec, spec }: WholeService): readonly Mount[] {
+  return [...spec.task.container.mounts, ...(previousSpec?.task.container.mounts ?? [])];
+}
+
+function filledIn(source: string, facts: TemplateFacts): readonly string[] {
+  try {
+    return [fillIn(source, facts)];
+  } catch (error) {
+    // The node rejects such a task, so it has no volume.
+    if (isSwarmError(error, "InvalidArgument")) return [];
+    throw error;
+  }
+}
+
+/** Whether the name consists of the parts, with one slot number between each two of them. */
+function isJoinedBySlot(name: string, parts: readonly string[]): boolean {
+  const [first = ""] = parts;
+  if (parts.length === 1) return name === first;
+  const digits = (name.length - parts.join("").length) / (parts.length - 1);
+  const slot = name.slice(first.length, first.length + digits);
+  return /^\d+$/.test(slot) && parts.join(slot) === name;
+}
