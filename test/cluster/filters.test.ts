@@ -1,5 +1,5 @@
 // The filters of every list and prune, through the command and through Docker's API. The expected names are dockerd's results,
-// except that it matches the names of cluster networks only by prefix.
+// except that it takes no pattern for the name of a cluster network.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
