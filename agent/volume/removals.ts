@@ -93,7 +93,8 @@ export class VolumeRemovals {
     const path = join(this.#options.dir, name);
     // A volume may have been a link to another disk, whose files are not ours to delete.
     if (!(await lstat(path)).isDirectory()) return;
-    for (const entry of await readdir(path)) await this.#options.discard(join(path, entry));
+    // What cannot be moved, such as a mount point, goes with the folder once the removal is acknowledged.
+    await Promise.allSettled((await readdir(path)).map((entry) => this.#options.discard(join(path, entry))));
   }
 }
 

@@ -1,6 +1,7 @@
 // The volumes of a machine on a real disk: made whole, filled from images, mounted, kept while in use, and found again by the next daemon.
 
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
 import {
   chmodSync,
   chownSync,
@@ -13,6 +14,7 @@ import {
   readlinkSync,
   rmSync,
   statSync,
+  statfsSync,
   symlinkSync,
   truncateSync,
   utimesSync,
@@ -25,6 +27,7 @@ import { VolumeTool } from "../../native/index.ts";
 import { systemClock } from "../../proto/base/clock.ts";
 import { silentLogger } from "../../proto/base/log.ts";
 import { systemRandom } from "../../proto/base/random.ts";
+import { eventually } from "../support/eventually.ts";
 import { bound } from "./support/harness.ts";
 import { makeTestBed } from "./support/tiny-root.ts";
 import { setXattrOf, xattrsOf } from "./support/xattr.ts";
@@ -225,7 +228,7 @@ test("a volume in use is not removed, also after a restart; those without a name
   assert.equal(readFileSync(join(data, "file"), "utf8"), "kept");
   await again.remove("data", bound());
   await assert.rejects(again.remove("data", bound()), { code: "NotFound", message: "get data: no such volume" });
-  assert.deepEqual(readdirSync(join(bed.base, "users")).sort(), [".tmp", ".users"]);
+  assert.deepEqual(readdirSync(join(bed.base, "users")).sort(), [".removed", ".tmp", ".users"]);
 });
 
 test("a volume of another file system is mounted while it is used, and what lies there is never removed with it", async () => {
@@ -303,7 +306,7 @@ test("what is no name of a volume makes no folder anywhere", async () => {
     const made = volumes.create({ name, driver: "", labels: {}, options: {} }, bound());
     await assert.rejects(made, { code: "InvalidArgument" }, name);
   }
-  assert.deepEqual(readdirSync(join(bed.base, "names")).sort(), [".tmp", ".users"]);
+  assert.deepEqual(readdirSync(join(bed.base, "names")).sort(), [".removed", ".tmp", ".users"]);
   const { name } = await volumes.create({ name: "", driver: "local", labels: {}, options: {} }, bound());
   assert.match(name, /^[0-9a-f]{64}$/);
   assert.ok(lstatSync(join(bed.base, "names", name, "_data")).isDirectory());
@@ -321,4 +324,28 @@ test("pruning removes what nobody uses and says how much it was", async () => {
     volumes.list().map(({ name }) => name),
     ["used"],
   );
+});
+
+test("on a disk without a free block or inode, a removal is remembered and frees the space", async (t) => {
+  const disk = join(bed.base, "full");
+  mkdirSync(disk);
+  execFileSync("mount", ["-t", "tmpfs", "-o", "size=1m,nr_inodes=32", "tmpfs", disk]);
+  t.after(() => execFileSync("umount", ["--lazy", disk]));
+  const volumes = await open("full");
+  const { mountpoint } = await volumes.create(use("data"), bound());
+  assert.throws(() => writeFileSync(join(mountpoint, "large"), Buffer.alloc(2_000_000)), { code: "ENOSPC" });
+  for (let at = 0; statfsSync(disk).ffree > 0; at += 1) writeFileSync(join(mountpoint, `${at}`), "");
+  await volumes.remove("data", bound());
+  await eventually(() => readdirSync(join(disk, ".tmp")).length === 0);
+  assert.equal(statfsSync(disk).bfree, statfsSync(disk).blocks);
+  assert.deepEqual((await open("full")).removals(), [{ name: "data" }]);
+});
+
+test("a removed volume whose data folder cannot be moved does not keep the daemon from starting", async (t) => {
+  const volumes = await open("stuck");
+  const { mountpoint } = await volumes.create(use("data"), bound());
+  execFileSync("mount", ["-t", "tmpfs", "tmpfs", mountpoint]);
+  t.after(() => execFileSync("umount", ["--lazy", join(bed.base, "stuck/.removed/data/_data")]));
+  await volumes.remove("data", bound());
+  assert.deepEqual((await open("stuck")).removals(), [{ name: "data" }]);
 });
