@@ -1,6 +1,6 @@
 // Brings everything a fresh machine lacks: Debian packages, the npm dependencies with the pinned Node, generated code, the
 // native build, the bundle. Plain JavaScript, because the Node that runs it may be an old one. Each step has a stamp of its
-// inputs, so that a second run only reads files. Arguments: the profile (build, run, test, network, images, vm, bench) decides which packages
+// inputs, so that a second run only reads files. Arguments: the profile (build, run, test, network, images, stateful, vm, bench) decides which packages
 // are needed. `build` makes dist/ and no more: npm runs it (package.json, "prepare") to make a package of a clone.
 
 import { spawnSync } from "node:child_process";
@@ -32,16 +32,18 @@ const PACKAGES = {
   test: [...RUN, "redis-tools", "git", "xz-utils"],
   network: [...RUN, "wrk"],
   images: RUN,
+  stateful: [...RUN, "git", "libpq5", "libicu72", "libxml2", "libreadline8"],
   vm: [...RUN, "qemu-system-x86", "mmdebstrap", "e2fsprogs"],
   bench: [...RUN, "crun", "etcd-server", "iperf3", "nginx-light", "wrk"],
 };
 
-/** Unpacked and not installed, by folder: the installed registry would listen on all interfaces at once, and Docker run. */
+/** Unpacked and not installed, by folder: installing the registry, Docker or PostgreSQL would start a server. */
 const UNPACKED = {
   "registry-tools": ["docker-registry", "skopeo", "libgpgme11", "libassuan0", "libdevmapper1.02.1"],
   "image-peers": ["docker.io", "containerd", "runc", "umoci"],
   "build-peers": ["podman", "buildah", "conmon", "runc", "libsubid4", "libglib2.0-0"],
   prometheus: ["prometheus"],
+  postgresql: ["postgresql-15", "postgresql-client-15"],
 };
 
 /** The last line undoes what the npm that runs us ("prepare") was told for itself: `npm pack --dry-run`, `npm install --global`. */
@@ -210,4 +212,5 @@ step({
 });
 if (["images", "bench"].includes(profile)) for (const name of ["registry-tools", "build-peers"]) unpackTools(name);
 if (profile === "test") unpackTools("prometheus");
+if (profile === "stateful") unpackTools("postgresql");
 if (profile === "bench") unpackTools("image-peers");

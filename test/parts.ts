@@ -180,6 +180,14 @@ export const PARTS: readonly Part[] = [
   },
   {
     kind: "files",
+    name: "stateful",
+    patterns: ["test/stateful/**/*.test.ts"],
+    flags: oneByOne(3_600_000),
+    quick: NONE,
+    onDemand: true,
+  },
+  {
+    kind: "files",
     name: "vm",
     patterns: ["test/vm/**/*.test.ts"],
     flags: oneByOne(3_600_000),

@@ -1,0 +1,102 @@
+// PostgreSQL as a stack in a lab, with its client. The stack has no `deploy` section: no constraint, no update order, no
+// restart policy. Its images are in no registry.
+
+import { mkdir, writeFile } from "node:fs/promises";
+import { stringify } from "yaml";
+import { TaskState } from "../../../proto/model/task-state.ts";
+import { Ledger } from "./ledger.ts";
+import { Machines } from "./machines.ts";
+import { DATA_DIR, IMAGE_CHANGES, postgresArchive } from "./postgres-image.ts";
+
+export const STACK = "pg";
+export const SERVICE = "pg_db";
+
+export type VolumeKind = "local" | "shared";
+
+export interface DatabaseTask {
+  readonly id: string;
+  readonly node: string;
+  /** Of the server's main process, on this machine. */
+  readonly pid: number;
+}
+
+export class DatabaseLab {
+  readonly kind: VolumeKind;
+  readonly machines: Machines;
+  readonly ledger: Ledger;
+  #images = 0;
+
+  private constructor(kind: VolumeKind, machines: Machines) {
+    this.kind = kind;
+    this.machines = machines;
+    this.ledger = new Ledger(machines.lab.lab);
+  }
+
+  /** Starts the lab. The stack is not deployed yet. */
+  static async open(kind: VolumeKind): Promise<DatabaseLab> {
+    const archive = postgresArchive();
+    const machines = await Machines.open({ name: kind, release: process.env["TSSWARM_TEST_RELEASE"] });
+    const database = new DatabaseLab(kind, machines);
+    await writeFile(database.path("postgres.tar"), archive);
+    await mkdir(database.path("export"));
+    return database;
+  }
+
+  /** A path that is removed with the lab. */
+  path(name: string): string {
+    return `${this.machines.lab.scratch}/${name}`;
+  }
+
+  /** Imports the next version of the image on one manager, and returns its name. */
+  async importImage(): Promise<string> {
+    this.#images += 1;
+    const image = `tsswarm/postgres:${this.#images}`;
+    const changes = [...IMAGE_CHANGES, `ENV VERSION=${this.#images}`].flatMap((change) => ["--change", change]);
+    await this.machines.run(["import", ...changes, this.path("postgres.tar"), image]);
+    return image;
+  }
+
+  /** The name of the image that the service has now. */
+  async image(): Promise<string> {
+    const { image } = await this.machines.lab.until((view) => view.service(SERVICE)?.spec.task.container);
+    return image.replace(/@.*/, "");
+  }
+
+  /** Writes the stack file, and returns the command that deploys it. `args` are for the server. */
+  async deployCommand(image: string, args: readonly string[] = []): Promise<readonly string[]> {
+    const db = {
+      image,
+      ...(args.length === 0 ? {} : { command: args }),
+      ports: ["5432:5432"],
+      volumes: [`data:${DATA_DIR}`],
+      healthcheck: {
+        test: ["CMD", "pg_isready", "--host=127.0.0.1", "--username=postgres", "--timeout=20"],
+        start_period: "2m",
+        start_interval: "500ms",
+      },
+    };
+    const data = this.kind === "local" ? {} : { driver_opts: { type: "none", o: "bind", device: this.path("export") } };
+    await writeFile(this.path("stack.yml"), stringify({ services: { db }, volumes: { data } }));
+    return ["stack", "deploy", "--compose-file", this.path("stack.yml"), STACK];
+  }
+
+  async deploy(image: string): Promise<void> {
+    await this.machines.run(await this.deployCommand(image));
+  }
+
+  /** Waits until exactly one task is meant to run, runs, and satisfies `accepts`. */
+  task(accepts: (task: DatabaseTask) => boolean = () => true): Promise<DatabaseTask> {
+    return this.machines.lab.until((view) => {
+      const [wanted, ...others] = view.wanted(SERVICE);
+      if (wanted?.status.state !== TaskState.RUNNING || others.length > 0) return undefined;
+      const node = view.nodes().find(({ id }) => id === wanted.nodeId)?.description.hostname ?? "";
+      const task = { id: wanted.id, node, pid: wanted.status.container?.pid ?? 0 };
+      return accepts(task) ? task : undefined;
+    });
+  }
+
+  /** Waits for the task that replaces `former`. */
+  successor(former: DatabaseTask): Promise<DatabaseTask> {
+    return this.task(({ id }) => id !== former.id);
+  }
+}

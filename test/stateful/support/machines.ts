@@ -1,0 +1,159 @@
+// The machines of a lab that runs this version or an earlier release: commands, daemons, power, and the cluster's view of them.
+// It knows nothing of the database.
+
+import assert from "node:assert/strict";
+import { BIN_DIR, daemonPid } from "../../../deploy/lab/process.ts";
+import { untilUp } from "../../../deploy/lab/cluster.ts";
+import { nodeOf } from "../../../deploy/lab/lab.ts";
+import { errorText } from "../../../proto/base/errors.ts";
+import { ManagerStatus_Reachability, NodeStatus_State } from "../../../proto/gen/objects.ts";
+import { type WholeNode, wholeNode } from "../../../proto/model/objects.ts";
+import { gather } from "../../../proto/rpc/pages.ts";
+import { bound, eventually } from "../../cluster/support/bound.ts";
+import { type Ran, runProgram } from "../../cluster/support/program.ts";
+import { type TestLab, openTestLab } from "../../cluster/support/test-lab.ts";
+import { buildRelease } from "../../releases/build.ts";
+
+const MANAGERS = 3;
+const WORKERS = 1;
+/** A node is down after three. */
+const HEARTBEAT = "2s";
+const POLL_MS = 200;
+const COMMAND_MS_MAX = 240_000;
+
+export class Machines {
+  readonly lab: TestLab;
+  readonly names: readonly string[];
+  readonly #tsswarm: string;
+  /** The cluster's managers when it was last healthy. */
+  #managers: readonly string[];
+
+  private constructor(lab: TestLab, tsswarm: string) {
+    this.lab = lab;
+    this.names = lab.lab.nodes.map(({ name }) => name);
+    this.#tsswarm = tsswarm;
+    this.#managers = this.names.slice(0, MANAGERS);
+  }
+
+  /** `release` is the commit whose daemons and command are used. Undefined: this version. */
+  static async open({
+    name,
+    release,
+  }: {
+    readonly name: string;
+    readonly release: string | undefined;
+  }): Promise<Machines> {
+    const tsswarm = `${release === undefined ? BIN_DIR : (await buildRelease(release)).binDir}/tsswarm`;
+    const up = async (lab: { readonly name: string }): Promise<void> => {
+      const size = ["--managers", `${MANAGERS}`, "--workers", `${WORKERS}`, "--dispatcher-heartbeat", HEARTBEAT];
+      const words = [tsswarm, "lab", "up", "--name", lab.name, ...size];
+      succeeded(words, await runProgram(words, { timeoutMs: COMMAND_MS_MAX }));
+    };
+    return new Machines(await openTestLab({ name, managers: MANAGERS, workers: WORKERS, up }), tsswarm);
+  }
+
+  get managers(): readonly string[] {
+    return this.#managers;
+  }
+
+  /** Runs a command that may fail, by default on a manager. */
+  attempt(words: readonly string[], node: string = this.lab.door): Promise<Ran> {
+    return this.lab.on(node, [this.#tsswarm, ...words], { timeoutMs: COMMAND_MS_MAX });
+  }
+
+  /** Runs a command that must succeed, and returns its output. */
+  async run(words: readonly string[], node?: string): Promise<string> {
+    return succeeded(words, await this.attempt(words, node));
+  }
+
+  killDaemon(node: string): Promise<void> {
+    this.#avoid(node);
+    return this.lab.kill(node);
+  }
+
+  /** The cables go first, so that no peer sees a connection close. Then the daemons, shims and containers are killed. */
+  async powerOff(nodes: readonly string[]): Promise<void> {
+    for (const node of nodes) this.#avoid(node);
+    await Promise.all(nodes.map((node) => this.lab.cut(node, "both")));
+    await Promise.all(nodes.map((node) => this.lab.powerOff(node)));
+  }
+
+  /** Connects the node and starts its daemon, unless that runs. */
+  async start(node: string): Promise<void> {
+    const { lab } = this.lab;
+    if (daemonPid(lab, node) !== undefined) return;
+    await this.lab.heal(node);
+    const words = [this.#tsswarm, "lab", "start", "--name", lab.name, node];
+    succeeded(words, await runProgram(words));
+    await untilUp(lab, nodeOf(lab, node), bound());
+  }
+
+  /** Waits for a leader other than `former`, and returns its name. */
+  leader(former?: string): Promise<string> {
+    return this.#untilNodes("a new leader", (nodes) =>
+      nodes
+        .filter(({ managerStatus }) => managerStatus?.leader === true)
+        .map(nameOf)
+        .find((name) => name !== former),
+    );
+  }
+
+  async untilDown(node: string): Promise<void> {
+    await this.lab.until((view) => (view.node(node)?.status.state === NodeStatus_State.DOWN ? true : undefined));
+  }
+
+  /** Waits until every machine is a ready node, and so many of them are reachable managers. */
+  async untilHealthy(managerCount: number = MANAGERS): Promise<void> {
+    this.#managers = await this.#untilNodes(`all nodes ready, ${managerCount} of them managers`, (nodes) => {
+      const ready = nodes.filter(isReady).map(nameOf);
+      const managers = nodes.filter(({ managerStatus }) => managerStatus !== undefined);
+      const hasManagers = managers.length === managerCount && managers.every(isReachable);
+      return hasManagers && this.names.every((name) => ready.includes(name)) ? managers.map(nameOf).sort() : undefined;
+    });
+  }
+
+  /** Polls, because the watch stream does not say which managers lead or are reachable. */
+  #untilNodes<T>(what: string, pick: (nodes: readonly WholeNode[]) => T | undefined): Promise<T> {
+    let seen = "";
+    const ask = async (): Promise<T | undefined> => {
+      const [answer] = await Promise.allSettled([
+        gather(this.lab.control.listNodes({ filters: [] }, { signal: bound() })),
+      ]);
+      if (answer.status === "rejected") {
+        seen = errorText(answer.reason);
+        return undefined;
+      }
+      const nodes = answer.value.nodes.map(wholeNode);
+      seen = nodes.map(describe).join(", ");
+      return pick(nodes);
+    };
+    return eventually(ask, () => `${what}; ${seen}`, { stepMs: POLL_MS });
+  }
+
+  /** Sends commands for the cluster to another manager from here on. */
+  #avoid(node: string): void {
+    if (this.lab.door === node) this.lab.door = this.#managers.find((name) => name !== node) ?? node;
+  }
+}
+
+function nameOf(node: WholeNode): string {
+  return node.description.hostname;
+}
+
+function describe(node: WholeNode): string {
+  const role = node.managerStatus === undefined ? "worker" : `${isReachable(node) ? "" : "un"}reachable manager`;
+  return `${nameOf(node)} (${role}) is ${isReady(node) ? "" : "not "}ready`;
+}
+
+function isReady(node: WholeNode): boolean {
+  return node.status.state === NodeStatus_State.READY;
+}
+
+function isReachable({ managerStatus }: WholeNode): boolean {
+  return managerStatus?.leader === true || managerStatus?.reachability === ManagerStatus_Reachability.REACHABLE;
+}
+
+function succeeded(words: readonly string[], ran: Ran): string {
+  assert.ok(ran.code === 0, `${words.join(" ")} exited with ${ran.code}:\n${ran.stdout}${ran.stderr}`);
+  return ran.stdout;
+}
