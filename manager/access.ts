@@ -79,6 +79,7 @@ export const ACCESS: AccessTable = {
     rebalance: OPERATORS,
     sendImage: OPERATORS,
     planService: OPERATORS,
+    planDrain: OPERATORS,
     watch: OPERATORS,
     logs: OPERATORS,
     exec: OPERATORS,

@@ -30,7 +30,7 @@ import { Leader } from "./leader.ts";
 import { linearControl, linearRefusals } from "./linear.ts";
 import { memberFacts } from "./member-facts.ts";
 import { type Probe, membershipHandlers } from "./membership-handlers.ts";
-import { rehearse } from "./rehearsal.ts";
+import { rehearse, rehearseDrain } from "./rehearsal.ts";
 import { RoleManager } from "./role-manager.ts";
 import type { Store } from "./store/store.ts";
 
@@ -95,6 +95,8 @@ export class Leading {
       alerts: options.alerts,
       playOut: (service, signal) =>
         rehearse({ view: store.view(), clock, random, logger: logger.child("rehearsal") }, service, signal),
+      playOutDrain: (nodes, signal) =>
+        rehearseDrain({ view: store.view(), clock, random, logger: logger.child("rehearsal") }, nodes, signal),
       members: () => memberFacts(log.members()),
       programPorts: () => this.dispatcher.programPorts(),
       imageGates: this.imageSources,

@@ -49,6 +49,7 @@ export const CONTROL_READS: readonly (keyof ClusterControl)[] = [
   "getFile",
   "why",
   "planService",
+  "planDrain",
   "watch",
   "watchDeployment",
   "logs",

@@ -1,4 +1,4 @@
-// What a changed service would come to, played out on a copy: the leader's own passes over tables that are thrown away, with agents
+// What a changed service or a drain would come to, played out on a copy: the leader's own passes over tables that are thrown away, with agents
 // that do all they are told at once. It proposes nothing, and gives others the loop between its pieces.
 
 import type { Clock, UnixMs } from "../proto/base/clock.ts";
@@ -6,7 +6,7 @@ import type { Logger } from "../proto/base/log.ts";
 import type { Random } from "../proto/base/random.ts";
 import { UpdateConfig_FailureAction, type UpdateConfig } from "../proto/gen/specs.ts";
 import { newId } from "../proto/model/ids.ts";
-import type { WholeService, WholeTask } from "../proto/model/objects.ts";
+import type { WholeNode, WholeService, WholeTask } from "../proto/model/objects.ts";
 import { TaskState, isEnded, wantsToRun } from "../proto/model/task-state.ts";
 import { withStatus } from "../proto/model/task-times.ts";
 import { isUnderWay } from "../proto/model/update-plan.ts";
@@ -35,10 +35,23 @@ export async function rehearse(
   service: WholeService,
   signal: AbortSignal,
 ): Promise<readonly WholeTask[]> {
-  const stage = new Stage(options);
-  await stage.fill(options.view, service, signal);
-  await stage.play(service.id, signal);
-  return stage.wanted(service.id);
+  const stage = new Stage(options, new Set([service.id]));
+  await stage.fill(signal);
+  stage.putService(service);
+  return stage.play(signal);
+}
+
+/** The wanted tasks of the services that have tasks on `nodes`, after these have taken the place of the stored ones. */
+export async function rehearseDrain(
+  options: RehearsalOptions,
+  nodes: readonly WholeNode[],
+  signal: AbortSignal,
+): Promise<readonly WholeTask[]> {
+  const tasks = nodes.flatMap(({ id }) => options.view.tasks.byNode(id)).filter(({ status }) => !isEnded(status.state));
+  const stage = new Stage(options, new Set(tasks.map(({ serviceId }) => serviceId)));
+  await stage.fill(signal);
+  for (const node of nodes) stage.putNode(node);
+  return stage.play(signal);
 }
 
 class Stage {
@@ -47,24 +60,28 @@ class Stage {
   readonly #transactions = new Transactions(this.#tables);
   readonly #passes: ReturnType<typeof leaderPasses>;
   readonly #runner: PassRunner;
+  /** The services whose agents are played. */
+  readonly #serviceIds: ReadonlySet<string>;
   #now: UnixMs;
 
-  constructor(options: RehearsalOptions) {
+  constructor(options: RehearsalOptions, serviceIds: ReadonlySet<string>) {
     const { clock, random, logger } = options;
     this.#options = options;
+    this.#serviceIds = serviceIds;
     this.#now = clock.now();
     this.#passes = leaderPasses(() => newId(random));
     this.#runner = new PassRunner({ passes: this.#passes, logger, strict: true });
   }
 
-  wanted(serviceId: string): readonly WholeTask[] {
-    return this.#tasksOf(serviceId)
+  #wanted(): readonly WholeTask[] {
+    return this.#playedTasks()
       .filter(({ desiredState }) => wantsToRun(desiredState))
       .sort((a, b) => a.generation - b.generation);
   }
 
   /** Everything that decides where tasks may go. What others ended is left out. */
-  async fill(view: ReadTx, service: WholeService, signal: AbortSignal): Promise<void> {
+  async fill(signal: AbortSignal): Promise<void> {
+    const { view } = this.#options;
     const { rows } = this.#tables;
     for (const cluster of view.clusters.all()) rows.cluster.put(cluster.id, cluster);
     for (const network of view.networks.all()) rows.network.put(network.id, network);
@@ -73,7 +90,7 @@ class Stage {
     const tasks = view.tasks.all();
     const nodes = view.nodes.all();
     await this.#inPieces(tasks, signal, (task) => {
-      if (!isEnded(task.status.state) || task.serviceId === service.id) rows.task.put(task.id, task);
+      if (!isEnded(task.status.state) || this.#serviceIds.has(task.serviceId)) rows.task.put(task.id, task);
     });
     await this.#inPieces(nodes, signal, (node) => {
       rows.node.put(node.id, node);
@@ -84,6 +101,20 @@ class Stage {
     // Nobody plays the agents of other services: those that are being removed count as gone.
     for (const { id } of view.services.byState("removing"))
       for (const task of this.#tasksOf(id)) rows.task.put(task.id, undefined);
+    this.#runner.observe(
+      this.#playedTasks().map((object): StoreEvent => ({ kind: "task", action: "create", object, old: undefined })),
+    );
+  }
+
+  putNode(node: WholeNode): void {
+    const { rows } = this.#tables;
+    const old = rows.node.get(node.id);
+    rows.node.put(node.id, node);
+    this.#runner.observe([{ kind: "node", action: "update", object: node, old }]);
+  }
+
+  putService(service: WholeService): void {
+    const { rows } = this.#tables;
     const before = rows.service.get(service.id);
     const prepared = atOnce(service);
     rows.service.put(service.id, prepared);
@@ -91,37 +122,34 @@ class Stage {
       before === undefined
         ? { kind: "service", action: "create", object: prepared, old: undefined }
         : { kind: "service", action: "update", object: prepared, old: before },
-      ...this.#tasksOf(service.id).map((object): StoreEvent => ({
-        kind: "task",
-        action: "create",
-        object,
-        old: undefined,
-      })),
     ]);
   }
 
-  async play(serviceId: string, signal: AbortSignal): Promise<void> {
+  /** Answers the wanted tasks of the played services. */
+  async play(signal: AbortSignal): Promise<readonly WholeTask[]> {
     for (let round = 0; round < ROUNDS_MAX; round += 1) {
       const { changed, next } = this.#transact((tx) => this.#runner.run(tx, this.#now));
-      const stepped = this.#transact((tx) => this.#step(tx, serviceId));
+      const stepped = this.#transact((tx) => this.#step(tx));
       if (!changed && !stepped && (next === null || next > this.#now)) {
-        if (next === null || !this.#isUnderWay(serviceId)) return;
+        if (next === null || !this.#isUnderWay()) break;
         this.#now = next;
       }
       await this.#options.clock.sleep(0, signal);
     }
+    return this.#wanted();
   }
 
   /** Does somebody wait for a time to come? */
-  #isUnderWay(serviceId: string): boolean {
-    if (isUnderWay(this.#tables.rows.service.get(serviceId)?.updateStatus)) return true;
-    return this.wanted(serviceId).some(({ desiredState }) => desiredState === TaskState.READY);
+  #isUnderWay(): boolean {
+    if (this.#serviceIds.values().some((id) => isUnderWay(this.#tables.rows.service.get(id)?.updateStatus)))
+      return true;
+    return this.#wanted().some(({ desiredState }) => desiredState === TaskState.READY);
   }
 
   /** Agents come to the end of what their tasks are wanted to be. True when one did. */
-  #step(tx: WriteTx, serviceId: string): boolean {
+  #step(tx: WriteTx): boolean {
     let moved = false;
-    for (const task of this.#tasksOf(serviceId)) {
+    for (const task of this.#playedTasks()) {
       const state = reached(task);
       if (state === undefined || !tx.fits(AT_ONCE, [task])) continue;
       const status = { ...task.status, state, atMs: this.#now, message: "", error: "" };
@@ -129,6 +157,10 @@ class Stage {
       moved = true;
     }
     return moved;
+  }
+
+  #playedTasks(): WholeTask[] {
+    return [...this.#serviceIds].flatMap((id) => this.#tasksOf(id));
   }
 
   #tasksOf(serviceId: string): WholeTask[] {

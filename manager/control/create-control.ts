@@ -21,6 +21,7 @@ import {
   removeService,
 } from "./services.ts";
 import { unhurried } from "../../proto/rpc/pages.ts";
+import { type PlanDrainDeps, planDrain } from "./plan-drain.ts";
 import { type PlanDeps, planService } from "./plan.ts";
 import { rebalance } from "./rebalance.ts";
 import { setRedis } from "./redis.ts";
@@ -40,7 +41,8 @@ import { watch } from "./watch.ts";
 import { type WebhookDeps, listWebhooks, removeWebhook, setWebhook, testWebhook } from "./webhooks.ts";
 import { type WhyDeps, why } from "./why.ts";
 
-export interface ControlDeps extends ClusterDeps, NodeDeps, ServiceDeps, WhyDeps, PlanDeps, WebhookDeps, SendImageDeps {
+export interface ControlDeps
+  extends ClusterDeps, NodeDeps, ServiceDeps, WhyDeps, PlanDeps, PlanDrainDeps, WebhookDeps, SendImageDeps {
   /** The cluster's Redis, as this node reaches it. */
   readonly archive?: Archive | undefined;
   readonly streams: TaskStreams;
@@ -108,6 +110,7 @@ export function createControl(deps: ControlDeps): ClusterControl {
     stats: (request, context) => stats(deps, request, context),
     rebalance: (request, context) => rebalance(deps, request, context),
     sendImage: (request, context) => sendImage(deps, request, context),
+    planDrain: (request, context) => planDrain(deps, request, context),
     planService: (request, context) => planService(deps, request, context),
 
     setRegistryLogin: (request, context) => setRegistryLogin(deps, request, context),

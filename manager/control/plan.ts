@@ -3,28 +3,23 @@
 
 import { SwarmError } from "../../proto/base/errors.ts";
 import type { Random } from "../../proto/base/random.ts";
-import {
-  type PlanServiceRequest,
-  type PlanServiceResponse,
-  type PlannedTask,
-  PlannedTask_Action,
-} from "../../proto/gen/control.ts";
+import type { PlanServiceRequest, PlanServiceResponse } from "../../proto/gen/control.ts";
 import { Service } from "../../proto/gen/objects.ts";
 import { newId } from "../../proto/model/ids.ts";
 import { type WholeService, type WholeTask, wholeService } from "../../proto/model/objects.ts";
 import { specDifferences } from "../../proto/model/spec-diff.ts";
 import { taskName } from "../../proto/model/task-name.ts";
-import { TaskState, wantsToRun } from "../../proto/model/task-state.ts";
+import { wantsToRun } from "../../proto/model/task-state.ts";
 import { withKeptVolumePolicy } from "../../proto/model/volume-policy.ts";
+import { volumeObstacleOf, volumeWarningOf } from "../../proto/model/volume-wait.ts";
 import type { CallContext } from "../../proto/rpc/caller.ts";
 import type { Store } from "../store/store.ts";
-import { slotKey } from "../store/slot-name.ts";
 import { withFileVersions } from "./files/references.ts";
 import { checkHostSysctls } from "./host-sysctls.ts";
+import { plannedTasks } from "./planned-tasks.ts";
 import { withKeptDigest } from "./service-image.ts";
 import { checkConflicts, withNetworkIds, withNetworkNames } from "./service-networks.ts";
 import { checkedSpec, findService, warningsOf } from "./services.ts";
-import { compareText } from "./text.ts";
 import { withSpec } from "./update-service.ts";
 
 export interface PlanDeps {
@@ -59,40 +54,14 @@ export async function planService(
   const future = after === before ? present : await deps.playOut(after, signal);
   return {
     differences: [...specDifferences(withNetworkNames(view, before?.spec), withNetworkNames(view, spec))],
-    tasks: differencesOf({ present, future }),
-    warnings: warningsOf(view, spec, request.imageVolumes),
+    tasks: plannedTasks({ present, future }, (task) => volumeObstacleOf(task) !== undefined),
+    warnings: [...warningsOf(view, spec, request.imageVolumes), ...future.flatMap(dataWarning)],
   };
 }
 
-/** Slot by slot, in their order. */
-function differencesOf(tasks: {
-  readonly present: readonly WholeTask[];
-  readonly future: readonly WholeTask[];
-}): PlannedTask[] {
-  const present = new Map(tasks.present.map((task) => [slotKey(task), task]));
-  const future = new Map(tasks.future.map((task) => [slotKey(task), task]));
-  const slots = [...new Map([...present, ...future]).entries()];
-  slots.sort(([, a], [, b]) => a.slot - b.slot || compareText(a.nodeId, b.nodeId));
-  return slots.map(([key, any]) => {
-    const [before, after] = [present.get(key), future.get(key)];
-    return {
-      action: actionOf({ before, after }),
-      name: taskName(any),
-      nodeId: before === undefined || before.status.state < TaskState.ASSIGNED ? "" : before.nodeId,
-      newNodeId: after === undefined || after.status.state < TaskState.ASSIGNED ? "" : after.nodeId,
-      error: after === undefined || after.status.state >= TaskState.ASSIGNED ? "" : after.status.error,
-    };
-  });
-}
-
-function actionOf(pair: {
-  readonly before: WholeTask | undefined;
-  readonly after: WholeTask | undefined;
-}): PlannedTask_Action {
-  const { before, after } = pair;
-  if (before === undefined) return PlannedTask_Action.CREATE;
-  if (after === undefined) return PlannedTask_Action.REMOVE;
-  return before.id === after.id ? PlannedTask_Action.KEEP : PlannedTask_Action.REPLACE;
+function dataWarning(task: WholeTask): readonly string[] {
+  const warning = volumeWarningOf(task);
+  return warning === undefined ? [] : [`${taskName(task)}: ${warning}`];
 }
 
 /** The wanted task of each slot: the newer one, where one replaces another. */

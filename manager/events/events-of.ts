@@ -1,14 +1,17 @@
-// The events of one entry of the log: one for each object that it changed, and one more where an update took a turn or a leader began.
-// Pure, so every manager tells the same, at once or from its history.
+// The events of one entry of the log: one for each object that it changed, and one more where an update took a turn, a task left
+// its data or a leader began. Pure, so every manager tells the same, at once or from its history.
 
 import type { ClusterEvent } from "../../proto/gen/events.ts";
 import type { PastCommit } from "../history/types.ts";
 import type { StoreEvent } from "../store/events.ts";
+import type { Objects } from "../store/kinds.ts";
 import { changedFields } from "./changed-fields.ts";
 import { type Attributes, type Find, OUTLINES, onNode } from "./outlines.ts";
 import { updateTurn } from "./update-event.ts";
 
 const VALUE_LENGTH_MAX = 1_000;
+
+type ChangeOf<K extends StoreEvent["kind"]> = Extract<StoreEvent, { readonly kind: K }>;
 
 interface Draft extends Pick<ClusterEvent, "type" | "action" | "id"> {
   readonly attributes: Attributes;
@@ -31,7 +34,9 @@ export function eventsOf(commit: PastCommit): ClusterEvent[] {
     });
   }
   for (const change of changes) {
+    if (change.kind === "volume" && !concernsHome(change)) continue;
     drafts.push(draftOf(change, find));
+    if (change.kind === "task" && change.action !== "remove") drafts.push(...volumeWarning(change, find));
     const turn = change.kind === "service" ? updateTurn(change) : undefined;
     if (turn !== undefined) drafts.push({ type: "update", id: change.object.id, ...turn });
   }
@@ -75,6 +80,20 @@ function draftOf(change: StoreEvent, find: Find): Draft {
   if (state === undefined) return draft("update", told);
   // Docker has events of nodes, and calls them all "update".
   return draft(kind === "node" ? "update" : String(state), { ...told, ...details });
+}
+
+/** Nodes report all their volumes; only a change of a home, or of whether a copy can be used, is an event. */
+function concernsHome({ action, object, old }: ChangeOf<"volume">): boolean {
+  const shown = (copy: Objects["volume"] | undefined): string =>
+    [copy?.missing ?? false, copy?.stale ?? false, ...(copy?.homeOf ?? [])].join();
+  return shown(object) !== shown(action === "remove" ? undefined : old);
+}
+
+function volumeWarning({ object, old }: ChangeOf<"task">, find: Find): readonly Draft[] {
+  const warning = object.volumes?.warning ?? "";
+  if (warning === "" || warning === old?.volumes?.warning) return [];
+  const attributes = { ...OUTLINES.task(object, find).about, reason: warning };
+  return [{ type: "task", action: "volume_warning", id: object.id, attributes }];
 }
 
 /** By the ids of objects: who asked earlier for what a pass does to them now, in a deploy or for a secret's new version. */

@@ -66,9 +66,11 @@ export const OUTLINES: { readonly [K in Kind]: (object: Objects[K], find: Find) 
     facts: { addresses: addresses.join(" ") },
   }),
   volume: ({ homeOf, hostname, missing, name, nodeId, stale }) => ({
-    type: "copy",
+    // Docker's type "volume" is for the volumes of the node that is asked.
+    type: "volume_copy",
     about: { name, node: hostname, "node.id": nodeId },
     facts: { home: homeOf.join(" "), state: missing ? "missing" : stale ? "stale" : "ok" },
+    details: { home: homeOf.join(" ") },
   }),
   service: ({ spec: { labels, mode, name, task }, updateStatus }) => ({
     type: "service",

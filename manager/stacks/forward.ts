@@ -97,7 +97,8 @@ function watch(turn: Turn, step: Step, created: Created): Verdict {
     mark(turn, step, { state: StepState.STARTED, message: reason ?? "" });
     return { kind: "waiting", reason: reason === undefined ? count : `${count}; ${reason}`, taskId };
   }
-  mark(turn, step, { state: StepState.DONE, message: count });
+  const message = standing.warning === undefined ? count : `${count}; WARNING: ${standing.warning}`;
+  mark(turn, step, { state: StepState.DONE, message });
   const isWatched = standing.steadyAtMs > turn.now || isResumed || isUnderWay(service.updateStatus);
   return { kind: isWatched && !isKept && !turn.isOverdue ? "running" : "steady" };
 }

@@ -11,6 +11,7 @@ import { completionsOf, isGlobal, isJob, replicasOf, scheduleOf } from "../../pr
 import { taskName } from "../../proto/model/task-name.ts";
 import { TaskState, wantsToRun } from "../../proto/model/task-state.ts";
 import { currentPlan } from "../../proto/model/update-plan.ts";
+import { volumeWarningOf } from "../../proto/model/volume-wait.ts";
 import { isOutdated } from "../orchestrator/outdated.ts";
 import { isPeriodic } from "../orchestrator/restart-policy.ts";
 import { type Slot, hasHadItsRun, slotsOf } from "../orchestrator/slots.ts";
@@ -38,6 +39,8 @@ export interface Standing {
   readonly steadyAtMs: UnixMs;
   /** What went wrong last in a slot that is not ready. */
   readonly trouble: Failure | undefined;
+  /** Where the data stayed, if a task runs without it. */
+  readonly warning: string | undefined;
   /** Trouble that waiting does not mend. */
   readonly failure: Failure | undefined;
   /** The failure may be for want of a service that came up after this time. Infinity: nothing else can mend it. */
@@ -66,6 +69,7 @@ export function standingOf(tx: ReadTx, service: WholeService): Standing {
     completed: completed.length,
     steadyAtMs: lastStart + currentPlan(service).monitorMs,
     trouble: troubles(waiting),
+    warning: running.map(({ current }) => volumeWarningOf(current)).find((warning) => warning !== undefined),
     failure: troubles(hopeless),
     failingSinceMs: latest(hopeless, (slot) => failingSince(slot, service)),
     upAtMs: waiting.some(isFirstTry)

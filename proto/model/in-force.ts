@@ -1,10 +1,10 @@
 // How a service's tasks are really replaced, which its specification alone does not show: `inspect` prints this.
 
-import { type ClusterSpec, type UpdateConfig, UpdateConfig_Order } from "../gen/specs.ts";
-import { movesStopFirst } from "./move-plan.ts";
+import type { ClusterSpec, UpdateConfig } from "../gen/specs.ts";
+import { drainsStopFirst } from "./move-plan.ts";
 import type { WholeServiceSpec } from "./objects.ts";
 import { isJob, replicasOf } from "./service-mode.ts";
-import { type VolumePolicyName, hasExclusiveData, volumePolicyOf } from "./storage.ts";
+import { type VolumePolicyName, volumePolicyOf } from "./storage.ts";
 import { orderWord, planOf } from "./update-plan.ts";
 import { setsVolumePolicy } from "./volume-policy.ts";
 
@@ -23,12 +23,10 @@ export function inForce(spec: WholeServiceSpec, cluster: ClusterSpec | undefined
   const hasAddresses = spec.task.networks.some(({ addresses }) => addresses.length >= Math.max(1, replicas ?? 0));
   const orderOf = (config: UpdateConfig): string | undefined =>
     isJob(spec) ? undefined : orderWord({ startFirst: planOf(config).startFirst && !hasAddresses });
-  const stopsFirst =
-    movesStopFirst(spec) || (hasExclusiveData(spec) && spec.update.order !== UpdateConfig_Order.START_FIRST);
   return {
     updateOrder: orderOf(spec.update),
     rollbackOrder: orderOf(spec.rollback),
-    drainOrder: replicas === undefined ? undefined : orderWord({ startFirst: !stopsFirst && !hasAddresses }),
+    drainOrder: replicas === undefined ? undefined : orderWord({ startFirst: !drainsStopFirst(spec) && !hasAddresses }),
     volumePolicy:
       cluster === undefined && !setsVolumePolicy(spec) ? undefined : volumePolicyOf(cluster && { spec: cluster }, spec),
   };

@@ -7,6 +7,7 @@ import { createControl } from "../../manager/control/create-control.ts";
 import type { Store } from "../../manager/store/store.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
 import { seededRandom } from "../../proto/base/random.ts";
+import type { ControlService } from "../../proto/gen/control.ts";
 import { NodeDescription, type Service } from "../../proto/gen/objects.ts";
 import {
   EndpointSpec,
@@ -18,10 +19,24 @@ import {
 } from "../../proto/gen/specs.ts";
 import type { WholeServiceSpec } from "../../proto/model/objects.ts";
 import type { CallContext } from "../../proto/rpc/caller.ts";
+import type { CallOptions, Client } from "../../proto/rpc/methods.ts";
 import { addCluster, addNode, memoryStore, webSpec } from "./cluster-state.ts";
 import { ManualClock } from "./manual-clock.ts";
 
 export const LOCAL: CallContext = { caller: { kind: "local" }, signal: new AbortController().signal };
+
+/** The API as the command calls it. `afterCall` runs when a call has been answered. */
+export function clientOf(control: ClusterControl, afterCall: () => void = () => undefined): Client<ControlService> {
+  const handlers = Object.entries(control as Record<string, (request: never, context: CallContext) => unknown>);
+  const methods = handlers.map(([name, handler]) => [
+    name,
+    (request: never, { signal }: CallOptions) => {
+      const answer = handler(request, { ...LOCAL, signal });
+      return answer instanceof Promise ? answer.finally(afterCall) : answer;
+    },
+  ]);
+  return Object.fromEntries(methods) as Client<ControlService>;
+}
 
 export async function set(): Promise<{ readonly store: Store; readonly control: ClusterControl }> {
   const clock = new ManualClock();

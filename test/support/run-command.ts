@@ -25,7 +25,7 @@ export interface Stage {
   readonly engine?: ScriptedApi;
   readonly input?: string;
   readonly env?: Readonly<Record<string, string>>;
-  readonly now?: number;
+  readonly now?: number | (() => number);
   /** In place of a file that takes the output. */
   readonly stdout?: Context["stdout"];
   readonly stdin?: Context["stdin"];
@@ -50,7 +50,7 @@ export async function runCommand(words: readonly string[], stage: Stage = {}): P
     stdout: stage.stdout ?? stdout,
     stderr,
     env: stage.env ?? {},
-    now: () => stage.now ?? 0,
+    now: () => (typeof stage.now === "function" ? stage.now() : (stage.now ?? 0)),
     exit: (status) => (code = status),
   };
   const program = createProgram();

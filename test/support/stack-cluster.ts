@@ -14,12 +14,11 @@ import { VERSION } from "../../proto/model/levels.ts";
 import type { WholeService, WholeTask } from "../../proto/model/objects.ts";
 import { hasEnded } from "../../proto/model/stack.ts";
 import { TaskState, wantsToRun } from "../../proto/model/task-state.ts";
-import type { CallContext } from "../../proto/rpc/caller.ts";
-import type { CallOptions, Client } from "../../proto/rpc/methods.ts";
+import type { Client } from "../../proto/rpc/methods.ts";
 import { gather } from "../../proto/rpc/pages.ts";
 import { stackMessages } from "../../proto/rpc/stack-messages.ts";
 import { FakeCluster } from "./fake-cluster.ts";
-import { LOCAL } from "./network-control.ts";
+import { LOCAL, clientOf } from "./network-control.ts";
 
 const ROUNDS_MAX = 5_000;
 
@@ -43,11 +42,7 @@ export class StackCluster {
   });
 
   /** The same API as the command calls it. */
-  readonly client: Client<ControlService> = Object.fromEntries(
-    Object.entries(this.control as Record<string, (request: never, context: CallContext) => unknown>).map(
-      ([name, handler]) => [name, (request: never, { signal }: CallOptions) => handler(request, { ...LOCAL, signal })],
-    ),
-  ) as Client<ControlService>;
+  readonly client: Client<ControlService> = clientOf(this.control);
 
   constructor() {
     for (const id of ["n1", "n2", "n3"]) {

@@ -83,7 +83,8 @@ export function addNode(command: Command, context: Context): void {
     .description("Take one or more nodes out of service: their tasks run on until others run elsewhere")
     .argument("<node...>")
     .option("--force", "Stop the tasks at once, as docker does")
-    .option("--wait", "Wait until nothing runs on the nodes")
+    .option("--plan", "Print what would happen to each task, and do nothing")
+    .option("--wait", "Wait until the tasks run on other nodes; fail when some cannot")
     .action((refs: readonly string[], options: Parameters<typeof drainNodes>[2]) => drainNodes(context, refs, options));
 
   command

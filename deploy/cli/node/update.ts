@@ -1,11 +1,12 @@
 // `tsswarm node update`.
 
 import { SwarmError } from "../../../proto/base/errors.ts";
-import { NodeRole } from "../../../proto/gen/specs.ts";
-import { type Context, print } from "../context.ts";
+import { NodeRole, NodeSpec_Availability } from "../../../proto/gen/specs.ts";
+import { type Context, print, warn } from "../context.ts";
 import { labelsOf } from "../options.ts";
 import { availabilityOf } from "../swarm/swarm.ts";
 import { changeNode } from "./change.ts";
+import { drainWarnings } from "./drain.ts";
 
 export async function updateNode(
   context: Context,
@@ -20,6 +21,8 @@ export async function updateNode(
   const availability = options.availability === undefined ? undefined : availabilityOf(options.availability);
   const role = options.role === undefined ? undefined : roleOf(options.role);
   const added = labelsOf(options.labelAdd);
+  const warnings =
+    availability === NodeSpec_Availability.DRAIN ? await drainWarnings(context, ref, { force: false }) : [];
   await changeNode(context, ref, ({ spec }) => {
     const labels = { ...spec.labels };
     for (const key of options.labelRm ?? []) {
@@ -34,6 +37,7 @@ export async function updateNode(
       drainForce: availability === undefined && spec.drainForce,
     };
   });
+  for (const warning of warnings) warn(context, warning);
   print(context, ref);
 }
 

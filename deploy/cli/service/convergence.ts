@@ -6,6 +6,7 @@ import { isJob, replicasOf } from "../../../proto/model/service-mode.ts";
 import { taskName } from "../../../proto/model/task-name.ts";
 import { TaskState, wantsToRun } from "../../../proto/model/task-state.ts";
 import { isPaused, isRollback, isUnderWay } from "../../../proto/model/update-plan.ts";
+import { isStandby, volumeObstacleOf } from "../../../proto/model/volume-wait.ts";
 import { jobPicture } from "./convergence-job.ts";
 import { type Outcome, type Picture, type Places, failureOf, placeOf, placesOf, slotViews } from "./picture.ts";
 
@@ -18,7 +19,11 @@ export function picture(service: WholeService, tasks: readonly WholeTask[], sinc
   const replicas = replicasOf(service.spec);
   const wanted = replicas ?? nodesWanted(tasks);
   const places = placesOf(tasks.filter((task) => task.specVersion === service.specVersion));
-  const running = [...places.values()].filter((there) => there.some(isUp)).length;
+  // A task with a standby is about to be replaced, or is on a node that is down and only counts as running.
+  const unsettled = new Set(
+    tasks.filter((task) => isStandby(task) || volumeObstacleOf(task) !== undefined).map(placeOf),
+  );
+  const running = [...places].filter(([place, there]) => there.some(isUp) && !unsettled.has(place)).length;
   // Tasks of nodes are made at once on all of them; before that nobody knows how many nodes there are.
   const isUnmade = replicas === undefined && wanted === 0;
   const standing = isUnmade ? "waiting for new tasks" : `${running} out of ${wanted} tasks`;

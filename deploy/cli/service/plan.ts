@@ -1,4 +1,4 @@
-// `--plan` of `service create` and `service update`: what would be different and where tasks would go, printed instead of done.
+// `--plan` of `service create`, `service update` and `node drain`: what would be different and where tasks would go, printed instead of done.
 
 import {
   type PlanServiceRequest,
@@ -22,12 +22,13 @@ export const PLAN_HELP = "Print what would be different and where tasks would go
 
 /** `id` is empty for a service that is to be created. */
 export async function showPlan(context: Context, change: PlanServiceRequest): Promise<void> {
-  const { signal } = context;
   const control = await context.control();
-  const [plan, { nodes }] = await Promise.all([
-    control.planService(change, { signal }),
-    gather(control.listNodes({ filters: [] }, { signal })),
-  ]);
+  await printPlan(context, await control.planService(change, { signal: context.signal }));
+}
+
+export async function printPlan(context: Context, plan: PlanServiceResponse): Promise<void> {
+  const control = await context.control();
+  const { nodes } = await gather(control.listNodes({ filters: [] }, { signal: context.signal }));
   const names = new Map(nodes.map(wholeNode).map(({ id, description }) => [id, description.hostname]));
   for (const warning of plan.warnings) warn(context, warning);
   print(

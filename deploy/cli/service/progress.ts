@@ -5,15 +5,19 @@ import { StoreChange_Action } from "../../../proto/gen/control.ts";
 import type { UpdateStatus } from "../../../proto/gen/objects.ts";
 import { type WholeService, type WholeTask, wholeService, wholeTask } from "../../../proto/model/objects.ts";
 import { currentPlan, isRollback } from "../../../proto/model/update-plan.ts";
-import { type Context, print } from "../context.ts";
+import { volumeObstacleOf, volumeWarningOf } from "../../../proto/model/volume-wait.ts";
+import { type Context, print, warn } from "../context.ts";
 import { Screen, raceTimer } from "../screen.ts";
 import { picture } from "./convergence.ts";
 import type { Picture, Slot } from "./picture.ts";
 import { warnOfServices } from "./program-ports.ts";
 import { type SteadyMessage, steadyWatch } from "./steady-watch.ts";
+import { volumeNotes } from "./volume-notes.ts";
 
 /** Nothing changed for this long, and no update is under way: it will not get there by itself. */
 const STALLED_MS = 60_000;
+/** A task has waited this long for its data: it needs an operator. A node that is only reconnecting is back by then. */
+const BLOCKED_MS = 10_000;
 /** More replicas than this are shown by their number only. */
 const BARS_MAX = 20;
 const BAR_WIDTH = 50;
@@ -63,12 +67,13 @@ async function watchUntilStable(
   let next = messages.next();
   let changedAt = context.now();
   let stableSince: number | undefined;
+  let blockedSince: number | undefined;
   try {
     for (;;) {
       const leftMs = stableSince === undefined ? 0 : state.stableMs - (context.now() - stableSince);
       const patienceMs = STALLED_MS - (context.now() - changedAt);
       const waitMs = leftMs > 0 ? Math.min(1_000, leftMs) : patienceMs > 0 ? patienceMs : STALLED_MS;
-      const arrived = await raceTimer(next, waitMs);
+      const arrived = await raceTimer(next, blockedSince === undefined ? waitMs : Math.min(1_000, waitMs));
       if (arrived !== undefined) {
         if (arrived.done === true) return "the daemon ended the watch; use `tsswarm service ps` to check progress";
         state.take(arrived.value);
@@ -93,6 +98,9 @@ async function watchUntilStable(
         screen?.show(linesOf(view, [`canary: ${outcome.message}`]));
         return undefined;
       }
+      const obstacles = volumeNotes(state.tasks(), volumeObstacleOf);
+      blockedSince = obstacles.length === 0 ? undefined : (blockedSince ?? context.now());
+      if (blockedSince !== undefined && context.now() - blockedSince >= BLOCKED_MS) return blockedReason(obstacles);
       if (outcome.kind === "waiting") {
         stableSince = undefined;
         screen?.show(linesOf(view, notes));
@@ -113,7 +121,13 @@ async function watchUntilStable(
     watching.abort(new SwarmError("Cancelled", "the wait is over"));
     void next.catch(() => undefined);
     screen?.end();
+    for (const note of volumeNotes(state.tasks(), volumeWarningOf)) warn(context, `WARNING: ${note}`);
   }
+}
+
+function blockedReason(obstacles: readonly string[]): string {
+  const lines = obstacles.map((obstacle) => `  ${obstacle}`);
+  return ["service did not converge: the change is stored, but tasks wait for their data", ...lines].join("\n");
 }
 
 function stalledReason(view: Picture): string {
@@ -157,6 +171,10 @@ class Tracked {
         else this.#tasks.set(object.value.id, wholeTask(object.value));
       }
     }
+  }
+
+  tasks(): Iterable<WholeTask> {
+    return this.#tasks.values();
   }
 
   view(): Picture | undefined {

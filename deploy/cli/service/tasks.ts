@@ -15,11 +15,13 @@ import { isPulling } from "../../../proto/model/pulling.ts";
 import { imageText, imageTitle } from "../../../proto/model/service-image.ts";
 import { taskName } from "../../../proto/model/task-name.ts";
 import { isEnded, taskStateName, wantsToRun } from "../../../proto/model/task-state.ts";
+import { volumeObstacleOf, volumeWarningOf } from "../../../proto/model/volume-wait.ts";
 import { gather } from "../../../proto/rpc/pages.ts";
-import type { Context } from "../context.ts";
+import { type Context, warn } from "../context.ts";
 import { type Columns, type Row, formatList } from "../format/list.ts";
 import { warnOfProgramPorts } from "./program-ports.ts";
 import { SHORT_ID, portText } from "./ls.ts";
+import { volumeNotes } from "./volume-notes.ts";
 
 export interface TaskListOptions {
   readonly filter?: readonly string[];
@@ -56,13 +58,19 @@ export async function printTasks(context: Context, tasks: readonly Task[], optio
   const rows = sorted.map((task, index) =>
     taskRow(task, {
       ...namesOf(task, options.resolve === false ? undefined : known),
-      error: task.status.error || disconnectNote(lost.get(task), policies.get(task.serviceId), context.now()),
+      error:
+        task.status.error ||
+        disconnectNote(lost.get(task), policies.get(task.serviceId), context.now()) ||
+        (volumeWarningOf(task) ?? ""),
       truncate: options.trunc !== false,
       isHistory: sameSlot(sorted[index - 1], task),
       now: context.now(),
     }),
   );
   context.stdout.write(formatList({ rows, columns: COLUMNS, id: "ID" }, options));
+  if (options.quiet !== true && options.trunc !== false)
+    for (const note of volumeNotes(sorted, (task) => volumeObstacleOf(task) ?? volumeWarningOf(task)))
+      warn(context, `WARNING: ${note}`);
   const services = new Set(tasks.map(({ serviceId }) => serviceId));
   if (options.quiet !== true)
     warnOfProgramPorts(

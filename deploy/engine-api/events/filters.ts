@@ -68,5 +68,6 @@ export const EVENT_FILTERS: FilterTable<EngineEvent> = {
       return name !== undefined && (`${name}.`.startsWith(`${value}.`) || beginsId(name.split(".").at(-1), value));
     },
   type: (value) => (event) => event.type === value,
-  volume: byObject("volume"),
+  volume: (value) => (event) =>
+    byObject("volume")(value)(event) || (event.type === "volume_copy" && event.attributes["name"] === value),
 };

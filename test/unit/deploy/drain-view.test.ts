@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { drainView } from "../../../deploy/cli/node/drain-view.ts";
+import type { WholeTask } from "../../../proto/model/objects.ts";
 import { TaskState } from "../../../proto/model/task-state.ts";
 import { makeTask } from "../../support/tasks.ts";
 
@@ -27,4 +28,30 @@ test("what keeps a task is its successor's reason, or that others must stay", ()
   ]);
   const coming = { ...follower, status: { ...follower.status, error: "" } };
   assert.deepEqual(drainView(names, [web, coming]).blocked, []);
+});
+
+test("a stopped task counts until its successor runs, and only a successor without a chance is stuck", () => {
+  const ended = makeTask("t1", { state: TaskState.SHUTDOWN, desired: TaskState.SHUTDOWN });
+  const stopped = { ...ended, nodeId: "n1", runningAtMs: 1 };
+  const successor = (state: TaskState, error = ""): WholeTask => {
+    const task = makeTask("t2", { state });
+    return { ...task, generation: 1, status: { ...task.status, error } };
+  };
+  const shown = (...tasks: readonly WholeTask[]): readonly unknown[] => {
+    const view = drainView(names, tasks);
+    return [view.left, view.stopped, view.isStuck];
+  };
+  assert.deepEqual(shown(stopped, successor(TaskState.STARTING)), [0, ["web.1"], false]);
+  assert.deepEqual(shown(stopped, successor(TaskState.RUNNING)), [0, [], false]);
+  const waiting = successor(TaskState.PENDING, "volume data is on m2, which is drained");
+  assert.deepEqual(shown(stopped, waiting), [0, ["web.1"], true]);
+  const moving = {
+    ...makeTask("t3", { state: TaskState.RUNNING, desired: TaskState.SHUTDOWN }),
+    nodeId: "n1",
+    slot: 2,
+  };
+  assert.deepEqual(shown(stopped, waiting, moving), [1, ["web.1"], false]);
+  // A program that ended by itself waits for its restart delay, whatever the drain does.
+  const exited = { ...stopped, status: { ...stopped.status, state: TaskState.COMPLETE } };
+  assert.deepEqual(shown(exited, successor(TaskState.READY)), [0, [], false]);
 });

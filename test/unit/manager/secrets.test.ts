@@ -106,6 +106,7 @@ const REQUESTS: { readonly [Call in keyof ClusterControl]: Parameters<ClusterCon
   capsules: { task: "", service: "", nodeRef: "", withLog: false },
   stats: { range: undefined, withServices: true, serviceRefs: [], nodeRefs: [] },
   rebalance: { refs: [], maxMoves: 1, dryRun: true },
+  planDrain: { refs: ["n1"], force: false, warningsOnly: false },
   planService: { id: "", spec: webSpec() },
   watch: { kinds: [], serviceId: "", includePresent: true },
   logs: { serviceRef: "", taskRefs: ["task"], follow: false, tail: 1, sinceMs: 0, stdout: true, stderr: true },

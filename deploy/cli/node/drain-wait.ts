@@ -1,0 +1,109 @@
+// `node drain --wait`: follows the tasks of drained nodes until they run elsewhere, or until it is clear that they will not.
+
+import { SwarmError } from "../../../proto/base/errors.ts";
+import { StoreChange_Action, type WatchMessage } from "../../../proto/gen/control.ts";
+import { type WholeTask, wholeTask } from "../../../proto/model/objects.ts";
+import { isEnded } from "../../../proto/model/task-state.ts";
+import { type Context, warn } from "../context.ts";
+import { Screen, raceTimer } from "../screen.ts";
+import { type DrainView, drainView } from "./drain-view.ts";
+
+/** None of the tasks made progress for so long: they will not get there by themselves. */
+const STALLED_MS = 60_000;
+/** The same when each of them says what it lacks. Room that a stopping task frees is seen by then. */
+const STUCK_MS = 3_000;
+/** Without progress for so long, what holds up the tasks is shown. */
+const QUIET_MS = 1_000;
+const LINES_MAX = 20;
+
+/** `names`: what people call the nodes, by id. Throws FailedPrecondition, which says what stays and why, when nothing moves any more. */
+export async function untilDrained(
+  context: Context,
+  names: ReadonlyMap<string, string>,
+  { force }: { readonly force: boolean },
+): Promise<void> {
+  const screen = new Screen(context);
+  const tasks = new Map<string, WholeTask>();
+  const control = await context.control();
+  const watching = new AbortController();
+  const signal = AbortSignal.any([context.signal, watching.signal]);
+  const changes = control.watch({ kinds: ["task"], serviceId: "", includePresent: true }, { signal });
+  const messages = changes[Symbol.asyncIterator]();
+  let next = messages.next();
+  let last: { readonly progress: string; readonly atMs: number } | undefined;
+  let most = 0;
+  let hasAll = false;
+  try {
+    for (;;) {
+      const arrived = await raceTimer(next, QUIET_MS / 2);
+      if (arrived?.done === true)
+        throw new SwarmError("Unavailable", "the daemon ended the watch; use `tsswarm node ps` to check progress");
+      if (arrived !== undefined) {
+        take(tasks, arrived.value, names);
+        // An empty message follows the tasks that exist.
+        hasAll ||= arrived.value.changes.length === 0;
+        next = messages.next();
+      }
+      if (!hasAll) continue;
+      const view = drainView(names, [...tasks.values()]);
+      if (last?.progress !== view.progress) last = { progress: view.progress, atMs: context.now() };
+      const quietMs = context.now() - last.atMs;
+      const open = view.left + view.stopped.length;
+      most = Math.max(most, open);
+      // What is on its way has no reasons yet.
+      const reasons = quietMs >= QUIET_MS ? view.blocked.slice(0, LINES_MAX) : [];
+      screen.show([`overall progress: ${most - open} out of ${most} tasks moved`, ...reasons]);
+      if (open === 0) return;
+      if (force && view.left === 0 && quietMs >= QUIET_MS) {
+        warn(context, forcedText(view));
+        return;
+      }
+      if (quietMs >= (view.isStuck ? STUCK_MS : STALLED_MS)) throw failure(view, [...names.values()]);
+    }
+  } finally {
+    watching.abort(new SwarmError("Cancelled", "the wait is over"));
+    void next.catch(() => undefined);
+    screen.end();
+  }
+}
+
+/** Tasks that ended on the drained nodes are remembered when the history drops them: their successors are still waited for. */
+function take(tasks: Map<string, WholeTask>, { changes }: WatchMessage, names: ReadonlyMap<string, string>): void {
+  for (const { action, object } of changes) {
+    if (object?.$case !== "task") continue;
+    const task = wholeTask(object.value);
+    const isRemembered = names.has(task.nodeId) && isEnded(task.status.state);
+    if (action === StoreChange_Action.REMOVE && !isRemembered) tasks.delete(task.id);
+    else tasks.set(task.id, task);
+  }
+}
+
+function forcedText({ blocked, stopped }: DrainView): string {
+  const names = stopped.slice(0, LINES_MAX).join(", ");
+  return [
+    `WARNING: stopped and not running anywhere yet: ${names}${stopped.length > LINES_MAX ? ", ..." : ""}`,
+    ...indented(blocked),
+  ].join("\n");
+}
+
+function failure({ blocked, isStuck, left, stopped }: DrainView, refs: readonly string[]): SwarmError {
+  const counts = [
+    ...(left === 0 ? [] : [left === 1 ? "1 task stays" : `${left} tasks stay`]),
+    ...(stopped.length === 0
+      ? []
+      : [`${stopped.length} stopped ${stopped.length === 1 ? "task is" : "tasks are"} not running elsewhere`]),
+  ];
+  const since = isStuck ? "" : `, and nothing changed for ${STALLED_MS / 1_000} s`;
+  const force = left === 0 ? "" : `, or stop what stays with "tsswarm node drain --force ${refs.join(" ")}"`;
+  const lines = [
+    `the drain is not complete: ${counts.join(" and ")}${since}`,
+    ...indented(blocked),
+    `The drain continues in the background. Remove the cause or make room on another node${force}.`,
+  ];
+  return new SwarmError("FailedPrecondition", lines.join("\n"));
+}
+
+function indented(lines: readonly string[]): readonly string[] {
+  const more = lines.length - LINES_MAX;
+  return [...lines.slice(0, LINES_MAX), ...(more > 0 ? [`and ${more} more`] : [])].map((line) => `  ${line}`);
+}

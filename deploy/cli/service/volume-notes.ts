@@ -1,0 +1,22 @@
+// Whole sentences about the data of tasks. Tables and progress lines truncate them, which would cut off the remedy.
+
+import type { WholeTask } from "../../../proto/model/objects.ts";
+import { taskName } from "../../../proto/model/task-name.ts";
+
+const NOTES_MAX = 10;
+
+/** "db.1: ..." for each task of which `noteOf` says something, sorted and bounded. */
+export function volumeNotes(
+  tasks: Iterable<WholeTask>,
+  noteOf: (task: WholeTask) => string | undefined,
+): readonly string[] {
+  const notes = [...tasks].flatMap((task) => {
+    const note = noteOf(task);
+    return note === undefined ? [] : `${taskName(task)}: ${note}`;
+  });
+  const more = notes.length - NOTES_MAX;
+  return [
+    ...notes.sort().slice(0, NOTES_MAX),
+    ...(more > 0 ? [`and ${more} more: see "tsswarm service ps --no-trunc"`] : []),
+  ];
+}

@@ -1,0 +1,53 @@
+// `node drain --plan`, and the warnings of a drain: what would happen to the tasks of nodes. Nothing is written.
+
+import type { PlanDrainRequest, PlanServiceResponse } from "../../proto/gen/control.ts";
+import { NodeSpec_Availability } from "../../proto/gen/specs.ts";
+import type { WholeNode, WholeTask } from "../../proto/model/objects.ts";
+import { TaskState, isEnded, wantsToRun } from "../../proto/model/task-state.ts";
+import type { CallContext } from "../../proto/rpc/caller.ts";
+import { slotKey } from "../store/slot-name.ts";
+import type { Store } from "../store/store.ts";
+import { drainWarnings } from "../volumes/warnings.ts";
+import { nodeName } from "./node-name.ts";
+import { findNode } from "./nodes.ts";
+import { plannedTasks } from "./planned-tasks.ts";
+import { checkNumber } from "./validate.ts";
+
+const NODES_MAX = 100;
+const WARNINGS_MAX = 200;
+
+export interface PlanDrainDeps {
+  readonly store: Store;
+  /** The wanted tasks of the services on these nodes, as they would be if the nodes were stored like this. Changes nothing. */
+  readonly playOutDrain?: (nodes: readonly WholeNode[], signal: AbortSignal) => Promise<readonly WholeTask[]>;
+}
+
+/** Throws NotFound for an unknown node. */
+export async function planDrain(
+  { playOutDrain, store }: PlanDrainDeps,
+  { force, refs, warningsOnly }: PlanDrainRequest,
+  { signal }: CallContext,
+): Promise<PlanServiceResponse> {
+  checkNumber({ path: "the number of nodes", value: refs.length }, { min: 1, max: NODES_MAX });
+  const view = store.view();
+  const nodes = [...new Set(refs.map((ref) => findNode(view, ref)))];
+  const drained = nodes.map((node) => ({
+    ...node,
+    spec: { ...node.spec, availability: NodeSpec_Availability.DRAIN, drainForce: force },
+  }));
+  const warnings = drained.flatMap((node) => drainWarnings(view, node)).slice(0, WARNINGS_MAX);
+  if (warningsOnly || playOutDrain === undefined) return { differences: [], tasks: [], warnings };
+  const present = nodes
+    .flatMap(({ id }) => view.tasks.byNode(id))
+    .filter(
+      ({ desiredState, status }) =>
+        wantsToRun(desiredState) && status.state >= TaskState.ASSIGNED && !isEnded(status.state),
+    );
+  const slots = new Set(present.map(slotKey));
+  const future = (await playOutDrain(drained, signal)).filter((task) => slots.has(slotKey(task)));
+  return {
+    differences: nodes.map((node) => `~ node ${nodeName(node)}: drain${force ? " --force" : ""}`),
+    tasks: plannedTasks({ present, future }, () => true),
+    warnings,
+  };
+}

@@ -1,0 +1,193 @@
+// A service with one replica and default settings, as a database is deployed: its task stays with its volume, and never shares its data
+// with its successor.
+
+import assert from "node:assert/strict";
+import { mkdirSync, readFileSync } from "node:fs";
+import { test } from "node:test";
+import { placesOf } from "../../deploy/lab/lab.ts";
+import type { WholeTask } from "../../proto/model/objects.ts";
+import { TaskState } from "../../proto/model/task-state.ts";
+import { volumeObstacleOf } from "../../proto/model/volume-wait.ts";
+import { eventually } from "./support/bound.ts";
+import { openTestLab } from "./support/test-lab.ts";
+
+const lab = await openTestLab({ name: "homes", workers: 2, heartbeatPeriodMs: 1_000 });
+const DEMO = "tsswarm/demo:1";
+const QUICK = ["--restart-delay", "100ms", "--update-monitor", "1s", "--constraint", "node.role==worker"];
+const COUNT_STARTS = ["sh", "-c", "echo start >> /data/starts; trap exit TERM; while :; do sleep .1; done"];
+/** Appends its name ten times a second, and for a second more when it is told to stop. */
+const WRITER = [
+  "sh",
+  "-c",
+  "trap 'n=10' TERM; n=9999; while [ $((n -= 1)) -gt 0 ]; do hostname >> /data/log; sleep .1; done",
+];
+
+interface Running {
+  readonly task: WholeTask;
+  readonly host: string;
+}
+
+/** The running task of a service once it is another than `before`. */
+function running(service: string, before?: Running): Promise<Running> {
+  return lab.until((view) => {
+    const task = view
+      .wanted(service)
+      .find(({ id, status }) => status.state === TaskState.RUNNING && id !== before?.task.id);
+    const node = view.nodes().find(({ id }) => id === task?.nodeId);
+    return task && node && { task, host: node.description.hostname };
+  });
+}
+
+function linesOf(file: string): readonly string[] {
+  try {
+    return readFileSync(file, "utf8").split("\n").slice(0, -1);
+  } catch (error) {
+    assert.equal((error as NodeJS.ErrnoException).code, "ENOENT");
+    return [];
+  }
+}
+
+async function assertStarts(host: string, count: number): Promise<void> {
+  const file = `${placesOf(lab.lab.name, host).stateDir}/volumes/data/_data/starts`;
+  await eventually(
+    () => linesOf(file).length >= count || undefined,
+    () => `${count} starts on ${host}`,
+  );
+  assert.equal(linesOf(file).length, count);
+}
+
+function obstacleOf(service: string): Promise<string> {
+  return lab.until((view) => view.wanted(service).map(volumeObstacleOf).find(Boolean));
+}
+
+/** A folder that all nodes of a lab see stands in for a file server. */
+async function createWriter(name: string): Promise<(count: number) => Promise<void>> {
+  const dir = `${lab.scratch}/${name}`;
+  mkdirSync(dir);
+  const mount = `src=${name},dst=/data,volume-opt=type=none,volume-opt=o=bind,volume-opt=device=${dir}`;
+  const created = await lab.tsswarm("m1", [
+    "service",
+    "create",
+    "-d",
+    "--name",
+    name,
+    ...QUICK,
+    "--mount",
+    mount,
+    DEMO,
+    ...WRITER,
+  ]);
+  assert.match(created.stderr, new RegExp(`^tasks that use volume ${name} can move to any node`));
+  /** Asserts that `count` tasks have written, one after the other. */
+  return async (count) => {
+    const lines = await eventually(() => {
+      const all = linesOf(`${dir}/log`);
+      const names = [...new Set(all)];
+      return names.length >= count && all.filter((line) => line === names.at(-1)).length >= 3 ? all : undefined;
+    });
+    assert.equal(lines.filter((line, index) => line !== lines[index - 1]).length, count, lines.join(" "));
+  };
+}
+
+test("a task that crashes starts again on its volume, and a drain leaves it running there", async () => {
+  await lab.create("db", ...QUICK, "--mount", "src=data,dst=/data", DEMO, ...COUNT_STARTS);
+  const first = await running("db");
+  const { host } = first;
+  await assertStarts(host, 1);
+  assert.ok(first.task.status.container?.pid);
+  process.kill(first.task.status.container.pid, "SIGKILL");
+  const second = await running("db", first);
+  await assertStarts(host, 2);
+
+  const reason = new RegExp(`volume data is on ${host}, which is drained`);
+  assert.match(await lab.run("node", "drain", "--plan", host), reason);
+  const drain = await lab.tsswarm("m1", ["node", "drain", "--wait", host]);
+  assert.equal(drain.code, 1);
+  assert.match(drain.stderr, reason);
+  assert.match(drain.stderr, /not complete: 1 task stays\n.*\n.*drain --force/);
+  assert.match(await lab.run("why", "db"), reason);
+  assert.equal((await running("db")).task.id, second.task.id);
+
+  const forced = await lab.tsswarm("m1", ["node", "drain", "--force", "--wait", host]);
+  assert.equal(forced.code, 0, forced.stderr);
+  assert.match(forced.stderr, /stopped and not running anywhere yet: db\.1/);
+  await lab.run("node", "update", "--availability", "active", host);
+  assert.equal((await running("db", second)).host, host);
+  await assertStarts(host, 3);
+});
+
+test("under empty a drain moves the task, and a warning and an event say where its data stayed", async () => {
+  const before = await running("db");
+  await lab.run("service", "update", "-d", "--on-volume-unavailable", "empty", "db");
+  const drain = await lab.tsswarm("m1", ["node", "drain", "--wait", before.host]);
+  assert.equal(drain.code, 0, drain.stderr);
+  assert.match(drain.stderr, new RegExp(`without its data, which stays in volume data on ${before.host}`));
+  await assertStarts((await running("db", before)).host, 1);
+  await assertStarts(before.host, 3);
+  const stayed = new RegExp(`the data of volume data stayed on ${before.host}`);
+  assert.match(await lab.run("service", "ps", "--no-trunc", "db"), stayed);
+  assert.match(await lab.run("events", "--since", "1h", "--until", "now", "--filter", "event=volume_warning"), stayed);
+  await lab.run("node", "update", "--availability", "active", before.host);
+  await lab.remove("db");
+});
+
+test("on shared storage a drain stops the writer before its successor starts", async () => {
+  const assertWriters = await createWriter("drained");
+  const { host } = await running("drained");
+  await assertWriters(1);
+  assert.equal(await lab.run("service", "inspect", "-f", "{{.InForce.DrainOrder}}", "drained"), "stop-first\n");
+  assert.match(await lab.run("node", "drain", "--wait", host), /1 out of 1 tasks moved\n$/);
+  await assertWriters(2);
+  await lab.run("node", "update", "--availability", "active", host);
+  await lab.remove("drained");
+});
+
+test("on shared storage a task is not replaced while only its daemon is gone", async () => {
+  const assertWriters = await createWriter("unattended");
+  const { host, task } = await running("unattended");
+  await lab.kill(host);
+  assert.match(await obstacleOf("unattended"), new RegExp(`^volume unattended may still be in use on ${host}`));
+  await lab.start(host);
+  assert.deepEqual(
+    (await lab.untilRunning("unattended", 1)).map(({ id }) => id),
+    [task.id],
+  );
+  await assertWriters(1);
+  await lab.remove("unattended");
+});
+
+test("start-first with a volume, and a VOLUME without a mount, warn through the command and Docker's API", async () => {
+  const flags = [
+    "-d",
+    "--name",
+    "risky",
+    "--replicas",
+    "0",
+    "--update-order",
+    "start-first",
+    "--mount",
+    "src=risky,dst=/data",
+  ];
+  const twoWriters = /start-first lets two tasks write to volume risky/;
+  assert.match((await lab.tsswarm("m1", ["service", "create", ...flags, DEMO])).stderr, twoWriters);
+  assert.match((await lab.tsswarm("m1", ["service", "update", "-d", "--force", "risky"])).stderr, twoWriters);
+
+  await lab.run("create", "--name", "base", DEMO);
+  await lab.run("commit", "--change", "VOLUME /var/lib/db", "base", "plain:1");
+  const anonymous = /image plain:1 stores data in \/var\/lib\/db/;
+  assert.match((await lab.tsswarm("m1", ["service", "update", "-d", "--image", "plain:1", "risky"])).stderr, anonymous);
+  const body = JSON.stringify({
+    Name: "api",
+    Mode: { Replicated: { Replicas: 0 } },
+    UpdateConfig: { Order: "start-first" },
+    TaskTemplate: {
+      ContainerSpec: { Image: "plain:1", Mounts: [{ Type: "volume", Source: "risky", Target: "/data" }] },
+    },
+  });
+  const socket = ["--unix-socket", placesOf(lab.lab.name, "m1").socket];
+  const answer = await lab.on("m1", ["curl", "-s", ...socket, "--json", body, "http://localhost/services/create"]);
+  const { Warnings } = JSON.parse(answer.stdout) as { readonly Warnings: readonly string[] };
+  assert.match(Warnings.join("\n"), twoWriters);
+  assert.match(Warnings.join("\n"), anonymous);
+  await lab.remove("risky", "api");
+});
