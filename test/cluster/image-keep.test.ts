@@ -118,3 +118,12 @@ test("a lost copy is made again, and a task says who has its image while that no
   await lab.start(holder);
   await lab.untilRunning("idle", 1);
 });
+
+test("a node that has left the cluster keeps nothing for it", async () => {
+  const image = await build("six");
+  await lab.create("left", "--replicas", "0", APP);
+  const worker = await workerWith(image);
+  assert.equal((await lab.tsswarm(worker, ["swarm", "leave"])).code, 0);
+  assert.equal(await prune(worker), "");
+  assert.equal(await has(worker, image), false);
+});
