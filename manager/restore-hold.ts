@@ -6,7 +6,7 @@ import { NodeStatus_State, RestoreHold, TaskStatus } from "../proto/gen/objects.
 import { newId } from "../proto/model/ids.ts";
 import type { WholeNode } from "../proto/model/objects.ts";
 import { keptTasks } from "../proto/model/restore.ts";
-import { TaskState, wantsToRun } from "../proto/model/task-state.ts";
+import { TaskState, isEnded, wantsToRun } from "../proto/model/task-state.ts";
 import { LEFT_MESSAGE } from "./dispatcher/node-life.ts";
 import type { Store } from "./store/store.ts";
 import type { WriteTx } from "./store/tx.ts";
@@ -53,7 +53,7 @@ export async function beginHold(
     const status = { ...node.status, state: NodeStatus_State.UNKNOWN, message: "", downAtMs: undefined };
     await draft.update((tx) => tx.nodes.update({ ...node, status }));
   }
-  await renewUnassigned(draft, self.random);
+  await renewUnstarted(draft, self.random);
   const replaced = nodes.filter((node) => node.id !== self.nodeId && hadAddress(node, self.advertiseAddr));
   await draft.update((tx) =>
     setHold(tx, {
@@ -66,18 +66,25 @@ export async function beginHold(
   );
 }
 
-/** A task that had no node in the backup may run on any by now. Its slot gets a copy with another id, which waits like every new task. */
-async function renewUnassigned(draft: Store, random: Random): Promise<void> {
-  const unassigned = draft
+/**
+ * A task that had no node in the backup, or was not allowed to start, may run or have been replaced by now. Its slot gets a copy with another
+ * id, which waits like every new task.
+ */
+async function renewUnstarted(draft: Store, random: Random): Promise<void> {
+  const unstarted = draft
     .view()
     .tasks.all()
-    .filter(({ status }) => status.state < TaskState.ASSIGNED);
-  for (const task of unassigned)
+    .filter(
+      ({ desiredState, status }) =>
+        status.state < TaskState.ASSIGNED || (desiredState === TaskState.READY && !isEnded(status.state)),
+    );
+  for (const task of unstarted)
     await draft.update((tx) => {
       tx.tasks.remove(task.id);
+      if (!wantsToRun(task.desiredState)) return;
       const status = TaskStatus.create({ state: TaskState.NEW, atMs: tx.atMs, message: "created" });
-      if (wantsToRun(task.desiredState))
-        tx.tasks.create({ ...task, id: newId(random), status, networks: [], ports: [] });
+      const unplaced = { nodeId: task.slot === 0 ? task.nodeId : "", generic: [], volumes: undefined };
+      tx.tasks.create({ ...task, ...unplaced, id: newId(random), status, networks: [], ports: [] });
     });
 }
 

@@ -5,8 +5,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { silentLogger } from "../../../proto/base/log.ts";
 import { StoreChanges } from "../../../proto/gen/control.ts";
-import { Cluster, Node, RegistryCredential, Service } from "../../../proto/gen/objects.ts";
-import { type Feature, REGISTRY_LOGINS } from "../../../proto/model/features.ts";
+import { Cluster, Node, RegistryCredential, RestoreHold, Service } from "../../../proto/gen/objects.ts";
+import { type Feature, REGISTRY_LOGINS, RESTORE_HOLD } from "../../../proto/model/features.ts";
 import { LEVEL, VERSION, programOf } from "../../../proto/model/levels.ts";
 import { wholeCluster, wholeNode, wholeRegistryCredential, wholeService } from "../../../proto/model/objects.ts";
 import { decodeStored, encodeStored } from "../../../proto/model/stored-changes.ts";
@@ -99,6 +99,36 @@ test("what is left out at first is stored, and closes the way back, once every m
   await group.restart(group.kill(old.self.raftId));
   assert.equal(await imageOf(group.lead().store, "after"), "web");
   assert.equal(group.lead().store.needsLevel, 2);
+  await group.close();
+});
+
+test("no older manager joins while a restore is held, though the way back stays open", async () => {
+  const { group, lead, old } = await mixedGroup(7, [RESTORE_HOLD]);
+  const { log, store } = lead;
+  const held = store
+    .view()
+    .clusters.all()
+    .map((cluster) => ({ ...cluster, restore: RestoreHold.create() }));
+  await group.settle(
+    store.update((tx) => {
+      for (const cluster of held) tx.clusters.update(cluster);
+    }),
+  );
+  assert.equal(store.needsLevel, 0);
+  const probe = (): never => assert.fail("it is refused before that");
+  const members = membershipHandlers({
+    store,
+    log,
+    clock: group.clock,
+    logger: silentLogger,
+    probe,
+    joining: new Set(),
+  });
+  const { addr, nodeId } = old.self;
+  const caller = { kind: "node", nodeId, role: "manager", clusterId: "c", addr } as const;
+  await assert.rejects(members.join({ addr, raftId: 0, program: undefined }, { caller, signal: group.never }), {
+    message: /^a restore is held, and a manager that runs 0\.1\.0 would not keep it/,
+  });
   await group.close();
 });
 

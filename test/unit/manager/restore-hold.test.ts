@@ -21,7 +21,7 @@ import { holdOf } from "../../../proto/model/restore.ts";
 import { TaskState, isEnded } from "../../../proto/model/task-state.ts";
 import { addCluster, webSpec } from "../../support/cluster-state.ts";
 import { FakeCluster } from "../../support/fake-cluster.ts";
-import { VolumeCluster, local } from "../../support/volume-cluster.ts";
+import { NFS, VolumeCluster, local } from "../../support/volume-cluster.ts";
 
 const DATA = { mounts: [Mount.create({ type: Mount_Type.BIND, source: "/srv/db", target: "/data" })] };
 
@@ -209,6 +209,21 @@ test("a task that had no node in the backup may be running, and a backup of a ho
   assert.deepEqual(live(cluster, "web"), [pending.id, "second"]);
   await hold(cluster);
   assert.deepEqual(live(cluster, "web"), [pending.id]);
+});
+
+test("a task that waited for its restart delay in the backup is not started beside its successor", async () => {
+  const cluster = new VolumeCluster();
+  const first = cluster.start("db", [NFS]);
+  cluster.report(first, TaskState.FAILED);
+  while (cluster.run() || cluster.step());
+  const [prepared] = cluster.wanted("db");
+  assert.equal(prepared?.status.state, TaskState.READY);
+  await hold(cluster);
+  const other = prepared.nodeId === "a" ? "b" : "a";
+  report(cluster, prepared.nodeId, [prepared]);
+  for (const id of ["a", "b", "c"].filter((each) => each !== prepared.nodeId))
+    report(cluster, id, id === other ? [younger({ ...first, generation: prepared.generation }, "young", ["V=2"])] : []);
+  assert.deepEqual(live(cluster, "db"), ["young"]);
 });
 
 test("the status names the services whose secrets the backup did not hold", async () => {
