@@ -99,6 +99,12 @@ export const PARTS: readonly Part[] = [
     isQuick: false,
   },
   {
+    kind: "tool",
+    name: "sim-volumes",
+    command: ["node", "test/sim/main.ts", "--volumes", "--seeds", "40", "--twice", "20"],
+    isQuick: false,
+  },
+  {
     kind: "files",
     name: "container",
     patterns: ["test/container/**/*.test.ts"],

@@ -14,6 +14,7 @@ import { Resources } from "../../proto/gen/specs.ts";
 import { VERSION } from "../../proto/model/levels.ts";
 import { TaskState, isEnded, wantsToRun } from "../../proto/model/task-state.ts";
 import type { CallContext } from "../../proto/rpc/caller.ts";
+import type { Hosts } from "./hosts.ts";
 import type { Running } from "./machine.ts";
 
 const STEPS: readonly TaskState[] = [
@@ -39,6 +40,8 @@ export interface AgentOptions {
   readonly slowness: number;
   /** Whether tasks may fail by themselves at present. */
   readonly mayFail: () => boolean;
+  /** Told of each step as it is taken, which is before a manager knows of it. */
+  readonly hosts: Hosts | undefined;
 }
 
 interface Session {
@@ -69,13 +72,15 @@ export class SimAgent {
   #notBeforeMs = 0;
   /** Nothing is heard of it until then. */
   #awayUntilMs = 0;
+  #hostAnswers = false;
 
   constructor(options: AgentOptions) {
     this.#options = options;
   }
 
-  /** The machine stands still, or its cable is out: its node is lost when that takes long. */
-  leave(ms: number): void {
+  /** The machine stands still, its cable is out, or only its daemon is gone: its node is lost when that takes long. */
+  leave(ms: number, { hostAnswers = false }: { readonly hostAnswers?: boolean } = {}): void {
+    this.#hostAnswers = hostAnswers;
     this.#awayUntilMs = this.#options.nowMs() + ms;
   }
 
@@ -89,6 +94,10 @@ export class SimAgent {
 
   get isAway(): boolean {
     return this.#options.nowMs() < this.#awayUntilMs;
+  }
+
+  get isSilent(): boolean {
+    return this.isAway && !this.#hostAnswers;
   }
 
   /** Called every now and then. */
@@ -157,6 +166,9 @@ export class SimAgent {
       const state = this.#next(task);
       return state === undefined ? [] : [{ task, state }];
     });
+    const { hosts, nodeId } = this.#options;
+    for (const { task, state } of steps) hosts?.step(nodeId, task, state);
+    hosts?.keepOnly(nodeId, (id) => this.#assigned.has(id));
     if (steps.length === 0) return;
     session.isReporting = true;
     const atMs = session.manager.process.clock.now();
@@ -173,9 +185,11 @@ export class SimAgent {
 
   /** The beginning of an image's name says how it fares: see people.ts. */
   #next({ id, desiredState, status, spec }: Task): TaskState | undefined {
-    const { random, mayFail, slowness } = this.#options;
+    const { hosts, random, mayFail, slowness } = this.#options;
     const state = Math.max(this.#states.get(id) ?? TaskState.NEW, status?.state ?? TaskState.NEW) as TaskState;
     if (isEnded(state) || state < TaskState.ASSIGNED) return undefined;
+    const real = hosts?.stateOf(id) ?? state;
+    if (real > state) return real;
     if (mayFail() && random.float() < slowness) return undefined;
     if (!wantsToRun(desiredState)) return TaskState.SHUTDOWN;
     const [kind] = spec?.container?.image.split(":") ?? [];

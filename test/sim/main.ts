@@ -1,7 +1,7 @@
 // `npm run sim -- SEED` replays one simulation and prints what happens in it. `npm run sim -- --seeds 1000 [--from 1]` runs many, on
 // every processor, and prints the first that fails; `--twice 5` runs every fifth one again and compares, `--regressions` begins
 // with those that once failed. `--scale` measures placing among thousands of nodes. `--stacks` deploys stacks under the same
-// faults. What a run does depends on that and its seed alone.
+// faults, `--volumes` runs services with data under them. What a run does depends on that and its seed alone.
 
 import { availableParallelism } from "node:os";
 import { fileURLToPath } from "node:url";
@@ -11,14 +11,16 @@ import { defined } from "../../proto/base/assert.ts";
 import { wholeNumber } from "../support/whole-number.ts";
 import { REGRESSIONS } from "./regressions.ts";
 import { runScale } from "./scale-run.ts";
-import { type Outcome, simulate } from "./simulation.ts";
+import { type Outcome, type SimulationOptions, simulate } from "./simulation.ts";
 import { onThreads } from "./threads.ts";
+
+type Workload = Required<Pick<SimulationOptions, "stacks" | "volumes">>;
 
 interface Job {
   readonly seeds: readonly number[];
   /** Every so many seeds are run a second time, which must give the same run; 0: none. */
   readonly twice: number;
-  readonly stacks: boolean;
+  readonly workload: Workload;
 }
 
 interface Report {
@@ -34,10 +36,10 @@ const GAPS_SHARE_MAX = 0.05;
 /** What three semi-spaces of --max-semi-space-size=8, which deploy/bin/tsswarmd has, come to. */
 const YOUNG_MB = 24;
 
-async function runOne(seed: number, { twice, stacks }: Job): Promise<Report> {
-  const outcome = await simulate({ seed, stacks });
+async function runOne(seed: number, { twice, workload }: Job): Promise<Report> {
+  const outcome = await simulate({ seed, ...workload });
   if (twice === 0 || seed % twice !== 0 || outcome.violation !== undefined) return { seed, outcome };
-  const again = await simulate({ seed, stacks });
+  const again = await simulate({ seed, ...workload });
   const isSame = again.hash === outcome.hash && again.events === outcome.events;
   return { seed, outcome: isSame ? outcome : { ...outcome, violation: "the same seed gives another run" } };
 }
@@ -58,6 +60,7 @@ async function many(job: Job): Promise<readonly Report[]> {
     elections: 0,
     unknownVerdicts: 0,
     gapShare: 0,
+    returns: 0,
   };
   const names = Object.keys(sum) as readonly (keyof typeof sum)[];
   let runs = 0;
@@ -84,23 +87,26 @@ async function many(job: Job): Promise<readonly Report[]> {
     `${runs} runs in ${seconds} s: ${Math.round(sum.simulatedMs / 1_000)} simulated seconds, ${sum.events} events, ${sum.elections} elections, ` +
       `${sum.acknowledged} acknowledged writes, ${sum.ambiguous} ambiguous, ${sum.reads} reads, ${sum.unknownVerdicts} histories not judged, ${((100 * sum.gapShare) / runs).toFixed(1)} % of entries in gaps`,
   );
+  if (job.workload.volumes) console.log(`${sum.returns} tasks started on the data of an earlier one`);
   return failed.sort((a, b) => a.seed - b.seed);
 }
 
-async function replay(seed: number, stacks: boolean): Promise<boolean> {
-  const outcome = await simulate({ seed, stacks, onTrace: (line) => console.log(line) });
+async function replay(seed: number, workload: Workload): Promise<boolean> {
+  const outcome = await simulate({ seed, ...workload, onTrace: (line) => console.log(line) });
   const { violation, ...rest } = outcome;
   console.log(JSON.stringify(rest));
   console.log(violation === undefined ? `seed ${seed}: everything held` : `seed ${seed} FAILED: ${violation}`);
   return violation === undefined;
 }
 
-async function show({ seed, outcome }: Report, stacks: boolean): Promise<void> {
+async function show({ seed, outcome }: Report, workload: Workload): Promise<void> {
   const lines: string[] = [];
-  await simulate({ seed, stacks, onTrace: (line) => lines.push(line) });
+  await simulate({ seed, ...workload, onTrace: (line) => lines.push(line) });
   console.log(`seed ${seed} FAILED: ${outcome.violation ?? ""}`);
   console.log(lines.slice(-LINES_SHOWN).join("\n"));
-  console.log(`all of it: npm run sim -- ${stacks ? "--stacks " : ""}${seed}`);
+  console.log(
+    `all of it: npm run sim -- ${workload.stacks ? "--stacks " : ""}${workload.volumes ? "--volumes " : ""}${seed}`,
+  );
 }
 
 /** In a thread with the heap of a daemon. */
@@ -126,22 +132,25 @@ async function main(): Promise<boolean> {
       twice: { type: "string", default: "0" },
       regressions: { type: "boolean", default: false },
       stacks: { type: "boolean", default: false },
+      volumes: { type: "boolean", default: false },
       scale: { type: "boolean", default: false },
     },
   });
   if (values.scale) return scale();
+  const workload = { stacks: values.stacks, volumes: values.volumes };
+  if (workload.stacks && workload.volumes) throw new RangeError("a run has --stacks or --volumes, not both");
   const [seed = "1", ...more] = positionals;
   if (more.length > 0 || (positionals.length > 0 && values.seeds !== undefined))
     throw new RangeError("one seed is replayed, or --seeds many are run");
   if (values.seeds === undefined) {
     if (values.regressions) throw new RangeError("--regressions go with --seeds");
-    return replay(wholeNumber("the seed", seed), values.stacks);
+    return replay(wholeNumber("the seed", seed), workload);
   }
   const from = wholeNumber("--from", values.from);
   const drawn = Array.from({ length: wholeNumber("--seeds", values.seeds, 1) }, (_, place) => from + place);
   const seeds = [...new Set([...(values.regressions ? REGRESSIONS : []), ...drawn])];
-  const [first] = await many({ seeds, stacks: values.stacks, twice: wholeNumber("--twice", values.twice) });
-  if (first !== undefined) await show(first, values.stacks);
+  const [first] = await many({ seeds, workload, twice: wholeNumber("--twice", values.twice) });
+  if (first !== undefined) await show(first, workload);
   return first === undefined;
 }
 

@@ -117,7 +117,7 @@ export class People {
       // In the place of the old tasks: beside them there may be no room.
       const update = { ...service.spec.update, order: UpdateConfig_Order.STOP_FIRST };
       await this.#change(store, service, {
-        spec: { ...service.spec, endpoint, update, task: { ...task, container, networks: [] } },
+        spec: { ...service.spec, endpoint, update, rebalance: undefined, task: { ...task, container, networks: [] } },
       });
     }
   }
@@ -246,7 +246,7 @@ function hasCanary(status: UpdateStatus | undefined): boolean {
 }
 
 /** What the log did not take, or what cannot be, is tried again another time. */
-async function tolerating(action: () => Promise<unknown>): Promise<void> {
+export async function tolerating(action: () => Promise<unknown>): Promise<void> {
   try {
     await action();
   } catch (error) {

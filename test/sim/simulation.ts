@@ -16,8 +16,10 @@ import { SimAgent } from "./agent.ts";
 import { canonicalState } from "./canonical-state.ts";
 import { Checks } from "./checks.ts";
 import { CLIENT_PATIENCE_MS, startClient } from "./client.ts";
+import { Hosts } from "./hosts.ts";
 import { Machine, type Running } from "./machine.ts";
 import { CALM, Nemesis } from "./nemesis.ts";
+import { Operators } from "./operators.ts";
 import { People } from "./people.ts";
 import { Network, type NetworkState } from "./network.ts";
 import type { SimProcess } from "./process.ts";
@@ -55,12 +57,16 @@ export interface Outcome {
   readonly applied: number;
   readonly unknownVerdicts: number;
   readonly gapShare: number;
+  /** Of `volumes`: tasks that started on data that an earlier task wrote. */
+  readonly returns: number;
 }
 
 export interface SimulationOptions {
   readonly seed: number;
   /** Stacks are deployed, in place of what people do otherwise. */
   readonly stacks?: boolean;
+  /** Services with data are run, in place of what people do otherwise. */
+  readonly volumes?: boolean;
   /** Each line of what happens, as it does. */
   readonly onTrace?: (line: string) => void;
 }
@@ -80,6 +86,8 @@ class Simulation {
   readonly #serviceChecks = new ServiceChecks();
   readonly #people: People;
   readonly #releases: Releases | undefined;
+  readonly #hosts: Hosts | undefined;
+  readonly #operators: Operators | undefined;
   readonly #agents: SimAgent[] = [];
   readonly #machines: Machine[] = [];
   readonly #admin: Admin;
@@ -109,6 +117,10 @@ class Simulation {
     });
     this.#people = new People(this.#fork());
     this.#releases = options.stacks === true ? new Releases(this.#fork(), trace) : undefined;
+    if (options.volumes === true) {
+      this.#hosts = new Hosts((violation) => this.#checks.fail(violation));
+      this.#operators = new Operators({ random: this.#fork(), hosts: this.#hosts, trace });
+    }
     this.#registers = new Registers({ count: 3, random: this.#fork(), trace });
     this.#makeMachines();
     const after = (ms: number, action: () => void): (() => void) => this.#scheduler.after(ms, action);
@@ -138,13 +150,15 @@ class Simulation {
       applied: this.#checks.appliedCount,
       unknownVerdicts: this.#unknownVerdicts,
       gapShare: this.#checks.events.gapShare,
+      returns: this.#hosts?.returns ?? 0,
     };
   }
 
   async #play(): Promise<void> {
     await this.#form();
     const releases = this.#releases;
-    const clients = releases === undefined ? this.#random.int(1, 7) : 0;
+    const faultsMs = this.#operators === undefined ? releases && Releases.FAULTS_MS : Operators.FAULTS_MS;
+    const clients = faultsMs === undefined ? this.#random.int(1, 7) : 0;
     const pauseMs = 20 + this.#random.float() ** 2 * 300;
     const world = {
       scheduler: this.#scheduler,
@@ -168,7 +182,7 @@ class Simulation {
       after: (ms, action) => this.#scheduler.after(ms, action),
     });
     nemesis.start();
-    await this.#until(releases === undefined ? this.#random.int(5_000, 20_000) : Releases.FAULTS_MS, () => false);
+    await this.#until(faultsMs ?? this.#random.int(5_000, 20_000), () => false);
     this.#trace("the faults stop");
     nemesis.end();
     this.#isFaulty = false;
@@ -246,7 +260,8 @@ class Simulation {
       const leader = this.#admin.leader();
       const attempt = { isOver: false };
       leader?.process.run(() => {
-        this.#people.mend(leader.store).then(
+        const restored = this.#operators?.restoreLabels(leader.store).then(() => this.#people.mend(leader.store));
+        (restored ?? this.#people.mend(leader.store)).then(
           () => {
             mending.isOver = true;
           },
@@ -354,20 +369,22 @@ class Simulation {
       snapshotEvery: (this.#ballast > 0 ? 60 : 5) + Math.round(random.float() ** 2 * 60),
       keptEntries: random.int(0, 30),
       // A record takes half a segment at most: the largest change of these clusters is a few KiB.
-      segmentBytes: 1_024 * (this.#ballast > 0 || this.#releases !== undefined ? 256 : random.int(16, 64)),
+      segmentBytes:
+        1_024 * (this.#ballast > 0 || (this.#releases ?? this.#operators) !== undefined ? 256 : random.int(16, 64)),
       fill: async (store: Store) => {
         await this.#registers.create(store);
         await createMachines(store, this.#machines);
         await createWorkers(store);
+        if (this.#operators !== undefined) await Operators.createCluster(store, CLUSTER);
         for (let place = 0; place < this.#ballast; place += 1) await createBallast(store, place);
       },
       onWrite: (store: Store) => this.#onWrite(store),
       probeHost:
         ({ clock }: SimProcess): HostProbe =>
         async (addr, { timeoutMs, signal }) => {
-          const isAway = this.#agents.find(({ nodeId }) => nodeId === addr)?.isAway === true;
-          await clock.sleep(isAway ? timeoutMs : 1, signal);
-          return isAway ? "silent" : "answered";
+          const isSilent = this.#agents.find(({ nodeId }) => nodeId === addr)?.isSilent === true;
+          await clock.sleep(isSilent ? timeoutMs : 1, signal);
+          return isSilent ? "silent" : "answered";
         },
     };
     for (let number = 1; number <= count; number += 1) {
@@ -400,6 +417,7 @@ class Simulation {
       const agent = new SimAgent({
         nodeId,
         random,
+        hosts: this.#hosts,
         clusterId: CLUSTER,
         nowMs: () => this.#scheduler.nowMs,
         leader: () => this.#admin.leader(),
@@ -407,7 +425,7 @@ class Simulation {
         slowness: random.float() < 0.5 ? 0 : random.float() * 0.8,
       });
       this.#agents.push(agent);
-      const isFlaky = random.float() < 0.3;
+      const isFlaky = random.float() < 0.3 && this.#operators === undefined;
       const next = (): void => {
         this.#scheduler.after(100 + random.float() * 300, () => {
           if (isFlaky && this.#isFaulty && random.float() < 0.02) {
@@ -429,7 +447,9 @@ class Simulation {
       this.#scheduler.after(500 + random.float() * 2_500, () => {
         if (!this.#isFaulty) return;
         const leader = this.#admin.leader();
-        leader?.process.run(() => void (this.#releases?.deploy(leader) ?? this.#people.act(leader.store)));
+        const people = this.#operators ?? this.#people;
+        this.#operators?.disturb(this.#agents);
+        leader?.process.run(() => void (this.#releases?.deploy(leader) ?? people.act(leader.store)));
         next();
       });
     };

@@ -1,0 +1,90 @@
+// What really happens on the simulated workers, whatever the managers believe: which containers run, and which node has the newest data of
+// each volume. It judges every start by its own reading of the task, and shares no rule with the managers.
+
+import type { Task } from "../../proto/gen/objects.ts";
+import { TaskState, isEnded } from "../../proto/model/task-state.ts";
+
+interface Container {
+  readonly nodeId: string;
+  readonly task: Task;
+  /** Its node was partitioned, or an operator vouched for it: a successor on shared storage may overlap it. */
+  isExempt: boolean;
+}
+
+interface Data {
+  readonly name: string;
+  readonly isShared: boolean;
+}
+
+export class Hosts {
+  /** Starts on data that an earlier task wrote; a run without any has shown nothing. */
+  returns = 0;
+  /** By task id. */
+  readonly #running = new Map<string, Container>();
+  readonly #states = new Map<string, TaskState>();
+  /** By name of a local volume. */
+  readonly #newest = new Map<string, string>();
+  readonly #fail: (violation: string) => void;
+
+  constructor(fail: (violation: string) => void) {
+    this.#fail = fail;
+  }
+
+  /** How far the task really is, which its agent may not have reported yet. */
+  stateOf(taskId: string): TaskState {
+    return this.#states.get(taskId) ?? TaskState.NEW;
+  }
+
+  step(nodeId: string, task: Task, state: TaskState): void {
+    if (state <= this.stateOf(task.id)) return;
+    this.#states.set(task.id, state);
+    if (isEnded(state)) this.#running.delete(task.id);
+    else if (state === TaskState.STARTING) this.#start({ nodeId, task, isExempt: false });
+  }
+
+  /** An agent removes the containers of tasks that it is no longer assigned. */
+  keepOnly(nodeId: string, isAssigned: (taskId: string) => boolean): void {
+    for (const { task } of this.#on(nodeId)) if (!isAssigned(task.id)) this.step(nodeId, task, TaskState.SHUTDOWN);
+  }
+
+  powerOff(nodeId: string): void {
+    for (const { task } of this.#on(nodeId)) this.step(nodeId, task, TaskState.FAILED);
+  }
+
+  exempt(nodeId: string): void {
+    for (const container of this.#on(nodeId)) container.isExempt = true;
+  }
+
+  #on(nodeId: string): readonly Container[] {
+    return [...this.#running.values()].filter((container) => container.nodeId === nodeId);
+  }
+
+  #start(container: Container): void {
+    const { nodeId, task } = container;
+    const title = `task ${task.id} of ${task.serviceName} starts on ${nodeId}`;
+    // Services say in a label what they are exempt from.
+    const exemption = task.serviceLabels["exempt"];
+    for (const { name, isShared } of dataOf(task)) {
+      const newest = this.#newest.get(name) ?? nodeId;
+      if (!isShared && newest !== nodeId && exemption !== "empty")
+        this.#fail(`${title}, but the data of volume ${name} is on ${newest}`);
+      if (this.#newest.has(name)) this.returns += 1;
+      this.#newest.set(name, nodeId);
+      const other = [...this.#running.values()].find((each) => {
+        if (each.task.serviceName !== task.serviceName || !dataOf(each.task).some((data) => data.name === name))
+          return false;
+        return each.nodeId === nodeId || (isShared && !each.isExempt);
+      });
+      if (other !== undefined && exemption !== "start-first")
+        this.#fail(`${title} while task ${other.task.id} on ${other.nodeId} writes to volume ${name}`);
+    }
+    this.#running.set(task.id, container);
+  }
+}
+
+function dataOf({ slot, spec }: Task): readonly Data[] {
+  return (spec?.container?.mounts ?? []).map(({ source, volumeOptions }) => ({
+    name: source.replace("{{.Task.Slot}}", String(slot)),
+    isShared: "device" in volumeOptions,
+  }));
+}

@@ -1,0 +1,160 @@
+// In place of people.ts, with `--volumes`: operators create, update, roll back, scale and remove services that have data, and drain, pause
+// and relabel nodes. Meanwhile workers lose their daemon, their power or their network. hosts.ts judges every start of a task.
+
+import { type ServiceDeps, createService, removeService } from "../../manager/control/services.ts";
+import { updateService } from "../../manager/control/update-service.ts";
+import type { Store } from "../../manager/store/store.ts";
+import type { Random } from "../../proto/base/random.ts";
+import { Cluster } from "../../proto/gen/objects.ts";
+import {
+  type Mount,
+  type NodeSpec,
+  NodeSpec_Availability,
+  PortConfig,
+  PortConfig_PublishMode,
+  UpdateConfig,
+  UpdateConfig_FailureAction,
+  UpdateConfig_Order,
+  VolumePolicy,
+} from "../../proto/gen/specs.ts";
+import { type WholeService, type WholeServiceSpec, wholeCluster } from "../../proto/model/objects.ts";
+import { LOCAL } from "../support/network-control.ts";
+import { NFS, type SpecOptions, local, specOf } from "../support/volume-cluster.ts";
+import type { SimAgent } from "./agent.ts";
+import type { Hosts } from "./hosts.ts";
+import { tolerating } from "./people.ts";
+import { WORKERS } from "./work.ts";
+
+const HOST_PORT = PortConfig.create({
+  targetPort: 5432,
+  publishedPort: 5432,
+  publishMode: PortConfig_PublishMode.HOST,
+});
+const SERVICES: Readonly<Record<string, readonly [Mount, SpecOptions]>> = {
+  db: [local("data"), { endpoint: { mode: 0, ports: [HOST_PORT] } }],
+  sidecar: [local("data"), {}],
+  slots: [local("slot-{{.Task.Slot}}"), { replicas: 3 }],
+  shared: [NFS, { rebalance: { automatic: true, movesPerMinute: 60 } }],
+  "shared-slots": [{ ...NFS, source: "share-{{.Task.Slot}}" }, { replicas: 2 }],
+  loose: [local("loose"), { labels: { exempt: "empty" }, onVolumeUnavailable: VolumePolicy.EMPTY }],
+  eager: [local("eager"), { labels: { exempt: "start-first" } }],
+};
+const IMAGES = ["image", "image", "image", "bad", "stuck", "crash"];
+/** Long enough for a node to go down in about half of the cases. */
+const AWAY_MAX_MS = 45_000;
+
+export class Operators {
+  /** How long things go wrong. */
+  static readonly FAULTS_MS = 90_000;
+  readonly #random: Random;
+  readonly #hosts: Hosts;
+  readonly #trace: (line: string) => void;
+
+  constructor(parts: { readonly random: Random; readonly hosts: Hosts; readonly trace: (line: string) => void }) {
+    this.#random = parts.random;
+    this.#hosts = parts.hosts;
+    this.#trace = parts.trace;
+  }
+
+  /** As `swarm init` makes it. */
+  static async createCluster(store: Store, id: string): Promise<void> {
+    const cluster = wholeCluster(Cluster.create({ id, spec: { onVolumeUnavailable: VolumePolicy.WAIT } }));
+    await store.update((tx) => tx.clusters.create(cluster));
+  }
+
+  async act(store: Store): Promise<void> {
+    for (let left = this.#random.int(1, 5); left > 0; left -= 1)
+      await tolerating(() => (this.#random.float() < 0.25 ? this.#changeNode(store) : this.#changeService(store)));
+  }
+
+  /** Now and then a fault of one worker, or a power cut of all. */
+  disturb(agents: readonly SimAgent[]): void {
+    if (this.#random.float() > 0.2) return;
+    const fault = this.#pick(["daemon", "daemon", "power", "network", "all power"] as const);
+    for (const agent of fault === "all power" ? agents : [this.#pick(agents)]) {
+      const ms = this.#random.float() * AWAY_MAX_MS;
+      if (agent.isAway) continue;
+      this.#trace(`${agent.nodeId} loses its ${fault} for ${Math.round(ms)} ms`);
+      if (fault === "network") this.#hosts.exempt(agent.nodeId);
+      else if (fault !== "daemon") this.#hosts.powerOff(agent.nodeId);
+      agent.leave(ms, { hostAnswers: fault === "daemon" });
+    }
+  }
+
+  /** Every node meets the constraints again. */
+  async restoreLabels(store: Store): Promise<void> {
+    for (const id of WORKERS) await this.#updateNode(store, id, { labels: {} });
+  }
+
+  async #changeNode(store: Store): Promise<void> {
+    const id = this.#pick(WORKERS);
+    const { ACTIVE, DRAIN, PAUSE } = NodeSpec_Availability;
+    const change = this.#pick<Partial<NodeSpec>>([
+      ...Array.from({ length: 5 }, () => ({ availability: ACTIVE, drainForce: false, labels: {} })),
+      { availability: DRAIN, drainForce: false },
+      { availability: DRAIN, drainForce: false },
+      { availability: DRAIN, drainForce: true },
+      { availability: PAUSE, drainForce: false },
+      { labels: { fit: "no" } },
+    ]);
+    this.#trace(`${id} is given ${JSON.stringify(change)}`);
+    if (change.drainForce === true) this.#hosts.exempt(id);
+    await this.#updateNode(store, id, change);
+    if (change.drainForce === true) this.#hosts.exempt(id);
+  }
+
+  async #updateNode(store: Store, id: string, change: Partial<NodeSpec>): Promise<void> {
+    await store.update((tx) => {
+      const node = tx.nodes.get(id);
+      if (node !== undefined) tx.nodes.update({ ...node, spec: { ...node.spec, ...change } });
+    });
+  }
+
+  async #changeService(store: Store): Promise<void> {
+    const deps: ServiceDeps = { store, random: this.#random, members: () => [] };
+    const [name, [mount, options]] = this.#pick(Object.entries(SERVICES));
+    const found = store
+      .view()
+      .services.byName(name)
+      .find(({ pendingDelete }) => !pendingDelete);
+    const what =
+      found === undefined ? "create" : this.#pick(["update", "update", "rollback", "scale", "remove", "recreate"]);
+    this.#trace(`${what} ${name}`);
+    if (what === "remove" || what === "recreate") await removeService(deps, { ref: name });
+    if (what === "create" || what === "recreate") {
+      const orders = { update: this.#config(name), rollback: this.#config(name) };
+      const spec = specOf(name, [mount], { ...options, ...orders, constraints: ["node.labels.fit!=no"] });
+      await createService(deps, { spec: this.#withImage(spec, "image") }, LOCAL);
+    } else if (found !== undefined && what !== "remove") {
+      const spec = what === "scale" ? this.#scaled(found, options) : this.#withImage(found.spec, this.#pick(IMAGES));
+      const rollbackTo = what === "rollback" ? 0 : undefined;
+      await updateService(deps, { id: found.id, version: found.meta.version, spec, rollbackTo }, LOCAL);
+    }
+  }
+
+  #scaled({ spec }: WholeService, { replicas = 1 }: SpecOptions): WholeServiceSpec {
+    return { ...spec, mode: { $case: "replicated", value: { replicas: this.#random.int(0, replicas + 1) } } };
+  }
+
+  #withImage(spec: WholeServiceSpec, kind: string): WholeServiceSpec {
+    const container = { ...spec.task.container, image: `${kind}:${this.#random.int(1, 1_000)}` };
+    return {
+      ...spec,
+      task: { ...spec.task, container, restart: { ...spec.task.restart, delayMs: 1_000, maxDelayMs: 4_000 } },
+    };
+  }
+
+  #config(name: string): UpdateConfig {
+    return {
+      ...UpdateConfig.create(),
+      monitorMs: 1_000,
+      failureAction: this.#pick(Object.values(UpdateConfig_FailureAction)),
+      order: name === "eager" ? UpdateConfig_Order.START_FIRST : undefined,
+      progressDeadlineMs: this.#random.int(6_000, 12_000),
+    };
+  }
+
+  #pick<T>(from: readonly T[]): T {
+    return from[this.#random.int(0, from.length)] as T;
+  }
+}
