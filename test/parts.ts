@@ -74,6 +74,7 @@ export const PARTS: readonly Part[] = [
         "manager/orchestrator-properties.test.ts": "thousands of random histories",
         "manager/update-properties.test.ts": "thousands of random updates",
         "manager/modes-properties.test.ts": "thousands of random jobs",
+        "volumes/properties.test.ts": "hundreds of random histories of services with data",
       },
     },
   },

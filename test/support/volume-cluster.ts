@@ -6,6 +6,7 @@ import { ClusterSpec, Mount, Mount_Type, ServiceSpec, VolumePolicy } from "../..
 import { VolumeCopy } from "../../proto/gen/volumes.ts";
 import { type WholeServiceSpec, type WholeTask, wholeCluster, wholeServiceSpec } from "../../proto/model/objects.ts";
 import { withMeta } from "../../proto/model/stack.ts";
+import { storageKindOf } from "../../proto/model/storage.ts";
 import { TaskState, isEnded } from "../../proto/model/task-state.ts";
 import { FakeCluster } from "./fake-cluster.ts";
 
@@ -30,6 +31,8 @@ export function specOf(name: string, mounts: readonly Mount[], options: SpecOpti
 export class VolumeCluster extends FakeCluster {
   /** Names of services whose tasks may overlap. */
   readonly exempt: Set<string> = new Set();
+  /** Ids of tasks whose node has been down. */
+  readonly #lost = new Set<string>();
 
   constructor(policy: VolumePolicy | "upgraded" = VolumePolicy.WAIT) {
     super();
@@ -77,6 +80,7 @@ export class VolumeCluster extends FakeCluster {
 
   /** The node is down; `hostAnswers`: only its daemon is. */
   lose(id: string, hostAnswers?: true): void {
+    for (const task of this.view.tasks.byNode(id)) this.#lost.add(task.id);
     this.setState(id, NodeStatus_State.DOWN);
     this.changeNode(id, (node) => ({ ...node, status: { ...node.status, hostAnswers } }));
   }
@@ -93,9 +97,13 @@ export class VolumeCluster extends FakeCluster {
       if (isOff || task.status.state < TaskState.STARTING || isEnded(task.status.state)) continue;
       if (this.exempt.has(task.serviceName) || task.spec.container.mounts.every(({ readOnly }) => readOnly)) continue;
       const isPerSlot = task.spec.container.mounts.some(({ source }) => source.includes("Slot"));
+      // A task that an operator has left behind on a lost node writes to another copy of a local volume.
+      const isLeftBehind =
+        this.#lost.has(task.id) && task.spec.container.mounts.every((mount) => storageKindOf(mount) === "local");
       const key = `${task.serviceName}.${isPerSlot ? task.slot : ""}`;
-      assert.ok(!writers.has(key), `two tasks of ${task.serviceName} run at once`);
-      writers.add(key);
+      const keys = isLeftBehind ? [`${key}.${task.nodeId}`] : [key, `${key}.${task.nodeId}`];
+      assert.ok(!keys.some((each) => writers.has(each)), `two tasks of ${task.serviceName} run at once`);
+      for (const each of keys) writers.add(each);
     }
   }
 }

@@ -77,8 +77,6 @@ for (const [name, [begin, end, reason]] of Object.entries(TROUBLES)) {
       `the data of volume data stayed on host-a; the task uses a new, empty volume on host-${nodeId}`,
     );
     assert.deepEqual(cluster.copies("data"), ["a: stale", `${nodeId}: db`]);
-    // The old task of a node that returns is on the other copy.
-    cluster.exempt.add("db");
     end(cluster);
     cluster.forceUpdate("db");
     cluster.settle();
