@@ -1,5 +1,6 @@
 // What is left to do on nodes that are drained, and what holds it up. Pure.
 
+import { DRAIN_CAUSE, VOLUME_CAUSE } from "../../../proto/model/move-plan.ts";
 import type { WholeTask } from "../../../proto/model/objects.ts";
 import { taskName } from "../../../proto/model/task-name.ts";
 import { TaskState, isEnded, wantsToRun } from "../../../proto/model/task-state.ts";
@@ -7,6 +8,7 @@ import { volumeObstacleOf } from "../../../proto/model/volume-wait.ts";
 
 /** Failures in a row after which a successor is not expected to come up. */
 const FAILURES_MAX = 3;
+const MOVE_CAUSES = [DRAIN_CAUSE, VOLUME_CAUSE];
 
 export interface DrainView {
   /** Tasks that have not ended there. */
@@ -28,13 +30,13 @@ interface Move {
 }
 
 /** `names`: what people call the nodes, by id. */
-export function drainView(names: ReadonlyMap<string, string>, tasks: readonly WholeTask[]): DrainView {
+export function drainView(names: ReadonlyMap<string, string>, tasks: readonly WholeTask[], force = false): DrainView {
   const isThere = ({ nodeId, status }: WholeTask): boolean => names.has(nodeId) && status.state >= TaskState.ASSIGNED;
   const slots = Map.groupBy(
     tasks.toSorted((a, b) => a.generation - b.generation),
     ({ nodeId, serviceId, slot }) => `${serviceId}.${slot === 0 ? nodeId : slot}`,
   );
-  const moves = [...slots.values()].flatMap((slot) => movesOf(slot, isThere));
+  const moves = [...slots.values()].flatMap((slot) => movesOf(slot, { isThere, force }));
   const stuckServices = new Set(moves.filter(isHopeless).map(({ task }) => task.serviceId));
   const blocked = moves.flatMap((move) => {
     const { nodeId, status } = move.task;
@@ -62,16 +64,21 @@ export function drainView(names: ReadonlyMap<string, string>, tasks: readonly Wh
 }
 
 /** `slot`: its tasks, oldest first. */
-function movesOf(slot: readonly WholeTask[], isThere: (task: WholeTask) => boolean): readonly Move[] {
+function movesOf(
+  slot: readonly WholeTask[],
+  { force, isThere }: { readonly force: boolean; readonly isThere: (task: WholeTask) => boolean },
+): readonly Move[] {
   const current = slot.findLast(({ desiredState }) => wantsToRun(desiredState));
   const left = slot.filter((task) => isThere(task) && !isEnded(task.status.state));
   if (left.length > 0) return left.map((task) => ({ task, successor: current === task ? undefined : current }));
   if (current === undefined || current.status.state === TaskState.RUNNING) return [];
   const task = slot.findLast((each) => each !== current && each.runningAtMs > 0);
   if (task === undefined || !isThere(task) || current.status.state === TaskState.COMPLETE) return [];
-  // One that ended by itself waits for its restart delay, which is no matter of the drain.
-  const hasExited = task.status.state === TaskState.COMPLETE || task.status.state === TaskState.FAILED;
-  return hasExited && volumeObstacleOf(current) === undefined ? [] : [{ task, successor: current }];
+  // A slot may be down for another reason, such as a restart delay or a failed update. Successors of a forced drain have no cause.
+  const wasMoved = force
+    ? task.status.state === TaskState.SHUTDOWN
+    : slot.some(({ cause, generation }) => generation > task.generation && MOVE_CAUSES.includes(cause));
+  return wasMoved || volumeObstacleOf(current) !== undefined ? [{ task, successor: current }] : [];
 }
 
 function isHopeless({ successor, task }: Move): boolean {

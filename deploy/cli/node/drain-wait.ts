@@ -45,7 +45,7 @@ export async function untilDrained(
         next = messages.next();
       }
       if (!hasAll) continue;
-      const view = drainView(names, [...tasks.values()]);
+      const view = drainView(names, [...tasks.values()], force);
       if (last?.progress !== view.progress) last = { progress: view.progress, atMs: context.now() };
       const quietMs = context.now() - last.atMs;
       const open = view.left + view.stopped.length;

@@ -1,6 +1,8 @@
 // `tsswarm service rollback`, and `service update --rollback`: back to the spec before, or to one of the history.
 
 import type { Service } from "../../../proto/gen/objects.ts";
+import type { ServiceSpec } from "../../../proto/gen/specs.ts";
+import { gather } from "../../../proto/rpc/pages.ts";
 import { type Context, print, warn } from "../context.ts";
 import { changeService } from "./change.ts";
 import { imageVolumesOf } from "./pinned-image.ts";
@@ -14,14 +16,25 @@ export interface RollbackOptions {
 }
 
 export async function rollbackService(context: Context, ref: string, options: RollbackOptions): Promise<void> {
-  const { service, warnings } = await changeService(context, ref, async ({ previousSpec }) => ({
+  const { service, warnings } = await changeService(context, ref, async (current) => ({
     rollbackTo: options.to,
-    imageVolumes: await imageVolumesOf(context, options.to === 0 ? previousSpec : undefined),
+    imageVolumes: await imageVolumesOf(context, await earlierSpec(context, current, options.to)),
   }));
   for (const warning of warnings) warn(context, warning);
   print(context, ref);
   if (options.detach) return;
   await converge(context, { ...waitFor(service), quiet: options.quiet, isRollback: true });
+}
+
+async function earlierSpec(
+  context: Context,
+  { id, previousSpec }: Service,
+  to: number,
+): Promise<ServiceSpec | undefined> {
+  if (to === 0) return previousSpec;
+  const control = await context.control();
+  const { revisions } = await gather(control.listRevisions({ ref: id }, { signal: context.signal }));
+  return revisions.find(({ number }) => number === to)?.spec;
 }
 
 /** What the wait for a change begins with: an update that began before it is not its own. */

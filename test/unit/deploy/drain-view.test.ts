@@ -35,7 +35,7 @@ test("a stopped task counts until its successor runs, and only a successor witho
   const stopped = { ...ended, nodeId: "n1", runningAtMs: 1 };
   const successor = (state: TaskState, error = ""): WholeTask => {
     const task = makeTask("t2", { state });
-    return { ...task, generation: 1, status: { ...task.status, error } };
+    return { ...task, generation: 1, cause: "drain", status: { ...task.status, error } };
   };
   const shown = (...tasks: readonly WholeTask[]): readonly unknown[] => {
     const view = drainView(names, tasks);
@@ -51,7 +51,8 @@ test("a stopped task counts until its successor runs, and only a successor witho
     slot: 2,
   };
   assert.deepEqual(shown(stopped, waiting, moving), [1, ["web.1"], false]);
-  // A program that ended by itself waits for its restart delay, whatever the drain does.
-  const exited = { ...stopped, status: { ...stopped.status, state: TaskState.COMPLETE } };
-  assert.deepEqual(shown(exited, successor(TaskState.READY)), [0, [], false]);
+  // An update that failed before the drain does not hold it up.
+  const unplaced = successor(TaskState.PENDING, "no suitable node (scheduling constraints not satisfied on 3 nodes)");
+  assert.deepEqual(shown(stopped, unplaced), [0, ["web.1"], true]);
+  assert.deepEqual(shown(stopped, { ...unplaced, cause: "update" }), [0, [], false]);
 });

@@ -110,6 +110,8 @@ test("a VOLUME without a named mount warns, for images on the node and in a regi
   await run("create -d --name db --mount src=data,dst=/var/lib/db remote");
   assert.match(await run("update -d --mount-rm /var/lib/db db"), warning);
   assert.match(await run("update -d --image here db"), warning);
+  assert.equal(await run("update -d --image unknown db"), "");
+  assert.match(await run("rollback -d --to 3 db"), warning);
 });
 
 test("a stack deploy warns service by service, and the list of paths is bounded", async () => {
