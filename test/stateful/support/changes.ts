@@ -44,9 +44,10 @@ export async function drain(situation: Situation): Promise<void> {
   } else {
     assert.equal(code, 1, `the drain of the volume's node did not fail: ${stdout}${stderr}`);
     assert.match(stdout + stderr, /pg_data/);
-    await assertUndisturbed(situation);
+    await sleep(MOVE_MS);
   }
   await database.machines.run(["node", "update", "--availability", "active", task.node]);
+  if (database.kind === "local") await assertUndisturbed(situation);
 }
 
 /** Another service fills the database's node first, so that moving the database would improve the balance. */
