@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { DEMO } from "../cluster/support/eyes.ts";
+import { withoutInForce } from "./support/inspected.ts";
 import { type Command, MixedLab } from "./support/mixed-lab.ts";
 
 const mixed = await MixedLab.open({ name: "back", managers: 1, workers: 1 });
@@ -10,7 +11,7 @@ const file = (of: string): string => `${mixed.lab.scratch}/${of}.backup`;
 const LEAVE = ["swarm", "leave", "--force"];
 
 async function services(by: Command, node: string): Promise<string> {
-  return by(node, "service", "inspect", "web", "nightly");
+  return withoutInForce(await by(node, "service", "inspect", "web", "nightly"));
 }
 
 await mixed.earlier("m1", "network", "create", "-d", "overlay", "app");

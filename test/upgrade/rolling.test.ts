@@ -7,6 +7,7 @@ import type { WholeTask } from "../../proto/model/objects.ts";
 import { eventually } from "../cluster/support/bound.ts";
 import { DEMO } from "../cluster/support/eyes.ts";
 import { savedTableLeadsTo } from "../cluster/support/saved-table.ts";
+import { withoutInForce } from "./support/inspected.ts";
 import { Load } from "./support/load.ts";
 import { type Command, MixedLab } from "./support/mixed-lab.ts";
 
@@ -63,7 +64,7 @@ async function running(): Promise<readonly string[]> {
 
 /** Every byte; of the job, whose runs are counted in it, what was asked for. */
 async function inspected(by: Command, node: string): Promise<string> {
-  const whole = await by(node, "service", "inspect", ...NAMES);
+  const whole = withoutInForce(await by(node, "service", "inspect", ...NAMES));
   return whole + (await by(node, "service", "inspect", "--format", "{{json .Spec}}", NIGHTLY));
 }
 

@@ -81,15 +81,15 @@ test("after the upgrade, the container still runs, and the stack, its past and t
 test("a sealed backup of this version restores the secrets on 0.2.0, and the other way round", async () => {
   const seal = ["--passphrase-file", file("passphrase", "a passphrase for the backup")];
   const moves = [
-    { from: current, at: "m1", to: earlier, program: "earlier" },
-    { from: earlier, at: "w1", to: current, program: "current" },
+    { from: current, at: "m1", to: earlier, program: "earlier", flags: [] },
+    { from: earlier, at: "w1", to: current, program: "current", flags: ["--apply"] },
   ] as const;
-  for (const { at, from, program, to } of moves) {
+  for (const { at, flags, from, program, to } of moves) {
     const backup = `${lab.scratch}/for-${program}.backup`;
     await from(at, "system", "backup", "--output", backup, ...seal);
     await current("w1", "swarm", "leave", "--force");
     await mixed.replace("w1", program);
-    await to("w1", "system", "restore", ...seal, backup);
+    await to("w1", "system", "restore", ...flags, ...seal, backup);
     await to("w1", "service", "create", "-q", "--name", program, "--secret", "shop_fourth", DEMO);
     assert.equal(await to("w1", "exec", `${program}.1`, "cat", "/run/secrets/shop_fourth"), "fourth");
   }
