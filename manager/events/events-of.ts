@@ -4,7 +4,6 @@
 import type { ClusterEvent } from "../../proto/gen/events.ts";
 import type { PastCommit } from "../history/types.ts";
 import type { StoreEvent } from "../store/events.ts";
-import type { Objects } from "../store/kinds.ts";
 import { changedFields } from "./changed-fields.ts";
 import { type Attributes, type Find, OUTLINES, onNode } from "./outlines.ts";
 import { updateTurn } from "./update-event.ts";
@@ -34,7 +33,6 @@ export function eventsOf(commit: PastCommit): ClusterEvent[] {
     });
   }
   for (const change of changes) {
-    if (change.kind === "volume" && !concernsHome(change)) continue;
     drafts.push(draftOf(change, find));
     if (change.kind === "task" && change.action !== "remove") drafts.push(...volumeWarning(change, find));
     const turn = change.kind === "service" ? updateTurn(change) : undefined;
@@ -80,13 +78,6 @@ function draftOf(change: StoreEvent, find: Find): Draft {
   if (state === undefined) return draft("update", told);
   // Docker has events of nodes, and calls them all "update".
   return draft(kind === "node" ? "update" : String(state), { ...told, ...details });
-}
-
-/** Nodes report all their volumes; only a change of a home, or of whether a copy can be used, is an event. */
-function concernsHome({ action, object, old }: ChangeOf<"volume">): boolean {
-  const shown = (copy: Objects["volume"] | undefined): string =>
-    [copy?.missing ?? false, copy?.stale ?? false, ...(copy?.homeOf ?? [])].join();
-  return shown(object) !== shown(action === "remove" ? undefined : old);
 }
 
 function volumeWarning({ object, old }: ChangeOf<"task">, find: Find): readonly Draft[] {

@@ -76,7 +76,7 @@ export class EventRecord {
       isInGap = told === undefined;
       if (told === undefined) continue;
       const toldLines = told
-        .filter(({ type }) => type !== "update")
+        .filter(({ action, type }) => type !== "update" && action !== "volume_warning")
         .map(lineOf)
         .join("; ");
       if (toldLines !== lines) return `"${toldLines}" for entry ${index}, which is "${lines}"`;

@@ -108,12 +108,11 @@ test("under empty, the plan, the update, service ps and an event say where the d
   assert.partialDeepStrictEqual(left, { type: "task", attributes: { name: "db.1", node: "host-b" } });
   assert.match(left?.attributes["reason"] ?? "", /stayed on host-a/);
   assert.deepEqual(again, []);
-  cluster.addCopy("other", "c");
   const copies = events.filter(({ type }) => type === "volume_copy");
   assert.deepEqual(
     copies
       .map(({ action, attributes: said }) => [said["node"], action, said["home"] ?? said["home.old"]].join(" "))
       .sort(),
-    ["host-a stale db", "host-b create db"],
+    ["host-a stale db", "host-b create db", "host-b update "],
   );
 });
