@@ -5,6 +5,7 @@ import { existsSync, readFileSync, renameSync, rmSync, writeFileSync } from "nod
 import { dirname } from "node:path";
 import { test } from "node:test";
 import { placesOf } from "../../deploy/lab/lab.ts";
+import { TaskState } from "../../proto/model/task-state.ts";
 import { eventually } from "./support/bound.ts";
 import { openTestLab } from "./support/test-lab.ts";
 
@@ -111,6 +112,19 @@ test("a missing volume is not replaced: the task waits until it is back, or unti
   assert.equal((await lab.tsswarm("m1", ["volume", "forget", "data"], { input: "y\n" })).code, 0);
   await untilRows("w2", "x");
   await untilCopies("w1 stale", "w2 home");
+});
+
+test("a node rejects a task whose data is gone before the leader knows", async () => {
+  await stopDb("w2");
+  const data = `${folder("w2")}/_data`;
+  renameSync(data, `${data}.away`);
+  await lab.run("service", "scale", "-d", "db=1");
+  const rejected = await lab.until((view) =>
+    view.tasks("db").find(({ status }) => status.state === TaskState.REJECTED),
+  );
+  assert.match(rejected.status.error, /volume data .* is missing from this node: .*"tsswarm volume forget data"/);
+  renameSync(`${data}.away`, data);
+  await untilRows("w2", "xx");
 });
 
 test("node rm warns about a home, which stays until another copy is chosen", async () => {
