@@ -42,11 +42,11 @@ const VERSION = 1;
 const PUBLISHED_IN_MAX = 10;
 
 export class FactsFile {
-  readonly #path: string;
+  readonly path: string;
   readonly #logger: Logger;
 
   constructor(options: { readonly path: string; readonly logger: Logger }) {
-    this.#path = options.path;
+    this.path = options.path;
     this.#logger = options.logger;
   }
 
@@ -54,19 +54,19 @@ export class FactsFile {
   async read(): Promise<ReadonlyMap<string, ImageFacts>> {
     let bytes: Uint8Array;
     try {
-      bytes = await readFile(this.#path);
+      bytes = await readFile(this.path);
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code === "ENOENT") return new Map();
       throw error;
     }
     try {
-      const document = record(parseJson(bytes, this.#path), this.#path);
-      if (Number(document["version"]) > VERSION) throw newerFile(this.#path);
+      const document = record(parseJson(bytes, this.path), this.path);
+      if (Number(document["version"]) > VERSION) throw newerFile(this.path);
       return new Map(Object.entries(record(document["images"], "images") as Readonly<Record<string, ImageFacts>>));
     } catch (error) {
       if (isSwarmError(error, "FailedPrecondition")) throw error;
       this.#logger.error("what images came as is forgotten: they can be run, but not pushed as they were", {
-        file: this.#path,
+        file: this.path,
         error: errorText(error),
       });
       return new Map();
@@ -79,7 +79,7 @@ export class FactsFile {
       return [id, { roots, pulledTags, cameAtMs, lastUsedAtMs }] as const;
     });
     const bytes = Buffer.from(JSON.stringify({ version: VERSION, images: Object.fromEntries(entries) }));
-    return { path: this.#path, temporary: `${this.#path}.new`, bytes };
+    return { path: this.path, temporary: `${this.path}.new`, bytes };
   }
 }
 

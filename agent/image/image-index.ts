@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { SwarmError, errorText, isSwarmError } from "../../proto/base/errors.ts";
 import type { Logger } from "../../proto/base/log.ts";
 import { newerFile } from "../../proto/base/newer-file.ts";
+import { isDiskFull } from "../../proto/base/disk-full.ts";
 import { writeAllDurably } from "../../proto/base/durable.ts";
 import { FactsFile, type ImageFacts, NO_FACTS } from "./image-facts.ts";
 import {
@@ -20,6 +21,7 @@ import {
   sha256,
   strings,
 } from "./image-config.ts";
+import { finishSwap, keepSpare, writeOverSpares } from "./spare-files.ts";
 
 export interface StoredImage extends ImageFacts {
   /** "sha256:<hex>" of the configuration. */
@@ -57,6 +59,7 @@ export class ImageIndex {
   async open(hasLayer: (chainId: string) => boolean): Promise<void> {
     await mkdir(this.#blobs, { recursive: true, mode: 0o700 });
     await mkdir(join(this.#dir, "content"), { recursive: true, mode: 0o700 });
+    for (const path of [this.#facts.path, this.#file]) await finishSwap(path);
     const images = new Map<string, StoredImage>();
     const listed = await this.#readFile();
     const facts = await this.#facts.read();
@@ -74,40 +77,50 @@ export class ImageIndex {
     const kept = new Set([...images.keys()].map(digestHex));
     for (const name of await readdir(this.#blobs)) if (!kept.has(name)) await rm(join(this.#blobs, name));
     await rm(`${this.#file}.new`, { force: true });
+    await this.#keepSpares();
   }
 
   /** Makes `images` the truth, on the disk first. Nothing has changed when it rejects. One at a time (the caller's lock). */
   async replace(images: Images): Promise<void> {
     const before = this.#images;
     const added = [...images.keys()].filter((id) => !before.has(id));
+    const bytes = listOf(images);
+    // The list is the last: what the others say of images that are not listed counts for nothing.
+    const files = [this.#facts.file(images.values()), { path: this.#file, temporary: `${this.#file}.new`, bytes }];
     try {
-      const list = [...images.values()].map(({ id, tags }) => ({ id, tags }));
-      const bytes = Buffer.from(JSON.stringify({ version: VERSION, images: list }));
-      // The list is the last: what the others say of images that are not listed counts for nothing.
       await writeAllDurably([
         ...added.map((id) => ({
           path: this.#blob(id),
           temporary: `${this.#blob(id)}.new`,
           bytes: images.get(id)?.configBytes ?? Buffer.alloc(0),
         })),
-        this.#facts.file(images.values()),
-        { path: this.#file, temporary: `${this.#file}.new`, bytes },
+        ...files,
       ]);
     } catch (error) {
       for (const id of added) {
         for (const path of [this.#blob(id), `${this.#blob(id)}.new`]) await rm(path, { force: true });
       }
-      await rm(`${this.#file}.new`, { force: true });
-      throw error;
+      for (const { temporary } of files) await rm(temporary, { force: true });
+      // The spares are kept for removals.
+      if (!isDiskFull(error) || added.length > 0 || bytes.length > listOf(before).length) throw error;
+      await writeOverSpares(files);
     }
     this.#images = images;
     for (const id of before.keys()) if (!images.has(id)) await rm(this.#blob(id), { force: true });
+    await this.#keepSpares();
   }
 
   /** Writes down when images were used last, of which nothing else depends. */
   async noteUses(images: Images): Promise<void> {
     await writeAllDurably([this.#facts.file(images.values())]);
     this.#images = images;
+    await this.#keepSpares();
+  }
+
+  async #keepSpares(): Promise<void> {
+    await Promise.all([this.#facts.path, this.#file].map(keepSpare)).catch((error: unknown) => {
+      this.#logger.warn("cannot set aside room for removing images from a full disk", { error: errorText(error) });
+    });
   }
 
   get #file(): string {
@@ -150,6 +163,11 @@ export class ImageIndex {
       );
     }
   }
+}
+
+function listOf(images: Images): Buffer {
+  const list = [...images.values()].map(({ id, tags }) => ({ id, tags }));
+  return Buffer.from(JSON.stringify({ version: VERSION, images: list }));
 }
 
 /** An image as the index holds it, from its configuration. */

@@ -2,10 +2,11 @@
 // is there whole or not at all: it is made under a temporary name, then renamed. Until the disk was synced it bears the mark of this
 // run of the kernel: where a power cut came first, the next start takes it for lost.
 
-import { chmod, mkdir, readdir, readFile, rename, writeFile } from "node:fs/promises";
+import { chmod, mkdir, readdir, readFile, rename, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { type LayerUnpacker, removeTree } from "../../native/index.ts";
 import { assert } from "../../proto/base/assert.ts";
+import { isDiskFull } from "../../proto/base/disk-full.ts";
 import { errorText, SwarmError } from "../../proto/base/errors.ts";
 import type { Logger } from "../../proto/base/log.ts";
 import type { Random } from "../../proto/base/random.ts";
@@ -159,8 +160,14 @@ export class LayerStore {
     for (const chainId of [...this.#layers.keys()]) {
       const trash = await this.#lock.run(chainId, async () => {
         if (!this.#layers.has(chainId) || this.#pins.has(chainId) || isReferenced(chainId)) return undefined;
-        const name = this.#temporary(digestHex(chainId));
-        await rename(join(this.#dir, digestHex(chainId)), name);
+        const [folder, name] = [join(this.#dir, digestHex(chainId)), this.#temporary(digestHex(chainId))];
+        await rename(folder, name).catch(async (error: unknown) => {
+          if (!isDiskFull(error)) throw error;
+          // No room for the longer name. Without its facts, what a crash leaves of it counts as half-made.
+          await rm(join(folder, "layer.json"), { force: true });
+          this.#layers.delete(chainId);
+          await removeTree(folder);
+        });
         this.#layers.delete(chainId);
         return name;
       });

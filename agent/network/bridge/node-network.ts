@@ -4,7 +4,7 @@
 import { readFile } from "node:fs/promises";
 import { NetworkWorker, closedFirewall } from "../../../native/index.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
-import { SwarmError, errorText } from "../../../proto/base/errors.ts";
+import { SwarmError, errorText, isSwarmError } from "../../../proto/base/errors.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import { Slots } from "../../../proto/base/slots.ts";
 import { type PortConfig, PortConfig_PublishMode } from "../../../proto/gen/specs.ts";
@@ -196,7 +196,10 @@ export class NodeNetwork {
     await this.#kernel.unplug(vethName(taskId));
     for (const port of reserved.ports) await this.claims.release(port, taskId);
     this.#reserved.delete(taskId);
-    await this.#save();
+    await this.#save().catch((error: unknown) => {
+      // A full disk must not prevent a removal. The next save, or the next daemon's `reconcile`, drops the entry.
+      if (!isSwarmError(error, "ResourceExhausted")) throw error;
+    });
   }
 
   /** Gives back what belongs to none of these, takes veths away that belong to nobody, and repairs the rest. */
