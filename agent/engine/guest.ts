@@ -19,6 +19,8 @@ export interface Guest {
   readonly createdAtMs: number;
   /** Of one that runs already. */
   readonly startedAtMs: number;
+  /** Of a task whose end was reported before this daemon started; else 0. */
+  readonly endedAtMs: number;
   /** Without its image's. Asked only once it was made. */
   readonly config: () => WholeConfig;
   readonly health: () => HealthView | undefined;
@@ -35,11 +37,14 @@ export class GuestContainer {
   #imageConfig: ImageConfig = {};
   #config: WholeConfig | undefined;
   #startedAtMs: number;
+  /** When its end was noticed, which stands in for the time of an end that nobody saw. */
+  #endedAtMs: number;
 
   constructor(parts: EngineParts, guest: Guest) {
     this.#parts = parts;
     this.#guest = guest;
     this.#startedAtMs = guest.startedAtMs;
+    this.#endedAtMs = guest.endedAtMs || parts.clock.now();
     this.live = new Live(parts, () => this.#view());
     const { existing, record } = guest.unit;
     if (record?.made !== true) return;
@@ -57,6 +62,7 @@ export class GuestContainer {
       this.#startedAtMs = this.#parts.clock.now();
       this.live.started(existing.container);
     } else if (this.#isShown) {
+      if (this.live.running !== undefined) this.#endedAtMs = this.#parts.clock.now();
       this.live.ended();
       if (existing.kind === "none") this.#destroy();
     }
@@ -156,7 +162,7 @@ export class GuestContainer {
       oomKilled: exit?.oomKilled ?? false,
       error: exit?.failure ?? "",
       startedAtMs: exit?.startedAtMs ?? this.#startedAtMs,
-      finishedAtMs: exit?.exitedAtMs ?? 0,
+      finishedAtMs: exit?.exitedAtMs ?? (existing.kind === "lost" ? this.#endedAtMs : 0),
       restarts: 0,
       health: this.#guest.health(),
     };

@@ -51,6 +51,8 @@ export interface EngineContainer {
   /** With SIGKILL it settles when the container has ended. */
   kill(signalNumber: number): Promise<void>;
   pause(): Promise<void>;
+  /** A pause that ends with the function it answers, or with this daemon; that function then rejects. */
+  pauseBriefly(): Promise<() => Promise<void>>;
   unpause(): Promise<void>;
   rename(name: string): Promise<void>;
   /** Of what `change` answers, limits, options, restart and description count; limits take effect at once. */

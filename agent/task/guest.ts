@@ -3,6 +3,7 @@
 import { ContainerConfig, NetworkPlace } from "../../proto/gen/containers.ts";
 import type { WholeTask } from "../../proto/model/objects.ts";
 import { taskName } from "../../proto/model/task-name.ts";
+import { isEnded } from "../../proto/model/task-state.ts";
 import { wholeConfig } from "../engine/config.ts";
 import type { Guest } from "../engine/guest.ts";
 import type { WholeConfig } from "../engine/types.ts";
@@ -12,7 +13,8 @@ export function guestOf(task: WholeTask, node: NodeFacts): Omit<Guest, "unit" | 
   const name = `${taskName(task)}.${task.id}`;
   const { createdAtMs } = task.meta;
   const startedAtMs = task.runningAtMs || task.status.atMs;
-  return { name, createdAtMs, startedAtMs, config: () => configOf(filledIn(task, node), name) };
+  const endedAtMs = isEnded(task.status.state) ? task.status.atMs : 0;
+  return { name, createdAtMs, startedAtMs, endedAtMs, config: () => configOf(filledIn(task, node), name) };
 }
 
 function configOf(task: WholeTask, name: string): WholeConfig {

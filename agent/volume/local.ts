@@ -215,16 +215,14 @@ export class LocalVolumes {
     const user = this.#users.get(containerId);
     if (user === undefined || user.hasEnded) return;
     this.#users.leave(containerId);
-    for (const name of new Set(user.volumes)) {
-      const letGo = async (): Promise<void> => {
-        const record = this.#volumes.get(name);
-        if (record !== undefined && !isAnonymous(record)) this.changed.raise();
-        if (record !== undefined && !this.#users.needsMounted(name))
-          await this.#content.unmount(record, this.#path(name), signal);
-      };
-      await this.#inTurn(name, letGo, signal);
-    }
+    for (const name of new Set(user.volumes)) await this.#unmountIfUnused(name, signal);
     await this.#users.put({ ...user, hasEnded: true });
+  }
+
+  /** Unmounts what the last daemon had mounted for a copy or an export. Call it once all users are known. */
+  async unmountUnused(signal: AbortSignal): Promise<void> {
+    for (const { name, options } of [...this.#volumes.values()])
+      if (volumeMount(options) !== undefined) await this.#unmountIfUnused(name, signal);
   }
 
   /** The container is removed, and the volumes without a name that it had and nobody else uses. Idempotent. */
@@ -277,6 +275,16 @@ export class LocalVolumes {
       "FailedPrecondition",
       `volume ${name} holds the data of this task but is missing from this node: restore ${this.#path(name)}, or run "tsswarm volume forget ${name}" on a manager to start with an empty volume`,
     );
+  }
+
+  #unmountIfUnused(name: string, signal: AbortSignal): Promise<void> {
+    const unmount = async (): Promise<void> => {
+      const record = this.#volumes.get(name);
+      if (record !== undefined && !isAnonymous(record)) this.changed.raise();
+      if (record === undefined || this.#users.needsMounted(name)) return;
+      await this.#content.unmount(record, this.#path(name), signal);
+    };
+    return this.#inTurn(name, unmount, signal);
   }
 
   async #ready(use: VolumeUse, owner: string, signal: AbortSignal): Promise<void> {

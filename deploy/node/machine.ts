@@ -50,7 +50,7 @@ import {
 import { parseImageReference } from "../../proto/model/image-reference.ts";
 import { openContainerRuntime } from "../../native/index.ts";
 import type { Clock } from "../../proto/base/clock.ts";
-import { isSwarmError } from "../../proto/base/errors.ts";
+import { errorText, isSwarmError } from "../../proto/base/errors.ts";
 import type { Logger } from "../../proto/base/log.ts";
 import type { Random } from "../../proto/base/random.ts";
 import type { NodeDescription } from "../../proto/gen/objects.ts";
@@ -259,7 +259,12 @@ export async function openMachine(
   await networks.open(signal);
   await engine.open();
   await shipper.open();
-  const files = new ContainerFiles({ images, clock });
+  const files = new ContainerFiles({ dir: join(stateDir, "copies"), images, clock });
+  // Not awaited: a silent file server must not keep the daemon from starting.
+  for (const work of [files.recover((id) => engine.find(id), signal), volumes.unmountUnused(signal)])
+    work.catch((error: unknown) => {
+      if (!signal.aborted) logger.warn("cannot clean up after an interrupted copy", { error: errorText(error) });
+    });
   const builds = openBuilder({
     ...{ ...buildOptions, records, images, engine, registries, loginsFor },
     runDir: join(runDir, "build"),

@@ -3,7 +3,6 @@
 
 import { chmodSync, closeSync, ftruncateSync, openSync, renameSync, rmdirSync, unlinkSync, writeSync } from "node:fs";
 import { posix } from "node:path";
-import { threadId } from "node:worker_threads";
 import { SwarmError } from "../../proto/base/errors.ts";
 import { holdEntry, namesIn, pathIn } from "../archive/held-entry.ts";
 import { cleanPath } from "../archive/layer-applier.ts";
@@ -20,6 +19,7 @@ import {
   setXattr,
 } from "../archive/layer-files.ts";
 import { shownName, type TarEntry, type TarSink } from "../archive/tar-entry.ts";
+import { type Drafts, giveName, openUnnamed } from "./drafts.ts";
 import type { Owner } from "./root-owner.ts";
 import { type Folder, findFolder, needFolder, resolved } from "./root-paths.ts";
 
@@ -30,19 +30,22 @@ export interface ExtractOptions {
   readonly owner: Owner | undefined;
   /** No directory takes the place of a file, nor the other way round. */
   readonly keepsKinds: boolean;
+  readonly drafts: Drafts;
 }
 
 /** The entry that is being unpacked. */
 interface Current {
   readonly entry: TarEntry;
   readonly dir: Folder;
+  /** Of the path of `dir`. */
+  readonly dirParts: readonly string[];
   readonly name: string;
   /** What it is called until it is whole. */
   draft?: string;
   fd?: number;
+  /** `fd` is a file that has no name yet. */
+  isUnnamed?: boolean;
 }
-
-let drafts = 0;
 
 export class Extractor implements TarSink, Disposable {
   readonly #root: DirFd;
@@ -63,7 +66,8 @@ export class Extractor implements TarSink, Disposable {
       if (entry.kind !== "directory") throw refused(entry, "would replace the directory that it is copied into");
       return;
     }
-    const current: Current = { entry, name, dir: this.#folder(parts.slice(0, -1)) };
+    const dirParts = parts.slice(0, -1);
+    const current: Current = { entry, name, dirParts, dir: this.#folder(dirParts) };
     this.#current = current;
     if (entry.kind === "directory") this.#times.set(parts.join("/"), entry.mtimeNs);
     using old = holdEntry(current.dir.fd, name);
@@ -89,7 +93,9 @@ export class Extractor implements TarSink, Disposable {
 
   end(): void {
     if (this.#current === undefined) return;
-    const { dir, draft, entry, fd, name } = this.#current;
+    const { dir, entry, fd, isUnnamed, name } = this.#current;
+    if (fd !== undefined && isUnnamed === true) giveName(fd, { dir: dir.fd, name: this.#nameDraft(this.#current) });
+    const { draft } = this.#current;
     if (fd !== undefined && entry.sparse) ftruncateSync(fd, entry.sizeBytes);
     if (entry.kind === "directory" || (draft !== undefined && entry.kind !== "hardlink"))
       this.#setFacts(dir.fd, draft ?? name, entry);
@@ -129,8 +135,13 @@ export class Extractor implements TarSink, Disposable {
       makeDirectory(dir, current.name, 0o700);
       return;
     }
-    const name = `.tsswarm-${process.pid}-${threadId}-${drafts++}`;
-    current.draft = name;
+    const unnamed = entry.kind === "file" ? openUnnamed(dir) : undefined;
+    if (unnamed !== undefined) {
+      current.fd = unnamed;
+      current.isUnnamed = true;
+      return;
+    }
+    const name = this.#nameDraft(current);
     if (entry.kind === "file") current.fd = openSync(pathIn(dir, name), "wx", 0o600);
     else if (entry.kind === "symlink") makeSymlink(dir, { name, target: entry.linkPath });
     else if (entry.kind === "hardlink") {
@@ -139,6 +150,10 @@ export class Extractor implements TarSink, Disposable {
       if (from === undefined || makeHardlink({ dir: from.fd, name: parts.at(-1) ?? "." }, { dir, name }) !== "made")
         throw refused(entry, `is a hard link to ${shownName(entry.linkPath)}, which is no file there`);
     } else makeNode(dir, { name, kind: entry.kind, major: entry.deviceMajor, minor: entry.deviceMinor });
+  }
+
+  #nameDraft(current: Current): string {
+    return (current.draft = this.#options.drafts.name(current.dirParts));
   }
 
   /** The owner first: its change takes setuid and capabilities away. */

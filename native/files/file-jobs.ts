@@ -6,6 +6,7 @@ import { cleanPath } from "../archive/layer-applier.ts";
 import { TarReader } from "../archive/tar-reader.ts";
 import { TreePacker } from "../archive/tree-packer.ts";
 import { overlayFolders } from "../container/overlay-folders.ts";
+import { Drafts, removeNotedDraft } from "./drafts.ts";
 import { Extractor } from "./extractor.ts";
 import { type FileChange, changesOf, scaffolding } from "./layer-changes.ts";
 import { mountStubs } from "./mount-stubs.ts";
@@ -36,8 +37,10 @@ export interface FileJobs {
   packRoot(asked: Pick<InRoot, "root">): Generator<Uint8Array>;
   /** Is given a piece of a tar at each step but the first, and nothing at its end. An empty `user`: owners are the archive's. */
   unpack(
-    asked: InRoot & { readonly user: string; readonly keepsKinds: boolean },
+    asked: InRoot & { readonly user: string; readonly keepsKinds: boolean; readonly note: string | undefined },
   ): Generator<undefined, void, Uint8Array | undefined>;
+  /** Removes the unfinished file that the note of an interrupted `unpack` names. */
+  removeDraft(asked: Pick<InRoot, "root"> & { readonly note: string }): Generator<undefined>;
   changes(asked: WritableLayer): Generator<readonly FileChange[]>;
   /** The tar of an image layer that makes those changes. */
   packLayer(asked: WritableLayer): Generator<Uint8Array>;
@@ -70,11 +73,18 @@ export const FILE_JOBS: FileJobs = {
     using root = rootAt(asked.root);
     needFolder(root.fd, into)[Symbol.dispose]();
     const owner = asked.user === "" ? undefined : ownerOf(root.fd, asked.user);
-    using extractor = new Extractor(root.fd, { into, owner, keepsKinds: asked.keepsKinds });
+    using drafts = new Drafts(asked.note);
+    using extractor = new Extractor(root.fd, { into, owner, drafts, keepsKinds: asked.keepsKinds });
     const reader = new TarReader(extractor);
     for (let piece = yield; piece !== undefined; piece = yield) reader.push(piece);
     reader.finish();
     extractor.finish();
+  },
+
+  *removeDraft(asked) {
+    using root = rootAt(asked.root);
+    removeNotedDraft(root.fd, asked.note);
+    yield;
   },
 
   *changes({ dir, layers }) {

@@ -8,6 +8,7 @@ import { KeyedLock } from "../../../proto/base/keyed-lock.ts";
 import type { Derivation } from "../../image/derive.ts";
 import type { ImageStore } from "../../image/image-store.ts";
 import type { EngineContainer } from "../types.ts";
+import { DraftNotes } from "./draft-notes.ts";
 import { whileRead, whileSent } from "./patience.ts";
 import { Roots } from "./roots.ts";
 
@@ -30,19 +31,37 @@ export interface CommitOptions extends Omit<Derivation, "baseId" | "layer"> {
   readonly pauses: boolean;
 }
 
+export interface ContainerFilesOptions {
+  /** `<state>/copies` */
+  readonly dir: string;
+  readonly clock: Clock;
+  readonly images: Pick<ImageStore, "derive">;
+}
+
 export class ContainerFiles {
   readonly #images: Pick<ImageStore, "derive">;
   readonly #clock: Clock;
   readonly #workers: FileWorkers;
   readonly #roots: Roots;
+  readonly #notes: DraftNotes;
   /** One commit of a container must not end the pause of another. */
   readonly #commits = new KeyedLock();
 
-  constructor({ clock, images }: { readonly clock: Clock; readonly images: Pick<ImageStore, "derive"> }) {
+  constructor({ clock, dir, images }: ContainerFilesOptions) {
+    this.#notes = new DraftNotes({ clock, dir });
     this.#images = images;
     this.#clock = clock;
     this.#workers = new FileWorkers({ clock });
     this.#roots = new Roots(clock);
+  }
+
+  /** Removes the unfinished files of copies that the last daemon's end interrupted. Before the first `put`. `find` throws NotFound. */
+  recover(find: (id: string) => EngineContainer, signal: AbortSignal): Promise<void> {
+    return this.#notes.recover(async ({ containerId, path }) => {
+      await using root = await this.#roots.open(find(containerId), signal);
+      await using job = this.#workers.run("removeDraft", { root: root.whole, note: path });
+      await job.next();
+    }, signal);
   }
 
   async stat(container: EngineContainer, path: string, signal: AbortSignal): Promise<PathFacts> {
@@ -74,7 +93,8 @@ export class ContainerFiles {
     const user = isUsers ? container.view().config.container.user : "";
     const failed = explain(container, path);
     await using root = await this.#roots.open(container, signal);
-    await using job = this.#workers.run("unpack", { root: root.whole, path, user, keepsKinds });
+    const note = await this.#notes.pathFor(container.id);
+    await using job = this.#workers.run("unpack", { root: root.whole, path, user, keepsKinds, note });
     await job.next().catch(failed);
     for await (const piece of joined(decompress(whileSent(tar, this.#clock, signal)))) {
       signal.throwIfAborted();
@@ -116,11 +136,12 @@ export class ContainerFiles {
   }
 
   async *#layer(container: EngineContainer, pauses: boolean, signal: AbortSignal): AsyncGenerator<Uint8Array, void> {
-    const isPaused = pauses && container.view().state.status === "running" && (await ifItRuns(container.pause()));
+    const needsPause = pauses && container.view().state.status === "running";
+    const resume = needsPause ? await ifItRuns(container.pauseBriefly()) : undefined;
     try {
       yield* ofLayer(container, (layer) => this.#workers.run("packLayer", layer), signal);
     } finally {
-      if (isPaused) await ifItRuns(container.unpause());
+      await resume?.();
     }
   }
 }
@@ -153,13 +174,12 @@ async function* ofLayer<T>(
   }
 }
 
-/** False where the container has ended meanwhile, or somebody else was first. */
-async function ifItRuns(change: Promise<void>): Promise<boolean> {
+/** Undefined where the container has ended meanwhile, or somebody else was first. */
+async function ifItRuns<T>(change: Promise<T>): Promise<T | undefined> {
   try {
-    await change;
-    return true;
+    return await change;
   } catch (error) {
-    if (isSwarmError(error, "FailedPrecondition") || isSwarmError(error, "NotFound")) return false;
+    if (isSwarmError(error, "FailedPrecondition") || isSwarmError(error, "NotFound")) return undefined;
     throw error;
   }
 }

@@ -3,12 +3,23 @@
 import type { EngineContainer } from "../types.ts";
 import type { Live } from "./live.ts";
 
-type Common = "pause" | "unpause" | "wait" | "attach" | "resize" | "logs" | "createExec" | "running" | "publish";
+type Common =
+  | "pause"
+  | "pauseBriefly"
+  | "unpause"
+  | "wait"
+  | "attach"
+  | "resize"
+  | "logs"
+  | "createExec"
+  | "running"
+  | "publish";
 
 export function handleOf(live: Live, own: Omit<EngineContainer, Common>): EngineContainer {
   return {
     ...own,
     pause: () => live.pause(),
+    pauseBriefly: () => live.pauseBriefly(),
     unpause: () => live.unpause(),
     wait: (condition, signal) => live.wait(condition, signal),
     attach: (options) => live.attach(options),

@@ -91,12 +91,13 @@ export class Live {
   /** An earlier daemon started it. */
   adopted(container: Container): void {
     this.#running = container;
-    this.#freezer = new Freezer(container, { isPaused: container.isPaused() });
+    this.#freezer = new Freezer(container, this.#parts, this.#view().dir);
+    this.#freezer.adopt();
   }
 
   started(container: Container): void {
     this.#running = container;
-    this.#freezer = new Freezer(container, { isPaused: false });
+    this.#freezer = new Freezer(container, this.#parts, this.#view().dir);
     // Who came during the start.
     void this.connect(container);
     this.#publishUses({ network: "connect", volume: "mount" });
@@ -172,16 +173,25 @@ export class Live {
 
   async kill(number: number): Promise<void> {
     const container = this.need();
-    if (number === SIGKILL || number === this.stopSignal)
-      await this.#freezer?.thaw({ forKill: number === SIGKILL }, this.#parts.signal);
+    if (number === SIGKILL || number === this.stopSignal) await this.#freezer?.thaw({ forKill: number === SIGKILL });
     await this.#send(container, number);
     if (number === SIGKILL) await this.#untilEnded(container, CLEANUP_MS_MAX);
   }
 
   async pause(): Promise<void> {
     this.need();
-    await this.#freezer?.pause(this.#parts.signal);
+    await this.#freezer?.pause("user");
     this.publish("pause");
+  }
+
+  async pauseBriefly(): Promise<() => Promise<void>> {
+    this.need();
+    const freezer = this.#freezer;
+    await freezer?.pause("daemon");
+    this.publish("pause");
+    return async () => {
+      if ((await freezer?.endOwnPause()) === true && this.#freezer === freezer) this.publish("unpause");
+    };
   }
 
   async unpause(): Promise<void> {
@@ -192,7 +202,7 @@ export class Live {
 
   /** One that is paused takes no signal. */
   async thaw(): Promise<void> {
-    await this.#freezer?.thaw({ forKill: false }, this.#parts.signal);
+    await this.#freezer?.thaw({ forKill: false });
   }
 
   async attach(wanted: { readonly stdin: boolean }): Promise<Attachment> {

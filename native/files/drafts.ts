@@ -1,0 +1,74 @@
+// Files that are being copied into a container and are not whole yet. Where the file system allows it they have no name, and vanish
+// with the process. Elsewhere (NFS, overlayfs before Linux 6.10) a note says which name the next daemon has to remove. Blocking: for a
+// Worker.
+
+import { closeSync, constants, openSync, readFileSync, rmSync, writeSync } from "node:fs";
+import { threadId } from "node:worker_threads";
+import { isDiskFull } from "../../proto/base/disk-full.ts";
+import { diskErrorCode } from "../../proto/base/disk.ts";
+import { pathIn } from "../archive/held-entry.ts";
+import type { DirFd } from "../archive/layer-files.ts";
+import { check, libc } from "../ffi.ts";
+import { findFolder } from "./root-paths.ts";
+
+const O_TMPFILE = 0o20000000 | constants.O_DIRECTORY;
+const AT_FDCWD = -100;
+const AT_SYMLINK_FOLLOW = 0x400;
+const DRAFT = /^\.tsswarm-\d+-\d+-\d+$/;
+
+const linkat = libc<(fromDir: number, from: string, toDir: number, to: string, flags: number) => number>(
+  "int linkat(int from_dir, const char *from, int to_dir, const char *to, int flags)",
+);
+
+let count = 0;
+
+export class Drafts implements Disposable {
+  readonly #notePath: string | undefined;
+  #note: number | undefined;
+
+  /** `notePath` is a file of the machine; undefined: no note is kept. */
+  constructor(notePath: string | undefined) {
+    this.#notePath = notePath;
+  }
+
+  /** A name for the next draft, in the folder whose path has these parts. The draft before it is gone. */
+  name(folder: readonly string[]): string {
+    const name = `.tsswarm-${process.pid}-${threadId}-${count++}`;
+    if (this.#notePath === undefined) return name;
+    try {
+      this.#note ??= openSync(this.#notePath, "w", 0o600);
+      writeSync(this.#note, `${[...folder, name].join("/")}\0`, 0, "latin1");
+    } catch (error) {
+      // The copy may go to another disk, which has room.
+      if (!isDiskFull(error)) throw error;
+    }
+    return name;
+  }
+
+  [Symbol.dispose](): void {
+    if (this.#note !== undefined) closeSync(this.#note);
+    if (this.#notePath !== undefined) rmSync(this.#notePath, { force: true });
+  }
+}
+
+/** Undefined where the file system has no unnamed files. */
+export function openUnnamed(dir: DirFd): number | undefined {
+  try {
+    return openSync(pathIn(dir, "."), O_TMPFILE | constants.O_WRONLY, 0o600);
+  } catch (error) {
+    if (diskErrorCode(error) === "ENOTSUP") return undefined;
+    throw error;
+  }
+}
+
+export function giveName(fd: number, { dir, name }: { readonly dir: DirFd; readonly name: string }): void {
+  check(linkat(AT_FDCWD, `/proc/self/fd/${fd}`, dir, name, AT_SYMLINK_FOLLOW), "cannot name a copied file");
+}
+
+/** Removes the draft that a note names, if it is still there. */
+export function removeNotedDraft(root: DirFd, notePath: string): void {
+  const parts = readFileSync(notePath, "latin1").split("\0", 1).join("").split("/");
+  const name = parts.pop() ?? "";
+  using dir = DRAFT.test(name) ? findFolder(root, parts) : undefined;
+  if (dir !== undefined) rmSync(pathIn(dir.fd, name), { force: true });
+}
