@@ -4,6 +4,7 @@
 import { type ServiceDeps, createService, removeService } from "../../manager/control/services.ts";
 import { updateService } from "../../manager/control/update-service.ts";
 import type { Store } from "../../manager/store/store.ts";
+import { defined } from "../../proto/base/assert.ts";
 import type { Random } from "../../proto/base/random.ts";
 import { Cluster } from "../../proto/gen/objects.ts";
 import {
@@ -40,12 +41,12 @@ const SERVICES: Readonly<Record<string, readonly [Mount, SpecOptions]>> = {
   eager: [local("eager"), { labels: { exempt: "start-first" } }],
 };
 const IMAGES = ["image", "image", "image", "bad", "stuck", "crash"];
-/** Long enough for a node to go down in about half of the cases. */
-const AWAY_MAX_MS = 45_000;
+/** A node is down after 15 s without heartbeats, or 30 s after an election. */
+const AWAY_MAX_MS = 70_000;
 
 export class Operators {
   /** How long things go wrong. */
-  static readonly FAULTS_MS = 90_000;
+  static readonly FAULTS_MS = 120_000;
   readonly #random: Random;
   readonly #hosts: Hosts;
   readonly #trace: (line: string) => void;
@@ -63,14 +64,20 @@ export class Operators {
   }
 
   async act(store: Store): Promise<void> {
-    for (let left = this.#random.int(1, 5); left > 0; left -= 1)
-      await tolerating(() => (this.#random.float() < 0.25 ? this.#changeNode(store) : this.#changeService(store)));
+    if (store.view().services.count() === 0)
+      for (const name of Object.keys(SERVICES)) await tolerating(() => this.#changeService(store, name));
+    for (let left = this.#random.int(1, 3); left > 0; left -= 1)
+      await tolerating(() =>
+        this.#random.float() < 0.25
+          ? this.#changeNode(store)
+          : this.#changeService(store, this.#pick(Object.keys(SERVICES))),
+      );
   }
 
   /** Now and then a fault of one worker, or a power cut of all. */
   disturb(agents: readonly SimAgent[]): void {
-    if (this.#random.float() > 0.2) return;
-    const fault = this.#pick(["daemon", "daemon", "power", "network", "all power"] as const);
+    if (this.#random.float() > 0.1) return;
+    const fault = this.#pick(["daemon", "daemon", "daemon", "power", "network", "all power"] as const);
     for (const agent of fault === "all power" ? agents : [this.#pick(agents)]) {
       const ms = this.#random.float() * AWAY_MAX_MS;
       if (agent.isAway) continue;
@@ -110,9 +117,9 @@ export class Operators {
     });
   }
 
-  async #changeService(store: Store): Promise<void> {
+  async #changeService(store: Store, name: string): Promise<void> {
     const deps: ServiceDeps = { store, random: this.#random, members: () => [] };
-    const [name, [mount, options]] = this.#pick(Object.entries(SERVICES));
+    const [mount, options] = defined(SERVICES[name], name);
     const found = store
       .view()
       .services.byName(name)

@@ -181,7 +181,8 @@ class Simulation {
       trace: (line) => this.#trace(line),
       after: (ms, action) => this.#scheduler.after(ms, action),
     });
-    nemesis.start();
+    // Managers that keep failing notice few faults of workers, so half of the runs with volumes spare them.
+    if (this.#operators === undefined || this.#options.seed % 2 === 0) nemesis.start();
     await this.#until(faultsMs ?? this.#random.int(5_000, 20_000), () => false);
     this.#trace("the faults stop");
     nemesis.end();

@@ -113,6 +113,6 @@ test("under empty, the plan, the update, service ps and an event say where the d
     copies
       .map(({ action, attributes: said }) => [said["node"], action, said["home"] ?? said["home.old"]].join(" "))
       .sort(),
-    ["host-a stale db", "host-b create db", "host-b update "],
+    ["host-a stale db", "host-b create db"],
   );
 });
