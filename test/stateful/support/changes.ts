@@ -7,6 +7,11 @@ import { isAlive } from "../../cluster/support/processes.ts";
 import { type DatabaseLab, SERVICE, STACK } from "./database-lab.ts";
 import { type Situation, assertUndisturbed, pick } from "./operation.ts";
 
+const REMOVALS = [
+  ["stack", "rm", STACK],
+  ["stack", "rm", "--detach", STACK],
+  ["service", "rm", SERVICE],
+];
 const BALLAST = "ballast";
 /** Time for the leader to begin a move that it should not make. */
 const MOVE_MS = 2_000;
@@ -79,11 +84,18 @@ export async function scaleToZero({ database, task }: Situation): Promise<void> 
   await database.successor(task);
 }
 
-/** With `--detach`, the deploy begins while the old server still shuts down. */
+/** After the last two ways to remove it, the deploy begins while the old server may still be shutting down. */
 export async function redeploy({ database, task, random }: Situation): Promise<void> {
+  const { machines } = database;
   const deploy = await database.deployCommand(await database.importImage());
-  await database.machines.run(["stack", "rm", ...pick(random, [[], ["--detach"]]), STACK]);
-  await database.machines.run(deploy);
+  await machines.run(pick(random, REMOVALS));
+  const { code, stdout, stderr } = await machines.attempt(deploy);
+  if (code !== 0) {
+    // A stack has one deploy or removal at a time.
+    assert.match(stdout + stderr, /stack pg is being removed/);
+    await machines.run(["stack", "wait", STACK]);
+    await machines.run(deploy);
+  }
   await database.successor(task);
 }
 
