@@ -108,7 +108,7 @@ function currentTasks(view: ReadTx, { id }: WholeService): readonly WholeTask[] 
 }
 
 function rank(task: WholeTask): number {
-  return task.generation + (wantsToRun(task.desiredState) ? Number.MAX_SAFE_INTEGER / 2 : 0);
+  return task.generation + (wantsToRun(task.desiredState) ? 2 ** 32 : 0);
 }
 
 function waitsForPlace(task: WholeTask): boolean {

@@ -3,11 +3,12 @@
 
 import assert from "node:assert/strict";
 import { mkdirSync, readFileSync } from "node:fs";
-import { test } from "node:test";
+import { afterEach, test } from "node:test";
 import { placesOf } from "../../deploy/lab/lab.ts";
 import type { WholeTask } from "../../proto/model/objects.ts";
 import { TaskState } from "../../proto/model/task-state.ts";
 import { volumeObstacleOf } from "../../proto/model/volume-wait.ts";
+import { ApiClient } from "../support/api-client.ts";
 import { eventually } from "./support/bound.ts";
 import { openTestLab } from "./support/test-lab.ts";
 
@@ -89,6 +90,10 @@ async function createWriter(name: string): Promise<(count: number) => Promise<vo
   };
 }
 
+afterEach(async () => {
+  for (const host of ["w1", "w2"]) await lab.run("node", "update", "--availability", "active", host);
+});
+
 test("a task that crashes starts again on its volume, and a drain leaves it running there", async () => {
   await lab.create("db", ...QUICK, "--mount", "src=data,dst=/data", DEMO, ...COUNT_STARTS);
   const first = await running("db");
@@ -127,7 +132,6 @@ test("under empty a drain moves the task, and a warning and an event say where i
   const stayed = new RegExp(`the data of volume data stayed on ${before.host}`);
   assert.match(await lab.run("service", "ps", "--no-trunc", "db"), stayed);
   assert.match(await lab.run("events", "--since", "1h", "--until", "now", "--filter", "event=volume_warning"), stayed);
-  await lab.run("node", "update", "--availability", "active", before.host);
   await lab.remove("db");
 });
 
@@ -138,7 +142,6 @@ test("on shared storage a drain stops the writer before its successor starts", a
   assert.equal(await lab.run("service", "inspect", "-f", "{{.InForce.DrainOrder}}", "drained"), "stop-first\n");
   assert.match(await lab.run("node", "drain", "--wait", host), /1 out of 1 tasks moved\n$/);
   await assertWriters(2);
-  await lab.run("node", "update", "--availability", "active", host);
   await lab.remove("drained");
 });
 
@@ -176,7 +179,8 @@ test("start-first with a volume, and a VOLUME without a mount, warn through the 
   await lab.run("commit", "--change", "VOLUME /var/lib/db", "base", "plain:1");
   const anonymous = /image plain:1 stores data in \/var\/lib\/db/;
   assert.match((await lab.tsswarm("m1", ["service", "update", "-d", "--image", "plain:1", "risky"])).stderr, anonymous);
-  const body = JSON.stringify({
+  const api = new ApiClient(placesOf(lab.lab.name, "m1").socket);
+  const { Warnings } = await api.ok<{ readonly Warnings: readonly string[] }>("POST /services/create", {
     Name: "api",
     Mode: { Replicated: { Replicas: 0 } },
     UpdateConfig: { Order: "start-first" },
@@ -184,9 +188,6 @@ test("start-first with a volume, and a VOLUME without a mount, warn through the 
       ContainerSpec: { Image: "plain:1", Mounts: [{ Type: "volume", Source: "risky", Target: "/data" }] },
     },
   });
-  const socket = ["--unix-socket", placesOf(lab.lab.name, "m1").socket];
-  const answer = await lab.on("m1", ["curl", "-s", ...socket, "--json", body, "http://localhost/services/create"]);
-  const { Warnings } = JSON.parse(answer.stdout) as { readonly Warnings: readonly string[] };
   assert.match(Warnings.join("\n"), twoWriters);
   assert.match(Warnings.join("\n"), anonymous);
   await lab.remove("risky", "api");

@@ -86,7 +86,18 @@ test("service ps and a command that waits give the whole reason of a blocked tas
   }
 });
 
-test("a task on host-a node that is down does not count as converged", async () => {
+test("why explains the standby, however many tasks the slot has had", async () => {
+  const { cluster, run } = setUp(VolumePolicy.WAIT);
+  for (let round = 0; round < 4; round += 1) {
+    await run("node update --availability drain a");
+    assert.match((await run("why db")).out, /pending.*\n {2}volume data is on host-a, which is drained/);
+    await run("node update --availability active a");
+    cluster.forceUpdate("db");
+    cluster.settle();
+  }
+});
+
+test("a task on a node that is down does not count as converged", async () => {
   const { cluster, run } = setUp(VolumePolicy.WAIT, NFS);
   cluster.lose("a", true);
   const { code, err } = await run("service scale db=1");
