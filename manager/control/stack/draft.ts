@@ -21,7 +21,7 @@ export interface Drafted {
 /** Objects that are worked on before others get the event loop. */
 const AT_ONCE = 25;
 /** Tasks and revisions are many, and decide nothing here. */
-const COPIED = ["cluster", "node", "network", "service", "secret", "config", "fileVersion"] as const;
+const COPIED = ["cluster", "node", "network", "service", "secret", "config", "fileVersion", "volume"] as const;
 
 interface DraftOptions {
   /** The cluster as it is. */

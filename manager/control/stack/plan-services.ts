@@ -12,9 +12,10 @@ import { equalValues } from "../equal.ts";
 import { mapReferences } from "../files/references.ts";
 import { serviceWithCounts } from "../service-counts.ts";
 import { compareText } from "../text.ts";
+import { warningsOf } from "../services.ts";
 import type { Draft } from "./draft.ts";
-import { belongsTo } from "./members.ts";
-import { type Ordered, inOrder, runsOnce } from "./order.ts";
+import { belongsTo, serviceNamed } from "./members.ts";
+import { inOrder, runsOnce } from "./order.ts";
 import { type ServiceChange, changeOf, differencesOf } from "./service-change.ts";
 import { resolved } from "./write-service.ts";
 
@@ -52,8 +53,17 @@ export async function planServices(
   for (const service of pruned) remove(service, Action.REMOVE, []);
 }
 
-function titleOf({ spec }: Ordered): string {
-  return `service ${spec.name}`;
+/** Call it when all steps have been tried: a warning can be about several services of the stack. */
+export async function addServiceWarnings(draft: Draft, services: readonly StackService[]): Promise<void> {
+  await draft.map(services, titleOf, (asked) => {
+    const service = serviceNamed(draft.view, asked.spec?.name ?? "");
+    const warnings = service === undefined ? [] : warningsOf(draft.view, service.spec, asked.imageVolumes);
+    draft.warnings.push(...warnings.map((warning) => `${titleOf(asked)}: ${warning}`));
+  });
+}
+
+function titleOf({ spec }: Pick<StackService, "spec">): string {
+  return `service ${spec?.name ?? ""}`;
 }
 
 function addChange(

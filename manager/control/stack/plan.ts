@@ -14,7 +14,7 @@ import { checkUnique, refused } from "../validate.ts";
 import type { Draft } from "./draft.ts";
 import { fileNoun } from "./files.ts";
 import { belongsTo, labelled, ownerText } from "./members.ts";
-import { planServices } from "./plan-services.ts";
+import { addServiceWarnings, planServices } from "./plan-services.ts";
 
 /** Throws for the first thing that cannot be, by its name. */
 export async function planStack(draft: Draft, stack: StackSpec, options: { readonly prune: boolean }): Promise<void> {
@@ -47,6 +47,7 @@ export async function planStack(draft: Draft, stack: StackSpec, options: { reado
   await draft.rehearse();
   await planServices(draft, stack.services, options);
   await draft.rehearse();
+  await addServiceWarnings(draft, stack.services);
 }
 
 function planNetwork(draft: Draft, asked: NetworkSpec): void {

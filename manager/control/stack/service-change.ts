@@ -16,7 +16,6 @@ import { equalValues } from "../equal.ts";
 import { findNetwork } from "../networks.ts";
 import { withKeptDigest } from "../service-image.ts";
 import { withNetworkNames } from "../service-networks.ts";
-import { warningsOf } from "../services.ts";
 import { checkImageVolumes } from "../storage-warnings.ts";
 import { validateServiceSpec } from "../validate-service.ts";
 import { refused } from "../validate.ts";
@@ -43,9 +42,6 @@ export function changeOf(draft: Draft, asked: Ordered): ServiceChange {
   const pinned = withKeptDigest(meant, { before: before?.spec, isResolved: true });
   const spec = before === undefined ? pinned : inTheWordsOf(withSameImage(pinned, before), before);
   const stored = resolved(view, spec);
-  draft.warnings.push(
-    ...warningsOf(view, stored, asked.imageVolumes).map((warning) => `service ${spec.name}: ${warning}`),
-  );
   const change = { ...asked, spec, before, differences: [] };
   if (before === undefined) return { ...change, action: Action.CREATE };
   if (!equalValues(before.spec, stored))
