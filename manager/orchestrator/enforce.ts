@@ -36,7 +36,7 @@ export class EnforcePass implements Pass {
   readonly #dirtyTasks = new Set<string>();
   /** Names of volumes. */
   readonly #dirtyVolumes = new Set<string>();
-  /** Ids of tasks that stay on an unfit node only because of their data: a change of the cluster's policy concerns them. */
+  /** Ids of tasks that stay on an unfit node only because of their data, or are about to leave their data: a change of the cluster's policy concerns them. */
   readonly #held = new Set<string>();
   /** When to look again at a task that is waited for, by its id. */
   readonly #wakes = new Map<string, UnixMs>();
@@ -84,6 +84,7 @@ export class EnforcePass implements Pass {
     const until = staysUntil(tx, old, service);
     const mustLeave = until <= run.now;
     if (!mustLeave && (isEnded(old.status.state) || !isMisplaced(tx, service, old))) {
+      if (old.volumes?.movesHome === true) this.#held.add(id);
       if (until !== Infinity) this.#wakes.set(id, until);
       return withdrawStandby(tx, old, run.limit) ? 1 : "full";
     }

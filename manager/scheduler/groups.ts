@@ -2,7 +2,7 @@
 // has tasks that were not looked at, or when something happened that may let it find a place.
 
 import type { WholeTask } from "../../proto/model/objects.ts";
-import { isPerSlot } from "../../proto/model/storage.ts";
+import { isPerSlot, storageKindOf } from "../../proto/model/storage.ts";
 
 export interface Group {
   readonly key: string;
@@ -12,6 +12,8 @@ export interface Group {
   readonly parked: Set<string>;
   /** It wants tasks of other services beside it: each that gets a node may help. */
   readonly isAttracted: boolean;
+  /** Its tasks follow others that had a local volume, and may need the room that those have just left. */
+  readonly isReturning: boolean;
 }
 
 export class Groups {
@@ -21,16 +23,19 @@ export class Groups {
   /** Those of them that want tasks of other services beside them: each task that is placed concerns them. */
   readonly #attracted = new Set<Group>();
   readonly #groupOf = new Map<string, Group>();
+  /** Those that return to their data are looked at before the others. */
+  readonly #dirtyFirst = new Set<Group>();
   readonly #dirty = new Set<Group>();
   /** Those that wait for others are looked at after them. */
   readonly #dirtyLast = new Set<Group>();
 
   hasDirty(): boolean {
-    return this.#dirty.size > 0 || this.#dirtyLast.size > 0;
+    return this.#dirtyFirst.size > 0 || this.#dirty.size > 0 || this.#dirtyLast.size > 0;
   }
 
   /** The dirty ones. One that is cleaned meanwhile is left out. */
   *dirty(): Generator<Group> {
+    yield* this.#dirtyFirst;
     yield* this.#dirty;
     yield* this.#dirtyLast;
   }
@@ -46,7 +51,9 @@ export class Groups {
     let group = this.#groups.get(key);
     if (group === undefined) {
       const isAttracted = task.spec.placement.affinities.some((text) => !text.includes("!="));
-      group = { key, waiting: new Set(), parked: new Set(), isAttracted };
+      const isReturning =
+        task.generation > 1 && task.spec.container.mounts.some((mount) => storageKindOf(mount) === "local");
+      group = { key, waiting: new Set(), parked: new Set(), isAttracted, isReturning };
       this.#groups.set(key, group);
     }
     this.#groupOf.set(task.id, group);
@@ -89,6 +96,7 @@ export class Groups {
   }
 
   clean(group: Group): void {
+    this.#dirtyFirst.delete(group);
     this.#dirty.delete(group);
     this.#dirtyLast.delete(group);
   }
@@ -99,7 +107,8 @@ export class Groups {
   }
 
   #mark(group: Group): void {
-    (group.isAttracted ? this.#dirtyLast : this.#dirty).add(group);
+    if (group.isReturning) this.#dirtyFirst.add(group);
+    else (group.isAttracted ? this.#dirtyLast : this.#dirty).add(group);
   }
 }
 

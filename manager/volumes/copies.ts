@@ -3,6 +3,7 @@
 import { VolumeCopy } from "../../proto/gen/volumes.ts";
 import type { WholeNode, WholeVolumeCopy } from "../../proto/model/objects.ts";
 import { withMeta } from "../../proto/model/stack.ts";
+import { isTemplate } from "../../proto/model/task-template.ts";
 import { nodeTitle } from "../placement/refusals.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
 
@@ -28,19 +29,30 @@ export function isPresent(tx: ReadTx, serviceName: string): boolean {
   return tx.services.byName(serviceName).some(({ pendingDelete }) => !pendingDelete);
 }
 
+/** Whether one of the services whose home it is still exists and may mount it. */
+export function isHomeInUse(tx: ReadTx, { homeOf, name }: WholeVolumeCopy): boolean {
+  return homeOf
+    .flatMap((serviceName) => tx.services.byName(serviceName))
+    .filter(({ pendingDelete }) => !pendingDelete)
+    .some(({ spec }) => spec.task.container.mounts.some(({ source }) => source === name || isTemplate(source)));
+}
+
 /**
- * The records to write so that `copy` is the home of these services. A copy that is left as nobody's home becomes stale if it has data.
+ * The records to write so that `copy` is the home of these services. The former users of a copy follow the last service that leaves it.
+ * A copy that is left as nobody's home becomes stale if it has data.
  */
 export function withHome(tx: ReadTx, copy: WholeVolumeCopy, services: readonly string[]): readonly WholeVolumeCopy[] {
   const left = tx.volumes
     .byName(copy.name)
     .filter((other) => other.id !== copy.id && other.homeOf.some((name) => services.includes(name)))
-    .map((other) => {
-      const homeOf = other.homeOf.filter((name) => !services.includes(name));
-      return { ...other, homeOf, stale: homeOf.length === 0 && other.hasData };
-    });
-  const kept = copy.homeOf.length < HOME_OF_MAX ? copy.homeOf : copy.homeOf.filter((name) => isPresent(tx, name));
-  return [...left, { ...copy, homeOf: [...new Set([...kept, ...services])].sort(), stale: false }];
+    .map((other) => ({ ...other, homeOf: other.homeOf.filter((name) => !services.includes(name)) }));
+  const abandoned = left.filter((other) => !isHomeInUse(tx, other));
+  const names = [copy, ...abandoned].flatMap(({ homeOf }) => homeOf);
+  const kept = names.length < HOME_OF_MAX ? names : names.filter((name) => isPresent(tx, name));
+  return [
+    ...left.map((other) => (abandoned.includes(other) ? { ...other, homeOf: [], stale: other.hasData } : other)),
+    { ...copy, homeOf: [...new Set([...kept, ...services])].sort(), stale: false },
+  ];
 }
 
 /**

@@ -11,7 +11,7 @@ import type { NodeLoad } from "../placement/node-load.ts";
 import { nodeTitle } from "../placement/refusals.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { copyId } from "./copies.ts";
-import { hostOf, nodesOf, obstacleOf, useCommand, waitsForVolumes } from "./obstacle.ts";
+import { cannotTake, hostOf, nodesOf, obstacleOf, useCommand, waitsForVolumes } from "./obstacle.ts";
 import { type Requirement, requirementsOf, satisfies } from "./requirements.ts";
 import { type VolumeUse, sharersOf, usesOf } from "./uses.ts";
 import { earlierWriters, waitingFor } from "./writers.ts";
@@ -84,7 +84,7 @@ function onlyWithData(
     const durable = obstacleOf(tx, service, requirements);
     if (durable !== undefined) return durable;
     if (copy !== undefined && refusal !== undefined)
-      return `volume ${copy.name} is on ${hostOf(tx, copy)}, which cannot take the task (${refusal.sentence}): ${refusal.remedy}`;
+      return `volume ${copy.name} is on ${hostOf(tx, copy)}, ${cannotTake(refusal)}`;
     const otherwiseFit = home ?? [...book.all()].find((load) => acceptsAll(filters, load));
     return otherwiseFit === undefined ? undefined : refusalOf(otherwiseFit);
   };

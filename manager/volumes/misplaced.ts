@@ -1,14 +1,15 @@
-// Whether a task is on a copy that is no longer the right one, because an operator chose another or gave this one up.
+// Whether a task is on a copy that is no longer the right one, because an operator chose another or gave this one up, or has
+// set `wait` before the task could start without its data.
 
 import type { WholeService, WholeTask } from "../../proto/model/objects.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { copyId, isHome } from "./copies.ts";
 import { obstacleFor, waitsForVolumes } from "./obstacle.ts";
 import { requirementsOf, storedHomeOf } from "./requirements.ts";
-import { usesOf } from "./uses.ts";
+import { hasStarted, usesOf } from "./uses.ts";
 
 export function isMisplaced(tx: ReadTx, service: WholeService, task: WholeTask): boolean {
-  if (task.volumes?.movesHome === true) return false;
+  if (task.volumes?.movesHome === true) return !hasStarted(task) && waitsForVolumes(tx, service);
   const isWrong = usesOf(service, task).some(({ isOwner, name }) => {
     const here = tx.volumes.get(copyId({ name, nodeId: task.nodeId }));
     if (here?.shared === true) return false;

@@ -2,10 +2,12 @@
 
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import { NodeSpec_Availability } from "../../proto/gen/specs.ts";
-import type { WholeService, WholeTask, WholeVolumeCopy } from "../../proto/model/objects.ts";
+import { levelForTask } from "../../proto/model/features.ts";
+import type { WholeNode, WholeService, WholeTask, WholeVolumeCopy } from "../../proto/model/objects.ts";
 import { volumePolicyOf } from "../../proto/model/storage.ts";
-import { meetsPlacement } from "../placement/filters.ts";
-import { nodeTitle } from "../placement/refusals.ts";
+import { meetsPlacement, recent } from "../placement/filters.ts";
+import { NodeLoad } from "../placement/node-load.ts";
+import { type Refusal, nodeTitle, refusedByResources } from "../placement/refusals.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { type Requirement, requirementsOf, satisfies } from "./requirements.ts";
 import { type TaskFacts, hasStarted, nextTaskOf } from "./uses.ts";
@@ -30,7 +32,7 @@ export function obstacleFor(tx: ReadTx, service: WholeService, task: TaskFacts):
   return obstacleOf(tx, service, requirementsOf(tx, service, task));
 }
 
-/** Undefined when a node with all the data takes new tasks of the service. Whether it has room is not looked at. */
+/** Undefined when a node with all the data takes new tasks of the service. What other tasks take of it is not looked at. */
 export function obstacleOf(
   tx: ReadTx,
   service: WholeService,
@@ -67,7 +69,18 @@ function troubleOf(tx: ReadTx, service: WholeService, copy: WholeVolumeCopy): st
   if (!meetsPlacement(node, service.spec.task.placement))
     return `${where}, which the service's constraints exclude: change the constraints or the node's labels, ${use}, or ${leave}`;
   if (node.status.state !== NodeStatus_State.READY) return `${where}, which has not reported yet: wait for ${host}`;
-  return undefined;
+  const refusal = refusalWhenEmpty(node, service);
+  return refusal === undefined ? undefined : `${where}, ${cannotTake(refusal)}`;
+}
+
+/** The node is too old or too small for the service's tasks. */
+function refusalWhenEmpty(node: WholeNode, { spec: { task } }: WholeService): Refusal | undefined {
+  const load = new NodeLoad(node, []);
+  return recent(levelForTask(task))?.refusals(load)[0] ?? refusedByResources(load, task.reservations)[0];
+}
+
+export function cannotTake({ remedy, sentence }: Refusal): string {
+  return `which cannot take the task (${sentence}): ${remedy}`;
 }
 
 export function useCommand(name: string): string {

@@ -3,7 +3,7 @@
 import type { WholeService, WholeVolumeCopy } from "../../proto/model/objects.ts";
 import { meetsPlacement } from "../placement/filters.ts";
 import type { ReadTx } from "../store/tx.ts";
-import { copyOn, isHome } from "./copies.ts";
+import { copyOn, isHome, isHomeInUse } from "./copies.ts";
 import { type TaskFacts, type VolumeUse, hasStarted, usesOf } from "./uses.ts";
 
 export interface Requirement {
@@ -48,7 +48,7 @@ export function ownHomeOf(
 function requirementWithoutHome(tx: ReadTx, service: WholeService, use: VolumeUse): readonly Requirement[] {
   const all = tx.volumes.byName(use.name).toSorted((a, b) => (a.id < b.id ? -1 : 1));
   const allowed = all.filter(({ nodeId }) => mayRunOn(tx, service, nodeId));
-  if (allowed.some(isHome)) return [anyOf(use, allowed.filter(isHome))];
+  if (allowed.some(isHome)) return [amongHomes(tx, use, allowed.filter(isHome))];
   if (!use.isOwner) return [];
   // Constraints may keep services apart, each on a copy of its own. What a removed service left is this service's data.
   const homes = all.filter(isHome);
@@ -57,11 +57,18 @@ function requirementWithoutHome(tx: ReadTx, service: WholeService, use: VolumeUs
       .flatMap((name) => tx.services.byName(name))
       .some((other) => !other.pendingDelete && mayRunOn(tx, other, nodeId)),
   );
-  if (homes.length > 0 && !isApart) return [anyOf(use, homes)];
+  if (homes.length > 0 && !isApart) return [amongHomes(tx, use, homes)];
   const shared = allowed.filter((copy) => copy.shared);
   if (shared.length > 0) return [anyOf(use, shared)];
   const found = allowed.filter(({ hasData, stale }) => hasData && !stale);
   return found.length === 0 ? [] : [{ name: use.name, copies: found, isAmbiguous: found.length > 1 }];
+}
+
+/** Homes that are in use come first. Of several that are not, nothing tells which has the newest data. */
+function amongHomes(tx: ReadTx, use: VolumeUse, homes: readonly WholeVolumeCopy[]): Requirement {
+  const inUse = homes.filter((home) => isHomeInUse(tx, home));
+  if (inUse.length > 0) return anyOf(use, inUse);
+  return { name: use.name, copies: homes, isAmbiguous: use.isOwner && homes.length > 1 };
 }
 
 function mayRunOn(tx: ReadTx, { spec }: WholeService, nodeId: string): boolean {
