@@ -131,6 +131,9 @@ int fill_folder(const struct fill *fill, struct error *err) {
             int taken = fill->shared ? lease_take(fill, &lease, err) : 1;
             if (taken == 0)
                 continue;
+            /* Nobody holds a lease that there is no room for, and removing leftovers may make room. */
+            if (taken < 0 && (err->status == ENOSPC || err->status == EDQUOT))
+                taken = 1;
             if (taken < 0 && (is_needed || !is_refusal(err->status)))
                 return -1;
             int result = taken < 0 ? 0 : work(fill, &source, err);

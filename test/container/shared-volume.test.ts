@@ -99,6 +99,17 @@ test("an empty folder of the image gives a share its owner", async () => {
   assert.deepEqual([statSync(share).uid, statSync(share).gid, readdirSync(share)], [70, 71, []]);
 });
 
+test("a share that has no room for the lease is used, and what a dead node left on it is removed", async (t) => {
+  const share = makeShare("full");
+  execFileSync("mount", ["-t", "tmpfs", "-o", "nr_inodes=4", "tmpfs", share]);
+  t.after(() => execFileSync("umount", ["--lazy", share]));
+  mkdirSync(join(share, ".tsswarm-filling"));
+  mkdirSync(join(share, "folder0"));
+  writeFileSync(join(share, "folder0", "own"), "");
+  assert.equal(await start(share, "/site"), 1);
+  assert.deepEqual(readdirSync(share), ["folder0"]);
+});
+
 // Both wait for a lease to expire.
 describe("when the node that fills a share stops midway", { concurrency: true }, () => {
   test("the others take over from one that died", async () => {
