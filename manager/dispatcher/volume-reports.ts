@@ -6,7 +6,7 @@ import type { WholeNode } from "../../proto/model/objects.ts";
 import { VOLUME_PAGE_MAX } from "../../proto/model/volume.ts";
 import type { Store } from "../store/store.ts";
 import type { ReadTx } from "../store/tx.ts";
-import { VolumeNames, currentAndPreviousMounts } from "../volumes/names.ts";
+import { VolumeNames, currentAndPreviousMounts, plannedServices } from "../volumes/names.ts";
 import { storeReports, withAbsent } from "../volumes/reports.ts";
 
 const NAME_LENGTH_MAX = 255;
@@ -35,7 +35,7 @@ export function neededVolumes(
   names: readonly string[],
 ): { readonly names: readonly string[] } {
   checkNames(names);
-  const servicesOf = new VolumeNames(view, currentAndPreviousMounts).on(node);
+  const servicesOf = new VolumeNames(view, currentAndPreviousMounts, plannedServices(view)).on(node);
   return { names: names.filter((name) => servicesOf(name).length > 0) };
 }
 

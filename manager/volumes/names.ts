@@ -2,7 +2,8 @@
 
 import { isSwarmError } from "../../proto/base/errors.ts";
 import { type Mount, Mount_Type } from "../../proto/gen/specs.ts";
-import type { WholeNode, WholeService } from "../../proto/model/objects.ts";
+import { type WholeNode, type WholeService, wholeServiceSpec } from "../../proto/model/objects.ts";
+import { hasEnded } from "../../proto/model/stack.ts";
 import { taskName } from "../../proto/model/task-name.ts";
 import { type TemplateFacts, fillIn, isTemplate } from "../../proto/model/task-template.ts";
 import type { ReadTx } from "../store/tx.ts";
@@ -10,8 +11,10 @@ import type { ReadTx } from "../store/tx.ts";
 /** Stands for any slot while a template is filled in. */
 const ANY_SLOT = "7391846205";
 
+type PlannedService = Pick<WholeService, "id" | "spec">;
+
 interface Named {
-  readonly service: WholeService;
+  readonly service: PlannedService;
   readonly source: string;
 }
 
@@ -20,15 +23,17 @@ export class VolumeNames {
   readonly #plain: ReadonlyMap<string, readonly Named[]>;
   readonly #templates: readonly Named[];
 
-  /** `mountsOf` chooses the mounts that count. Services that are being removed name nothing. */
-  constructor(tx: ReadTx, mountsOf: (service: WholeService) => readonly Mount[]) {
-    const named = tx.services
-      .all()
-      .filter(({ pendingDelete }) => !pendingDelete)
-      .flatMap((service) => {
-        const mounts = mountsOf(service).filter(({ source, type }) => type === Mount_Type.VOLUME && source !== "");
-        return [...new Set(mounts.map(({ source }) => source))].map((source) => ({ service, source }));
-      });
+  /** `mountsOf` chooses the mounts that count; all those of `planned` do. Services that are being removed name nothing. */
+  constructor(
+    tx: ReadTx,
+    mountsOf: (service: WholeService) => readonly Mount[],
+    planned: readonly PlannedService[] = [],
+  ) {
+    const existing = tx.services.all().filter(({ pendingDelete }) => !pendingDelete);
+    const named = [
+      ...existing.flatMap((service) => namedBy(service, mountsOf(service))),
+      ...planned.flatMap((service) => namedBy(service, service.spec.task.container.mounts)),
+    ];
     this.#tx = tx;
     this.#plain = Map.groupBy(named, ({ source }) => source);
     this.#templates = named.filter(({ source }) => isTemplate(source));
@@ -63,6 +68,20 @@ export class VolumeNames {
 /** The mounts that a service has now, and those that a rollback would give it. */
 export function currentAndPreviousMounts({ previousSpec, spec }: WholeService): readonly Mount[] {
   return [...spec.task.container.mounts, ...(previousSpec?.task.container.mounts ?? [])];
+}
+
+/** The services that stack deployments in progress are going to write, or would put back if they failed. */
+export function plannedServices(tx: ReadTx): readonly PlannedService[] {
+  return [...tx.deployments.all()]
+    .filter((deployment) => !hasEnded(deployment))
+    .flatMap(({ id }) => tx.deploymentSteps.byDeployment(id))
+    .flatMap(({ service, specBefore }) => [service, specBefore].filter((spec) => spec !== undefined))
+    .map((spec) => ({ id: "", spec: wholeServiceSpec(spec) }));
+}
+
+function namedBy(service: PlannedService, mounts: readonly Mount[]): readonly Named[] {
+  const volumes = mounts.filter(({ source, type }) => type === Mount_Type.VOLUME && source !== "");
+  return [...new Set(volumes.map(({ source }) => source))].map((source) => ({ service, source }));
 }
 
 function filledIn(source: string, facts: TemplateFacts): readonly string[] {

@@ -9,11 +9,14 @@ import { type TestContext, test } from "node:test";
 import { status } from "@grpc/grpc-js";
 import { LocalVolumes, VolumeReporter, createVolumeDoor } from "../../../agent/index.ts";
 import { findNode } from "../../../manager/control/nodes.ts";
+import { newStep } from "../../../manager/control/stack/deployments.ts";
 import { neededVolumes, reportVolumes } from "../../../manager/dispatcher/volume-reports.ts";
 import type { Store } from "../../../manager/store/store.ts";
 import { silentLogger } from "../../../proto/base/log.ts";
 import { systemRandom } from "../../../proto/base/random.ts";
+import { Deployment } from "../../../proto/gen/stacks.ts";
 import type { ReportVolumesRequest } from "../../../proto/gen/volumes.ts";
+import { DeploymentState, withMeta } from "../../../proto/model/stack.ts";
 import { fromWire } from "../../../proto/rpc/status.ts";
 import { addService } from "../../support/cluster-state.ts";
 import { eventually } from "../../support/eventually.ts";
@@ -228,6 +231,26 @@ test("prune keeps what a service names, and gives up the homes of the rest", asy
   await Array.fromAsync(node.prune(true));
   assert.deepEqual(node.names(), [adopted, "kept"]);
   assert.deepEqual(copiesOf(node.store), { "n1.kept": "", "n2.data": "hasData stale" });
+});
+
+test("prune keeps the volumes of services that a stack deployment in progress has yet to create or restore", async (t) => {
+  const node = await open(t);
+  await node.create("next", "before", "db-2", "unused");
+  const deployment = withMeta(Deployment.create({ id: "d1", stack: "shop", state: DeploymentState.DEPLOYING }));
+  await node.store.update((tx) => {
+    tx.deployments.create(deployment);
+    tx.deploymentSteps.create(newStep("d1", 0, { specBefore: mounting("old", "before") }));
+    tx.deploymentSteps.create(newStep("d1", 1, { service: mounting("new", "next") }));
+    tx.deploymentSteps.create(newStep("d1", 2, { service: mounting("db", "{{.Service.Name}}-{{.Task.Slot}}") }));
+  });
+  await node.connect();
+  await Array.fromAsync(node.prune(true));
+  assert.deepEqual(node.names(), ["before", "db-2", "next"]);
+  await node.store.update((tx) =>
+    tx.deployments.update({ ...(tx.deployments.get("d1") ?? assert.fail()), state: DeploymentState.COMPLETE }),
+  );
+  await Array.fromAsync(node.prune(true));
+  assert.deepEqual(node.names(), []);
 });
 
 test("without a leader, prune removes only anonymous volumes, and fails if named ones were asked for", async (t) => {
