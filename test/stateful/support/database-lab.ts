@@ -56,10 +56,9 @@ export class DatabaseLab {
     return image;
   }
 
-  /** The name of the image that the service has now. */
-  async image(): Promise<string> {
-    const { image } = await this.machines.lab.until((view) => view.service(SERVICE)?.spec.task.container);
-    return image.replace(/@.*/, "");
+  /** The service's image with its digest: only the manager that imported it knows the tag. */
+  image(): Promise<string> {
+    return this.machines.lab.until((view) => view.service(SERVICE)?.spec.task.container.image);
   }
 
   /** Writes the stack file, and returns the command that deploys it. `args` are for the server. */
