@@ -5,6 +5,7 @@ import type { TaskReport } from "../proto/gen/dispatcher.ts";
 import type { NetworkEntry, NodeEntry, ServiceEntry } from "../proto/gen/networks.ts";
 import { Task } from "../proto/gen/objects.ts";
 import type { WholeTask } from "../proto/model/objects.ts";
+import { writesLocalVolume } from "../proto/model/restore.ts";
 import { isEnded } from "../proto/model/task-state.ts";
 
 /** A message of 4 MiB is refused by the other end. */
@@ -35,7 +36,13 @@ export function* taskReport(
 }
 
 function described(task: WholeTask, table: KnownNetworks | undefined): Task {
-  if (isEnded(task.status.state)) return { ...Task.create({ id: task.id }), status: task.status };
+  if (isEnded(task.status.state))
+    return writesLocalVolume(task)
+      ? { ...task, networks: [], kept: undefined }
+      : { ...Task.create({ id: task.id }), status: task.status };
   const networks = task.networks.flatMap(({ networkId }) => table?.networks.get(networkId) ?? []);
-  return { ...task, kept: { service: table?.services.get(task.serviceId), networks } };
+  return {
+    ...task,
+    kept: { service: table?.services.get(task.serviceId), networks, createdAtMs: task.meta.createdAtMs },
+  };
 }

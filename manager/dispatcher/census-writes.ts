@@ -7,8 +7,7 @@ import { Cluster, type NetworkAttachment, Task, TaskVolumes } from "../../proto/
 import { DEFAULTS } from "../../proto/model/defaults.ts";
 import { parseIpRange } from "../../proto/model/ip-range.ts";
 import { type WholeTask, wholeTask } from "../../proto/model/objects.ts";
-import { GONE_MESSAGE, holdOf } from "../../proto/model/restore.ts";
-import { storageKindOf } from "../../proto/model/storage.ts";
+import { GONE_MESSAGE, holdOf, writesLocalVolume } from "../../proto/model/restore.ts";
 import { overlaps } from "../../proto/model/subnet.ts";
 import { TaskState, isEnded, wantsToRun } from "../../proto/model/task-state.ts";
 import { withStatus } from "../../proto/model/task-times.ts";
@@ -37,7 +36,7 @@ export function censusWrites(view: ReadTx, nodeId: string, reported: ReadonlyMap
   });
   const kept = [...reported.values()]
     .map(wholeTask)
-    .filter(({ id, status }) => !isEnded(status.state) && !isTaken(view, id))
+    .filter((task) => (!isEnded(task.status.state) || writesLocalVolume(task)) && !isTaken(view, task.id))
     .map((task) => keptTask(view, { ...task, nodeId }));
   const silent = hold.unreportedNodeIds.filter((id) => id !== nodeId);
   return [...known, ...addressesGivenUp(view, kept, silent), ...kept.map(created)];
@@ -78,15 +77,19 @@ function keptTask(view: ReadTx, reported: WholeTask): WholeTask {
   const networks = (task.kept?.networks ?? []).filter(({ id }) => view.networks.get(id) === undefined);
   // One that was stopping goes on stopping. One that waited for the order to start never ran, and has nothing to keep.
   const isWanted =
-    wantsToRun(task.desiredState) && task.desiredState !== TaskState.READY && task.status.state !== TaskState.READY;
-  const desiredState = isWanted ? TaskState.RUNNING : TaskState.REMOVE;
-  const kept = { ...task, desiredState, kept: { service: task.kept?.service, networks } };
-  return isWanted ? withItsVolumes(kept) : kept;
+    wantsToRun(task.desiredState) &&
+    task.desiredState !== TaskState.READY &&
+    task.status.state !== TaskState.READY &&
+    !isEnded(task.status.state);
+  const kept = { ...task, kept: { service: task.kept?.service, networks, createdAtMs: task.meta.createdAtMs } };
+  if (isWanted) return withItsVolumes({ ...kept, desiredState: TaskState.RUNNING });
+  // See `mayMoveHome`.
+  return { ...kept, volumes: undefined, desiredState: writesLocalVolume(task) ? TaskState.SHUTDOWN : TaskState.REMOVE };
 }
 
 /** The data is where the task runs now, whatever home the backup names. */
 function withItsVolumes(task: WholeTask): WholeTask {
-  if (!task.spec.container.mounts.some((mount) => !mount.readOnly && storageKindOf(mount) === "local")) return task;
+  if (!writesLocalVolume(task)) return task;
   return { ...task, volumes: { ...(task.volumes ?? TaskVolumes.create()), movesHome: true } };
 }
 

@@ -13,6 +13,7 @@ import { meetsPlacement } from "../placement/filters.ts";
 import type { StoreEvent } from "../store/events.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
 import { isOutdated } from "./outdated.ts";
+import { followKeptTasks } from "./restore-homes.ts";
 import { isOver, wasAssigned } from "./slots.ts";
 
 export class RestorePass implements Pass {
@@ -28,7 +29,9 @@ export class RestorePass implements Pass {
     const hold = this.#dirty ? holdOf(tx) : undefined;
     const isDone =
       hold === undefined ||
-      (keptTasks(tx).every((task) => resolve(tx, task, { hold, limit })) && endHold(tx, hold, limit));
+      ((unreportedNodes(tx).awaited.length > 0 || followKeptTasks(tx, limit)) &&
+        keptTasks(tx).every((task) => resolve(tx, task, { hold, limit })) &&
+        endHold(tx, hold, limit));
     this.#dirty = !isDone;
     return isDone ? null : now;
   }

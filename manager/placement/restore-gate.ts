@@ -11,10 +11,11 @@ import {
   holdOf,
   isUnidentified,
   keptTasks,
+  mayMoveHome,
   unreportedNodes,
 } from "../../proto/model/restore.ts";
-import { isJob } from "../../proto/model/service-mode.ts";
-import { isPerSlot, isSingleReplica, storageKindOf } from "../../proto/model/storage.ts";
+import { isGlobal, isJob } from "../../proto/model/service-mode.ts";
+import { exclusiveMounts, isPerSlot, isSingleReplica, storageKindOf } from "../../proto/model/storage.ts";
 import { TaskState, isEnded, wantsToRun } from "../../proto/model/task-state.ts";
 import type { StoreEvent } from "../store/events.ts";
 import { isSameSlot } from "../store/slot-name.ts";
@@ -38,6 +39,7 @@ export class RestoreGate {
   readonly #down: readonly WholeNode[];
   /** Kept tasks that have not ended; read when first needed. */
   #live: readonly WholeTask[] | undefined;
+  #areHomesPending: boolean | undefined;
 
   private constructor(view: ReadTx, hold: RestoreHold) {
     const { awaited, down } = unreportedNodes(view);
@@ -58,6 +60,8 @@ export class RestoreGate {
   reasonFor(task: WholeTask, service: WholeService): string | undefined {
     if (this.awaitedNodes !== undefined) return this.awaitedNodes;
     const hasData = dataOf(task.spec.container.mounts).length > 0;
+    this.#areHomesPending ??= keptTasks(this.#view).some(mayMoveHome);
+    if (hasData && this.#areHomesPending) return "the restore is finding out where volumes were last used";
     this.#live ??= keptTasks(this.#view).filter(({ status }) => !isEnded(status.state));
     const live = this.#live.filter((kept) => hasData || !this.#isDown(kept.nodeId));
     const rival = live.find((kept) => this.#competes(kept, { task, service }));
@@ -73,6 +77,10 @@ export class RestoreGate {
     );
     if (suspect !== undefined) return this.#waitsFor(suspect, "may run in its place");
     if (!hasData || applying) return undefined;
+    // Replicas that share their data, and the tasks of a global service on other nodes, are meant to run side by side.
+    if (!isJob(service.spec) && exclusiveMounts(service.spec, task.spec.container.mounts).length === 0)
+      return undefined;
+    if (isGlobal(service.spec) && !this.#hold.unreportedNodeIds.includes(task.nodeId)) return undefined;
     if (this.#down.length > 0)
       return `a task with the same data may run on ${named(this.#down.map(nodeTitle))}, unheard of since the restore: start or remove the node, or run ${APPLY_COMMAND}`;
     if (unknownNodes.length > 0)

@@ -3,6 +3,8 @@
 
 import { NodeStatus_State, type RestoreHold } from "../gen/objects.ts";
 import type { WholeCluster, WholeNode, WholeTask } from "./objects.ts";
+import { storageKindOf } from "./storage.ts";
+import { TaskState } from "./task-state.ts";
 
 export const APPLY_COMMAND = "'tsswarm system restore --apply'";
 export const STATUS_COMMAND = "'tsswarm system restore --status'";
@@ -28,6 +30,16 @@ export function keptTasks(view: View): readonly WholeTask[] {
 /** A kept task of a node before 0.3.0: it may belong to any service. */
 export function isUnidentified({ kept, serviceId }: WholeTask): boolean {
   return kept !== undefined && serviceId === "";
+}
+
+/** Whether the task writes to a named local volume. Its node then tells where the data is, even if it has ended. */
+export function writesLocalVolume({ spec }: WholeTask): boolean {
+  return spec.container.mounts.some((mount) => !mount.readOnly && storageKindOf(mount) === "local");
+}
+
+/** A kept task that was reported as stopped or stopping, until its volumes have been compared with their homes. */
+export function mayMoveHome({ desiredState, kept }: WholeTask): boolean {
+  return kept !== undefined && desiredState === TaskState.SHUTDOWN;
 }
 
 /** The nodes that have not reported their tasks. Those that are `awaited` have not been declared down yet. */

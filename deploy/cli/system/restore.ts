@@ -84,9 +84,20 @@ async function apply(context: Context): Promise<void> {
     return;
   }
   warnOfLostSecrets(context, before);
-  const status = await until(context, ({ held }) => !held, APPLY_MS);
+  let last = before;
+  const hasEnded = (now: RestoreStatus): boolean => {
+    if (now.held) last = now;
+    return !now.held;
+  };
+  const status = await until(context, hasEnded, APPLY_MS);
   if (!status.held) {
-    print(context, "The backup is applied: no task differs from it any more.");
+    const silent = [...last.awaitedNodes, ...last.downNodes, ...last.unknownNodes];
+    print(context, `The backup is applied: no ${silent.length > 0 ? "reported " : ""}task differs from it any more.`);
+    if (silent.length > 0)
+      warn(
+        context,
+        `WARNING: tasks may still run on nodes that have not reported: ${silent.join(", ")}. Stop those nodes if they use shared storage.`,
+      );
     return;
   }
   printDifferences(context, status);

@@ -29,7 +29,9 @@ test("--apply returns when the hold has ended, and succeeds when there is none",
   const next = (): Promise<RestoreStatus> => Promise.resolve(answers.shift() ?? RestoreStatus.create());
   const apply = (): ReturnType<typeof runCommand> =>
     runCommand(["system", "restore", "--apply"], { control: { applyRestore: next, getRestore: next } });
-  assert.match((await apply()).out, /^The backup is applied/);
+  const { err, out } = await apply();
+  assert.match(out, /^The backup is applied: no reported task/);
+  assert.match(err, /tasks may still run on nodes that have not reported: m1, w9\./);
   assert.deepEqual(await apply(), { out: "No restore is waiting to be applied.\n", err: "", code: 0 });
 });
 

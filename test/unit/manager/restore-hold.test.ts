@@ -265,3 +265,60 @@ test("a machine that restores inherits the homes that it had under the same name
   for (const id of ["m1", "a", "b", "c"].filter((each) => each !== nodeId)) report(cluster, id, []);
   assert.deepEqual([cluster.first("db").nodeId, cluster.first("db").volumes?.required], ["m1", ["data"]]);
 });
+
+test("a lost node holds back neither a global service nor replicas that share their data", async () => {
+  const global = { ...spec("logs", DATA), mode: { $case: "global", value: {} } } as const;
+  const cluster = await restored(global, spec("web", DATA, 2));
+  report(cluster, "n1", []);
+  cluster.setState("n2", NodeStatus_State.DOWN);
+  cluster.settle();
+  const onFirst = (name: string): number => cluster.running(name).filter(({ nodeId }) => nodeId === "n1").length;
+  assert.deepEqual([onFirst("logs"), onFirst("web")], [1, 2]);
+});
+
+/** A later task of the slot that a power cut ended, as its node reports it. */
+function ended(task: WholeTask, id: string, laterMs: number): readonly Task[] {
+  const meta = { ...task.meta, createdAtMs: task.meta.createdAtMs + laterMs };
+  const failed = { ...younger(task, id), meta, status: { ...task.status, state: TaskState.FAILED } };
+  return [...taskReport([failed], undefined)].flatMap(({ tasks }) => tasks);
+}
+
+/** The database ran on a when the backup was made. */
+async function restoredDatabase(): Promise<{ readonly cluster: VolumeCluster; readonly before: WholeTask }> {
+  const cluster = new VolumeCluster();
+  const before = cluster.start("db", [local("data")]);
+  assert.equal(before.nodeId, "a");
+  cluster.nowMs += 60_000;
+  await hold(cluster);
+  return { cluster, before };
+}
+
+for (const order of ["abc", "cba", "bca"])
+  test(`after a power cut, the home follows the last task that used the volume (reports from ${order})`, async () => {
+    const { cluster, before } = await restoredDatabase();
+    const laterMs = new Map([
+      ["a", 1_000],
+      ["b", 3_000],
+      ["c", 2_000],
+    ]);
+    for (const id of order) report(cluster, id, ended(before, `on${id}`, laterMs.get(id) ?? 0));
+    assert.equal(cluster.first("db").nodeId, "b");
+    assert.equal(holdOf(cluster.view), undefined);
+  });
+
+test("a younger task that has ended does not take the home from a task that still runs", async () => {
+  const { cluster, before } = await restoredDatabase();
+  report(cluster, "b", ended(before, "young", 1_000));
+  report(cluster, "c", []);
+  report(cluster, "a", [before]);
+  assert.deepEqual([live(cluster, "db"), cluster.copies("data")], [[before.id], ["a: db"]]);
+});
+
+test("the home follows the task of a service that was created again under its name", async () => {
+  const { cluster, before } = await restoredDatabase();
+  const young = { ...younger(before, "young"), serviceId: "again" };
+  for (const id of ["a", "b", "c"]) report(cluster, id, id === "b" ? [young] : []);
+  await applyRestore(cluster.store);
+  cluster.settle();
+  assert.equal(cluster.first("db").nodeId, "b");
+});

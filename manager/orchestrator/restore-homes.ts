@@ -1,0 +1,53 @@
+// Moves the homes of a restored backup to where the data was last written, in the cases that the home pass does not cover: the younger task
+// has stopped, as after a power cut, or its service was created again and has another id than in the backup.
+
+import { VOLUME_HOMES } from "../../proto/model/features.ts";
+import type { WholeService, WholeTask } from "../../proto/model/objects.ts";
+import { holdOf, keptTasks, mayMoveHome } from "../../proto/model/restore.ts";
+import { TaskState, isEnded, wantsToRun } from "../../proto/model/task-state.ts";
+import type { ReadTx, WriteTx } from "../store/tx.ts";
+import { copyOn, putCopies, withHome } from "../volumes/copies.ts";
+import { hasStarted, usesOf } from "../volumes/uses.ts";
+
+/** Call it when no node is awaited. Each task counts once, so a later `volume use` stands. False when the transaction has no room. */
+export function followKeptTasks(tx: WriteTx, limit: number): boolean {
+  const kept = keptTasks(tx);
+  for (const task of kept) {
+    const isRecreated = task.volumes?.movesHome === true && tx.services.get(task.serviceId) === undefined;
+    if (!isRecreated && !mayMoveHome(task)) continue;
+    const node = tx.nodes.get(task.nodeId);
+    const service = tx.services.byName(task.serviceName).find(({ pendingDelete }) => !pendingDelete);
+    const names = service === undefined || !tx.allows(VOLUME_HOMES) ? [] : lastWrittenBy(tx, task, { service, kept });
+    const copies = (node === undefined ? [] : names.map((name) => copyOn(tx, node, name)))
+      .filter(({ shared }) => !shared)
+      .flatMap((copy) => withHome(tx, { ...copy, hasData: true }, [task.serviceName]));
+    const desiredState = wantsToRun(task.desiredState) ? task.desiredState : TaskState.REMOVE;
+    const counted = { ...task, desiredState, volumes: task.volumes && { ...task.volumes, movesHome: false } };
+    if (!tx.fits(limit, [counted, ...copies])) return false;
+    putCopies(tx, copies);
+    tx.tasks.update(counted);
+  }
+  return true;
+}
+
+/** The task's volumes that no other task of the service has taken over. */
+function lastWrittenBy(
+  tx: ReadTx,
+  task: WholeTask,
+  { kept, service }: { readonly service: WholeService; readonly kept: readonly WholeTask[] },
+): readonly string[] {
+  const written = (each: WholeTask): readonly string[] =>
+    hasStarted(each) ? usesOf(service, each).flatMap(({ isOwner, name }) => (isOwner ? [name] : [])) : [];
+  if (written(task).length === 0) return [];
+  const others = [...tx.tasks.byService(service.id), ...kept.filter((each) => each.serviceName === task.serviceName)];
+  const taken = new Set(others.filter((other) => outranks(tx, other, task)).flatMap(written));
+  return written(task).filter((name) => !taken.has(name));
+}
+
+/** A task that is known to run outranks one that does not; otherwise the younger one does. */
+function outranks(tx: ReadTx, a: WholeTask, b: WholeTask): boolean {
+  const runs = ({ desiredState, nodeId, status }: WholeTask): boolean =>
+    wantsToRun(desiredState) && !isEnded(status.state) && holdOf(tx)?.unreportedNodeIds.includes(nodeId) !== true;
+  const createdAt = ({ kept, meta }: WholeTask): number => kept?.createdAtMs ?? meta.createdAtMs;
+  return runs(a) === runs(b) ? createdAt(a) > createdAt(b) : runs(a);
+}
