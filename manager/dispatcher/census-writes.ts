@@ -29,6 +29,10 @@ export function censusWrites(view: ReadTx, nodeId: string, reported: ReadonlyMap
     if (status !== undefined)
       return [
         changed(task.id, (now) => (now.nodeId === nodeId ? now : withItsVolumes({ ...now, nodeId }))),
+        // A node that was off reports the time at which it booted. The task may have ended, and been replaced, long before.
+        changed(task.id, (now) =>
+          isEnded(status.state) && !isEnded(now.status.state) ? { ...now, endedAtMs: hold.restoredAtMs - 1 } : now,
+        ),
         taskStatus(nodeId, { taskId: task.id, status }),
       ];
     const message = task.nodeId === nodeId && nodeId !== hold.nodeId ? GONE_MESSAGE : "its machine was restored";

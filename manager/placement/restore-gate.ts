@@ -109,9 +109,9 @@ export class RestoreGate {
   }
 
   /** The lost manager cannot have replaced a task that still ran at the restore. */
-  #ranSinceRestore({ nodeId, status }: WholeTask): boolean {
+  #ranSinceRestore({ endedAtMs, nodeId, status }: WholeTask): boolean {
     if (this.#hold.unreportedNodeIds.includes(nodeId) || status.state === TaskState.ORPHANED) return false;
-    return !isEnded(status.state) || status.atMs >= this.#hold.restoredAtMs;
+    return !isEnded(status.state) || endedAtMs >= this.#hold.restoredAtMs;
   }
 
   #waitsFor(kept: WholeTask, relation: string): string {

@@ -322,3 +322,13 @@ test("the home follows the task of a service that was created again under its na
   cluster.settle();
   assert.equal(cluster.first("db").nodeId, "b");
 });
+
+test("a node that boots after the restore and finds its task dead does not prove that nothing replaced it", async () => {
+  const cluster = await restored(spec("db", DATA));
+  const db = saved(cluster, "db");
+  cluster.nowMs += 5_000;
+  report(cluster, "n1", [bare({ ...db, status: { ...db.status, state: TaskState.FAILED, atMs: cluster.nowMs } })]);
+  report(cluster, "n2", [bare({ ...db, id: "young" })]);
+  assert.deepEqual(live(cluster, "db"), []);
+  assert.match(waitsFor(cluster, "db"), /task young on host-n2 .* may run in its place/);
+});
