@@ -28,6 +28,7 @@ const PULL_PATIENCE_MS = 60_000;
 /** Between two messages of a task that stays in its state, twice that after each, up to the longest: all managers write them down. */
 const QUIET_FIRST_MS = 2_000;
 const QUIET_MAX_MS = 15_000;
+const BLOCKED_CHECK_MS = 200;
 
 export interface TaskManagerOptions {
   readonly task: WholeTask;
@@ -37,6 +38,8 @@ export interface TaskManagerOptions {
   readonly logger: Logger;
   /** Each new status, in order; states only rise. */
   readonly onStatus: (task: WholeTask) => void;
+  /** Whether the task must not start yet; asked again until it may. */
+  readonly isBlocked?: (task: WholeTask) => boolean;
 }
 
 export class TaskManager {
@@ -139,7 +142,7 @@ export class TaskManager {
     this.#step = abort;
     const outcome = await step({
       task: this.#task,
-      holdMs: this.#holdMs(),
+      holdMs: this.#options.isBlocked?.(this.#task) === true ? BLOCKED_CHECK_MS : this.#holdMs(),
       controller: this.#controller,
       clock: this.#options.clock,
       mayRetry: this.#mayRetry(),

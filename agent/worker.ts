@@ -13,7 +13,8 @@ import type { FiguresOpen } from "../proto/gen/figures.ts";
 import type { CapsulesOpen, ImageOpen, ProbeOpen, StreamFrame, StreamOpen } from "../proto/gen/streams.ts";
 import type { VolumesOpen } from "../proto/gen/volumes.ts";
 import type { WholeTask } from "../proto/model/objects.ts";
-import { TaskState, isEnded } from "../proto/model/task-state.ts";
+import { dataMountsOf } from "../proto/model/storage.ts";
+import { TaskState, isEnded, wantsToRun } from "../proto/model/task-state.ts";
 import type { Executor } from "./exec/executor.ts";
 import type { Journal } from "./journal.ts";
 import type { Reporter } from "./reporter.ts";
@@ -210,6 +211,7 @@ export class Worker {
       clock: this.#options.clock,
       random: this.#options.random,
       logger: this.#options.logger,
+      isBlocked: (asked) => this.#followsWriter(asked),
       onStatus: (newer) => {
         journal.note(newer);
         reporter.report(newer.id, newer.status);
@@ -220,6 +222,20 @@ export class Worker {
     this.#group.spawn(async (signal) => {
       await manager.run(signal);
       await this.#forget(task.id, entry);
+    });
+  }
+
+  /**
+   * Whether an earlier task of the slot is still stopping here, with the same data. The managers wait for that too, but not for a task that
+   * they gave up while this node was away.
+   */
+  #followsWriter(task: WholeTask): boolean {
+    const mounts = task.status.state === TaskState.READY ? dataMountsOf(task.spec.container.mounts) : [];
+    if (mounts.length === 0) return false;
+    return this.#entries.values().some(({ manager: { removed, task: other } }) => {
+      const isStopping = (removed || !wantsToRun(other.desiredState)) && !isEnded(other.status.state);
+      if (!isStopping || other.serviceName !== task.serviceName || other.slot !== task.slot) return false;
+      return other.spec.container.mounts.some(({ source }) => mounts.some((mount) => mount.source === source));
     });
   }
 

@@ -329,8 +329,20 @@ export class ContainerController implements Controller {
       await Promise.allSettled([ended, unhealthy, ...healthy]);
     }
     if (this.#unit.existing.kind !== "running" || monitor.health !== ContainerStatus_Health.UNHEALTHY) return;
-    await this.#stop(container, signal);
+    await this.#stopUntilEnded(container, signal);
     throw new SwarmError("FailedPrecondition", `task: unhealthy container: ${monitor.reason}`);
+  }
+
+  /** A process that hangs on a file server can outlast SIGKILL. Reporting its end before it ends would start a second writer. */
+  async #stopUntilEnded(container: Container, signal: AbortSignal): Promise<void> {
+    for (;;) {
+      try {
+        return await this.#stop(container, signal);
+      } catch (error) {
+        if (signal.aborted || !isSwarmError(error, "DeadlineExceeded")) throw error;
+        this.#parts.logger.warn("an unhealthy container does not end; trying again", { task: this.#task.id });
+      }
+    }
   }
 
   /** Out of load balancing before the stop: what is under way is answered, nothing new comes. It never keeps the stop. */

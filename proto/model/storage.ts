@@ -27,6 +27,11 @@ export function storageKindOf({ source, type, volumeOptions }: Mount): StorageKi
   return source === "" || PER_TASK.test(source) ? "none" : "local";
 }
 
+/** The writable mounts that hold data. */
+export function dataMountsOf(mounts: readonly Mount[]): readonly Mount[] {
+  return mounts.filter((mount) => !mount.readOnly && storageKindOf(mount) !== "none");
+}
+
 /** NFS or CIFS: every node sees the same files. */
 export function isOnFileServer({ type, volumeOptions }: Mount): boolean {
   return type === Mount_Type.VOLUME && FILE_SERVER_TYPES.test(volumeOptions["type"] ?? "");
@@ -56,7 +61,7 @@ export function exclusiveMounts(
 ): readonly Mount[] {
   if (mounts.length === 0 || (spec.mode.$case !== "replicated" && spec.mode.$case !== "global")) return [];
   const isAlone = isSingleReplica(spec) || isGlobal(spec);
-  return mounts.filter((mount) => !mount.readOnly && storageKindOf(mount) !== "none" && (isAlone || isPerSlot(mount)));
+  return dataMountsOf(mounts).filter((mount) => isAlone || isPerSlot(mount));
 }
 
 export function hasExclusiveData(spec: WholeServiceSpec): boolean {

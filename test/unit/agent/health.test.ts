@@ -253,6 +253,21 @@ test("failures in the start period do not count, those after it stop the task wi
   });
 });
 
+test("an unhealthy container that outlasts SIGKILL is reported as failed only when it has ended", async () => {
+  await withTask(async (bench) => {
+    const exit = bench.ground.exit.bind(bench.ground);
+    bench.ground.check = () => 7;
+    bench.ground.exit = () => undefined;
+    await begun(bench);
+    await bench.clock.advance(120_000);
+    assert.ok(bench.ground.process(id).signals.includes(9));
+    assert.equal(bench.last().status.state, TaskState.STARTING);
+    exit(id, 137, 9);
+    await until(bench, ({ status }) => status.state === TaskState.FAILED);
+    assert.match(bench.last().status.error, /^task: unhealthy container/);
+  });
+});
+
 test("a check that takes too long is a failure, and a success between failures begins the count anew", async () => {
   await withTask(async (bench) => {
     const codes: (number | Promise<number>)[] = [0, 1, new Promise(() => undefined), 0, 1, 1];

@@ -17,6 +17,7 @@ import { eventually } from "../../support/eventually.ts";
 import { FakeExecutor, FakeMachine } from "../../support/fake-executor.ts";
 import { ManualClock } from "../../support/manual-clock.ts";
 import { makeTask, taskId } from "../../support/tasks.ts";
+import { local } from "../../support/volume-cluster.ts";
 
 interface Node {
   readonly machine: FakeMachine;
@@ -101,6 +102,27 @@ test("an incremental set leaves the others alone", async () => {
     await node.reach({ t1: "running", t2: "shutdown", t3: "running" });
     await node.worker().assign({ complete: false, updated: [], removed: [taskId("t2"), taskId("t9")] });
     await node.reach({ t1: "running", t3: "running" });
+  });
+});
+
+test("a task does not start while one that the managers gave up still stops on the same volume", async () => {
+  const withData = (name: string): WholeTask => {
+    const task = makeTask(name);
+    return { ...task, spec: { ...task.spec, container: { ...task.spec.container, mounts: [local("data")] } } };
+  };
+  await withNode(async (node) => {
+    await node.worker().assign(complete(withData("t1")));
+    await node.reach({ t1: "running" });
+    const { promise, resolve } = Promise.withResolvers<undefined>();
+    node.machine.script("shutdown", taskId("t1"), promise.then());
+    await node.worker().assign(complete(withData("t2"), makeTask("t3")));
+    await node.reach({ t1: "running", t2: "ready", t3: "running" });
+    await node.clock.advance(60_000);
+    await node.reach({ t1: "running", t2: "ready", t3: "running" });
+    resolve(undefined);
+    await node.reach({ t2: "ready", t3: "running" });
+    await node.clock.advance(1_000);
+    await node.reach({ t2: "running", t3: "running" });
   });
 });
 
