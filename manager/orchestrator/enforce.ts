@@ -8,7 +8,7 @@ import type { UnixMs } from "../../proto/base/clock.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import { NodeSpec_Availability } from "../../proto/gen/specs.ts";
 import { awaitedUntil } from "../../proto/model/disconnect.ts";
-import { VOLUME_CAUSE } from "../../proto/model/move-plan.ts";
+import { VOLUME_CAUSE, usesStandby } from "../../proto/model/move-plan.ts";
 import type { WholeNode, WholeService, WholeTask } from "../../proto/model/objects.ts";
 import { isGlobal, isJob } from "../../proto/model/service-mode.ts";
 import { hasExclusiveData } from "../../proto/model/storage.ts";
@@ -19,6 +19,7 @@ import type { StoreEvent } from "../store/events.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
 import { isMisplaced } from "../volumes/misplaced.ts";
 import { isHeldByVolume, waitsForVolumes } from "../volumes/obstacle.ts";
+import { hasStarted } from "../volumes/uses.ts";
 import { isMovedInOrder } from "./drain.ts";
 import { isServing, replaceTask, stopTask } from "./new-task.ts";
 import { slotOf, wasAssigned } from "./slots.ts";
@@ -98,11 +99,13 @@ export class EnforcePass implements Pass {
   }
 }
 
-/** Under `wait`: does the task stay on an unfit node until a successor is possible? Only `drain --force` overrides that. */
+/** Does the task stay on an unfit node until a successor is possible? Only `drain --force` overrides that. */
 function isHeldByData(tx: ReadTx, service: WholeService, task: WholeTask): boolean {
   const node = tx.nodes.get(task.nodeId);
   if (node === undefined || isEnded(task.status.state) || isJob(service.spec) || isForceDrained(node)) return false;
-  if (node.status.state !== NodeStatus_State.DOWN) return isHeldByVolume(tx, service, task);
+  // A database that is still recovering is drained once it runs, like any other.
+  const isRecovering = hasStarted(task) && usesStandby(service.spec) && meetsPlacement(node, task.spec.placement);
+  if (node.status.state !== NodeStatus_State.DOWN) return isRecovering || isHeldByVolume(tx, service, task);
   return isServing(task) && hasExclusiveData(service.spec) && waitsForVolumes(tx, service);
 }
 

@@ -134,12 +134,15 @@ function preferred(
       .filter((other) => wantsToRun(other.desiredState))
       .map(({ nodeId }) => nodeId),
   );
+  // An empty volume may have been created for the task on purpose, or be what a rejected task left.
+  const tried = new Set(tx.tasks.bySlot(task).map(({ nodeId }) => nodeId));
+  const hasCopy = (nodeId: string): boolean =>
+    uses.some(({ isOwner, name }) => isOwner && tx.volumes.get(copyId({ name, nodeId })) !== undefined);
   const preferences: readonly ((load: NodeLoad) => boolean)[] = [
     ({ node }) => staleCopyOn(tx, uses, node.id) === undefined,
     ({ node }) => sharers.every(({ spec }) => meetsPlacement(node, spec.task.placement)),
     ({ node }) => beside.has(node.id),
-    ({ node }) =>
-      uses.some(({ isOwner, name }) => isOwner && tx.volumes.get(copyId({ name, nodeId: node.id })) !== undefined),
+    ({ node }) => hasCopy(node.id) && !tried.has(node.id),
   ];
   let loads = [...book.all()].filter((load) => isAllowed(load) && acceptsAll(filters, load));
   for (const prefers of preferences) if (loads.some(prefers)) loads = loads.filter(prefers);

@@ -112,10 +112,11 @@ function tidyCopy(tx: WriteTx, id: string, limit: number): StepResult {
   const copy = tx.volumes.get(id);
   if (copy === undefined) return 1;
   const hasNode = tx.nodes.get(copy.nodeId) !== undefined;
-  const isKept = isHome(copy) ? copy.hasData || (hasNode && (copy.reported || isInUse(tx, copy))) : hasNode;
+  const isKept = isHome(copy) ? copy.hasData || (hasNode && isInUse(tx, copy)) : hasNode;
   if (isKept) return 1;
-  if (!tx.fits(limit, [{ id }])) return "full";
-  tx.volumes.remove(id);
+  if (!tx.fits(limit, [copy])) return "full";
+  if (hasNode && copy.reported) tx.volumes.update({ ...copy, homeOf: [] });
+  else tx.volumes.remove(id);
   return 1;
 }
 

@@ -49,7 +49,6 @@ function requirementWithoutHome(tx: ReadTx, service: WholeService, use: VolumeUs
   const all = tx.volumes.byName(use.name).toSorted((a, b) => (a.id < b.id ? -1 : 1));
   const allowed = all.filter(({ nodeId }) => mayRunOn(tx, service, nodeId));
   if (allowed.some(isHome)) return [amongHomes(tx, use, allowed.filter(isHome))];
-  if (!use.isOwner) return [];
   // Constraints may keep services apart, each on a copy of its own. What a removed service left is this service's data.
   const homes = all.filter(isHome);
   const isApart = homes.some(({ homeOf, nodeId }) =>
@@ -57,7 +56,9 @@ function requirementWithoutHome(tx: ReadTx, service: WholeService, use: VolumeUs
       .flatMap((name) => tx.services.byName(name))
       .some((other) => !other.pendingDelete && mayRunOn(tx, other, nodeId)),
   );
-  if (homes.length > 0 && !isApart) return [amongHomes(tx, use, homes)];
+  const binding = use.isOwner ? homes : homes.filter((home) => isHomeInUse(tx, home));
+  if (binding.length > 0 && !isApart) return [amongHomes(tx, use, binding)];
+  if (!use.isOwner) return [];
   const shared = allowed.filter((copy) => copy.shared);
   if (shared.length > 0) return [anyOf(use, shared)];
   const found = allowed.filter(({ hasData, stale }) => hasData && !stale);

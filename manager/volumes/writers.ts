@@ -5,7 +5,7 @@ import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import { type Mount, Mount_Type } from "../../proto/gen/specs.ts";
 import type { WholeNode, WholeService, WholeTask } from "../../proto/model/objects.ts";
 import { isGlobal } from "../../proto/model/service-mode.ts";
-import { exclusiveMounts, isSingleReplica, sourceIn, storageKindOf } from "../../proto/model/storage.ts";
+import { dataMountsOf, exclusiveMounts, isSingleReplica, sourceIn, storageKindOf } from "../../proto/model/storage.ts";
 import { taskName } from "../../proto/model/task-name.ts";
 import { TaskState, isEnded, wantsToRun } from "../../proto/model/task-state.ts";
 import { UPDATE_CAUSE, currentPlan, planOf } from "../../proto/model/update-plan.ts";
@@ -91,7 +91,7 @@ function candidatesOf(
   if (removed.length === 0) return own;
   const keys = new Set(mounts.flatMap((mount) => keysOf(mount, task)));
   const sharesData = (other: WholeTask): boolean =>
-    writableMountsOf(other).some((mount) => keysOf(mount, other).some((key) => keys.has(key)));
+    dataMountsOf(other.spec.container.mounts).some((mount) => keysOf(mount, other).some((key) => keys.has(key)));
   return [...own, ...removed.filter(sharesData)];
 }
 
@@ -100,13 +100,9 @@ function keysOf(mount: Mount, task: WholeTask): readonly string[] {
   return [sourceIn(mount, task), mount.volumeOptions["device"] ?? ""].filter((key) => key !== "");
 }
 
-function writableMountsOf({ spec }: WholeTask): readonly Mount[] {
-  return spec.container.mounts.filter((mount) => !mount.readOnly && storageKindOf(mount) !== "none");
-}
-
 /** A volume is also shared storage when it was created with a `device` on the node and the service only names it. */
 function sharedMountOf(tx: ReadTx, task: WholeTask): Mount | undefined {
-  return writableMountsOf(task).find(
+  return dataMountsOf(task.spec.container.mounts).find(
     (mount) =>
       storageKindOf(mount) === "shared" ||
       tx.volumes.get(copyId({ name: sourceIn(mount, task), nodeId: task.nodeId }))?.shared === true,

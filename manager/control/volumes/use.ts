@@ -28,7 +28,8 @@ export function useVolume(tx: WriteTx, { force, name, nodeRef, serviceRef }: Use
   const hostname = nodeName(node);
   const copy = usableCopy(tx, node, { name, force });
   const services = chosenServices(tx, node, { name, serviceRef });
-  putCopies(tx, withHome(tx, copy, services));
+  // A home without data would be given up as unused.
+  putCopies(tx, withHome(tx, { ...copy, hasData: true }, services));
   const warnings = [
     ...(copy.hasData ? [] : [`volume ${name} on node ${hostname} is empty`]),
     ...(node.status.state === NodeStatus_State.DOWN ? [`node ${hostname} is down`] : []),

@@ -210,6 +210,16 @@ test("a node that rejected the first task does not become the home", () => {
   assert.deepEqual(cluster.copies("data"), ["c: db"]);
 });
 
+test("nor does one that reported the empty volume before it rejected the task", () => {
+  const cluster = new VolumeCluster();
+  cluster.addCopy("data", "a", { hasData: false });
+  cluster.fate = ({ nodeId, status }) =>
+    nodeId === "a" && status.state === TaskState.PREPARING ? TaskState.REJECTED : undefined;
+  const { nodeId } = cluster.start("db", [DATA]);
+  assert.equal(cluster.tasksOf("db")[0]?.nodeId, "a");
+  assert.deepEqual(cluster.copies("data"), ["a: ", `${nodeId}: db`]);
+});
+
 test("automatic rebalancing leaves tasks with data where they are", () => {
   const cluster = crowded(VolumePolicy.WAIT);
   const before = cluster.first("db");

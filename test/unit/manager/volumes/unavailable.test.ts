@@ -170,6 +170,15 @@ test("the task of a removed home waits until the home is given up, and then avoi
   assert.deepEqual(cluster.copies("data"), ["b: stale", "c: db"]);
 });
 
+test("a reader waits too when the home was removed", () => {
+  const cluster = database();
+  cluster.start("web", [local("data", { readOnly: true })]);
+  cluster.removeNode("a");
+  cluster.settle();
+  assert.deepEqual(cluster.running("web"), []);
+  assert.match(cluster.reasonOf("web"), /^volume data is on host-a, which was removed/);
+});
+
 test("a task waits for a volume that is missing on its home, and names a stale copy that keeps it from its only node", () => {
   const cluster = database();
   cluster.commit((tx) => tx.volumes.update({ ...defined(tx.volumes.get("a.data"), "the home"), missing: true }));

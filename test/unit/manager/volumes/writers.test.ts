@@ -69,6 +69,20 @@ test("a pinned database runs on through a drain and an update, also with an expl
   assert.match(cluster.reasonOf("db"), /^no suitable node/);
 });
 
+test("a drain does not stop a pinned database that is still starting", () => {
+  const cluster = new VolumeCluster();
+  cluster.fate = ({ desiredState, status }) =>
+    status.state === TaskState.STARTING && desiredState === TaskState.RUNNING ? status.state : undefined;
+  cluster.createService("db", specOf("db", [NFS], { constraints: ["node.id==a"] }));
+  cluster.settle();
+  const [task] = cluster.wanted("db");
+  cluster.setAvailability("a", DRAIN);
+  cluster.settle();
+  cluster.fate = () => undefined;
+  cluster.settle();
+  assert.equal(cluster.first("db").id, task?.id);
+});
+
 test("a task with an address of its own is drained too, and runs on while no node would take it", () => {
   const cluster = new VolumeCluster();
   cluster.createNetwork("net", { ipam: [{ subnet: "10.9.0.0/24", ipRange: "", gateway: "" }] });
