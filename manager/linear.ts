@@ -32,6 +32,7 @@ type Unary = Exclude<keyof ClusterControl, Streamed>;
 /** What changes nothing. */
 export const CONTROL_READS: readonly (keyof ClusterControl)[] = [
   "getCluster",
+  "getRestore",
   "listNodes",
   "getNode",
   "listClusterVolumes",

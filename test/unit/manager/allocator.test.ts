@@ -372,7 +372,11 @@ test("subnets of networks overlap with nothing, and are of the pools", () => {
         description: { hostname: "h", dataPath: { addr: "", mtu: 0, segmentsTunnels: true, subnets: hosts } } as never,
       });
       const networks: ReturnType<typeof wholeNetwork>[] = [];
-      const view = { networks: { all: () => networks }, nodes: { all: () => [node] } } as never;
+      const view = {
+        clusters: { all: () => [] },
+        networks: { all: () => networks },
+        nodes: { all: () => [node] },
+      } as never;
       for (let index = 0; index < count; index += 1) {
         const made = allot(view, NetworkSpec.create({ name: `x${index}` }), DEFAULTS.addressPools);
         const ofNetworks = networks.flatMap(({ ipam }) => ipam.map((each) => each.subnet));

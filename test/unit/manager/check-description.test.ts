@@ -63,7 +63,7 @@ test("what one node says of its paths neither narrows the networks of all nor ta
   const halves = ["0.0.0.0/1", "128.0.0.0/1", "10.0.0.0/9", "10.128.0.0/9"];
   const nodes = [node("a", { subnets: halves })];
   const networks: ReturnType<typeof wholeNetwork>[] = [];
-  const view = { networks: { all: () => networks }, nodes: { all: () => nodes } } as never;
+  const view = { clusters: { all: () => [] }, networks: { all: () => networks }, nodes: { all: () => nodes } } as never;
   for (const name of ["x", "y"]) {
     const made = allot(view, NetworkSpec.create({ name }), DEFAULTS.addressPools);
     networks.push(wholeNetwork({ ...Network.create({ id: name }), ...made }));

@@ -5,6 +5,7 @@ import { test } from "node:test";
 import { Manager } from "../../../manager/index.ts";
 import { RaftMembershipService } from "../../../proto/gen/raft.ts";
 import { NodeRole } from "../../../proto/gen/specs.ts";
+import { THIS_PROGRAM } from "../../../proto/model/levels.ts";
 import { gather } from "../../../proto/rpc/pages.ts";
 import { webSpec } from "../../support/cluster-state.ts";
 import { LOCAL, ManagerGroup, never } from "../../support/manager-group.ts";
@@ -46,16 +47,16 @@ test("only a manager's certificate of a node that is to be a manager joins, at a
   const group = await ManagerGroup.of(1, { seed: 32 });
   const membership = group.handlers(group.machine("m1"), RaftMembershipService);
   const stranger = group.asNode({ nodeId: "x".repeat(25), addr: "10.0.0.9:2377" });
-  const request = { addr: "10.0.0.9:2377", raftId: 0, program: undefined };
+  const request = { addr: "10.0.0.9:2377", raftId: 0, program: THIS_PROGRAM };
   await assert.rejects(group.settle(membership.join(request, stranger)), { code: "PermissionDenied" });
   const machine = group.addMachine();
   const cluster = await group.settle(group.leader().control.getCluster({}, LOCAL));
   await group.certify(machine, cluster.rootCa?.joinTokenManager ?? "");
-  const asked = { addr: machine.addr, raftId: 0, program: undefined };
+  const asked = { addr: machine.addr, raftId: 0, program: THIS_PROGRAM };
   const asWorker = group.asNode(machine, "worker");
   await assert.rejects(group.settle(membership.join(asked, asWorker)), { code: "PermissionDenied" });
   const caller = group.asNode(machine);
-  await assert.rejects(group.settle(membership.join({ addr: "nonsense", raftId: 0, program: undefined }, caller)), {
+  await assert.rejects(group.settle(membership.join({ addr: "nonsense", raftId: 0, program: THIS_PROGRAM }, caller)), {
     code: "InvalidArgument",
   });
   await assert.rejects(group.settle(membership.join(asked, caller)), {
