@@ -1,5 +1,6 @@
 // What an operator should know while nodes run different versions of tsswarm: who runs what, what waits for it, and who is left out.
 
+import { shortList } from "../../proto/base/short-list.ts";
 import { NodeRole } from "../../proto/gen/specs.ts";
 import { levelOfVersion, releaseOf } from "../../proto/model/levels.ts";
 import type { WholeNode } from "../../proto/model/objects.ts";
@@ -35,5 +36,5 @@ export function mixedVersions(nodes: readonly WholeNode[], needsLevel: number): 
 function named(nodes: readonly WholeNode[]): string {
   const names = nodes.map(nodeName).sort();
   if (names.length <= NAMES_MAX) return names.join(" and ").replace(/ and (?=.* and )/g, ", ");
-  return `${names.slice(0, NAMES_MAX).join(", ")} and ${names.length - NAMES_MAX} more`;
+  return shortList(names, NAMES_MAX);
 }

@@ -1,6 +1,7 @@
 // Warnings about mounts that are valid and can still lose data: two writers, storage that other nodes may not have, and data in anonymous
 // volumes. They follow from the specification; warnings about where volumes really are come from manager/volumes.
 
+import { shortList } from "../../proto/base/short-list.ts";
 import { type ImageVolumes, type Mount, Mount_Type, UpdateConfig_Order } from "../../proto/gen/specs.ts";
 import { type Constraint, meetsConstraints, parseConstraint } from "../../proto/model/constraint.ts";
 import { IMAGE_VOLUMES_MAX, IMAGE_VOLUME_LENGTH_MAX, anonymousPaths } from "../../proto/model/image-volumes.ts";
@@ -82,6 +83,5 @@ function mountTitle({ source, target, type }: Mount): string {
 }
 
 function listed(names: readonly string[]): string {
-  const more = names.length - NAMED_MAX;
-  return `${names.slice(0, NAMED_MAX).join(", ")}${more > 0 ? ` and ${more} more` : ""}`;
+  return shortList(names, NAMED_MAX);
 }

@@ -1,5 +1,6 @@
 // What the leader can conclude from the nodes' reports about an image that may be in no registry: who has it, and why it is out of reach.
 
+import { shortList } from "../../proto/base/short-list.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import type { ImageNeed } from "../../proto/model/image-needs.ts";
 import { repositoryOfImage } from "../../proto/model/image-reference.ts";
@@ -88,7 +89,6 @@ function isDown({ status }: WholeNode): boolean {
 
 function onlyOn(nodes: readonly WholeNode[]): string {
   const names = nodes.map(({ description, id, spec }) => description.hostname || spec.name || id).sort();
-  const rest = names.length > NAMES_MAX ? ` and ${names.length - NAMES_MAX} more` : "";
-  const list = names.slice(0, NAMES_MAX).join(", ") + rest;
+  const list = shortList(names, NAMES_MAX);
   return names.length === 1 ? `only ${list} has it, and ${list} is down` : `only ${list} have it, and they are down`;
 }

@@ -1,6 +1,7 @@
 // Which new tasks must wait during a held restore, and why. A task waits while another may be running in its place. Where that cannot be
 // known, a task with data waits and one without starts.
 
+import { shortList } from "../../proto/base/short-list.ts";
 import { NodeStatus_State, type RestoreHold } from "../../proto/gen/objects.ts";
 import type { Mount } from "../../proto/gen/specs.ts";
 import type { WholeNode, WholeService, WholeTask } from "../../proto/model/objects.ts";
@@ -15,7 +16,7 @@ import {
   unreportedNodes,
 } from "../../proto/model/restore.ts";
 import { isGlobal, isJob } from "../../proto/model/service-mode.ts";
-import { exclusiveMounts, isPerSlot, isSingleReplica, storageKindOf } from "../../proto/model/storage.ts";
+import { exclusiveMounts, isPerSlot, isSingleReplica } from "../../proto/model/storage.ts";
 import { TaskState, isEnded, wantsToRun } from "../../proto/model/task-state.ts";
 import type { StoreEvent } from "../store/events.ts";
 import { isSameSlot } from "../store/slot-name.ts";
@@ -59,7 +60,7 @@ export class RestoreGate {
   /** Undefined: the task may start. */
   reasonFor(task: WholeTask, service: WholeService): string | undefined {
     if (this.awaitedNodes !== undefined) return this.awaitedNodes;
-    const hasData = dataOf(task.spec.container.mounts).length > 0;
+    const hasData = dataMountsOf(task.spec.container.mounts).length > 0;
     this.#areHomesPending ??= keptTasks(this.#view).some(mayMoveHome);
     if (hasData && this.#areHomesPending) return "the restore is finding out where volumes were last used";
     this.#live ??= keptTasks(this.#view).filter(({ status }) => !isEnded(status.state));
@@ -89,7 +90,7 @@ export class RestoreGate {
   }
 
   #competes(kept: WholeTask, { service, task }: { readonly task: WholeTask; readonly service: WholeService }): boolean {
-    const shared = dataOf(task.spec.container.mounts).filter(
+    const shared = dataMountsOf(task.spec.container.mounts).filter(
       (mount) => mounts(kept.spec.container.mounts, mount) && (!isPerSlot(mount) || kept.slot === task.slot),
     );
     if (kept.serviceId === service.id)
@@ -135,15 +136,10 @@ function mayFollow(kept: WholeTask, last: WholeTask | undefined): boolean {
   return last.status.state === TaskState.SHUTDOWN || last.status.atMs <= kept.status.atMs;
 }
 
-function dataOf(list: readonly Mount[]): readonly Mount[] {
-  return list.filter((mount) => !mount.readOnly && storageKindOf(mount) !== "none");
-}
-
 function mounts(list: readonly Mount[], { source, type }: Mount): boolean {
-  return dataOf(list).some((mount) => mount.type === type && mount.source === source);
+  return dataMountsOf(list).some((mount) => mount.type === type && mount.source === source);
 }
 
 function named(names: readonly string[]): string {
-  const more = names.length > NAMED_MAX ? ` and ${names.length - NAMED_MAX} more` : "";
-  return `${names.slice(0, NAMED_MAX).join(", ")}${more}`;
+  return shortList(names, NAMED_MAX);
 }

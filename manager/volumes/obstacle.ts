@@ -1,5 +1,6 @@
 // Why a task cannot get to its data, in a sentence that names the volume, the node and what an operator can do.
 
+import { shortList } from "../../proto/base/short-list.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import { NodeSpec_Availability } from "../../proto/gen/specs.ts";
 import { levelForTask } from "../../proto/model/features.ts";
@@ -95,6 +96,5 @@ export function hostOf(tx: ReadTx, { hostname, nodeId }: WholeVolumeCopy): strin
 /** "w1, w2" */
 export function nodesOf(tx: ReadTx, copies: readonly WholeVolumeCopy[]): string {
   const names = copies.map((copy) => hostOf(tx, copy)).sort();
-  const rest = names.length - NODES_NAMED_MAX;
-  return `${names.slice(0, NODES_NAMED_MAX).join(", ")}${rest > 0 ? ` and ${rest} more` : ""}`;
+  return shortList(names, NODES_NAMED_MAX);
 }

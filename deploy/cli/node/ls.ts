@@ -1,5 +1,6 @@
 // `tsswarm node ls`.
 
+import { shortList } from "../../../proto/base/short-list.ts";
 import { type WholeNode, wholeNode } from "../../../proto/model/objects.ts";
 import { gather } from "../../../proto/rpc/pages.ts";
 import { availabilityName, managerStatusName, nodeStateName } from "../../docker/objects.ts";
@@ -44,9 +45,8 @@ export async function listNodes(
 function fullDisks(nodes: readonly WholeNode[]): readonly string[] {
   const full = nodes.filter(({ description }) => description.diskNearlyFull).map((node) => node.description.hostname);
   if (full.length === 0) return [];
-  const others = full.length > NAMES_MAX ? ` and ${full.length - NAMES_MAX} more` : "";
   return [
-    `disk nearly full on ${full.slice(0, NAMES_MAX).join(", ")}${others}: "tsswarm system df" there says with what, "tsswarm system prune" makes room`,
+    `disk nearly full on ${shortList(full, NAMES_MAX)}: "tsswarm system df" there says with what, "tsswarm system prune" makes room`,
   ];
 }
 

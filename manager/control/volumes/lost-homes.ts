@@ -1,5 +1,6 @@
 // The warning for removing a node that holds the data of services.
 
+import { shortList } from "../../../proto/base/short-list.ts";
 import type { WholeNode } from "../../../proto/model/objects.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { isHome } from "../../volumes/copies.ts";
@@ -14,9 +15,8 @@ export function lostHomes(tx: ReadTx, node: WholeNode): readonly string[] {
     .map(({ homeOf, name }) => `${name} (${homeOf.join(", ")})`)
     .sort();
   if (homes.length === 0) return [];
-  const more = homes.length > SHOWN_MAX ? ` and ${homes.length - SHOWN_MAX} more` : "";
   return [
-    `node ${nodeName(node)} is the home of ${homes.length === 1 ? "volume" : "volumes"} ${homes.slice(0, SHOWN_MAX).join(", ")}${more}. ` +
+    `node ${nodeName(node)} is the home of ${homes.length === 1 ? "volume" : "volumes"} ${shortList(homes, SHOWN_MAX)}. ` +
       'The data stays on that machine. Choose another copy with "tsswarm volume use NAME NODE", or start empty with "tsswarm volume forget NAME".',
   ];
 }
