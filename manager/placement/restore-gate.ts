@@ -16,7 +16,7 @@ import {
   unreportedNodes,
 } from "../../proto/model/restore.ts";
 import { isGlobal, isJob } from "../../proto/model/service-mode.ts";
-import { exclusiveMounts, isPerSlot, isSingleReplica } from "../../proto/model/storage.ts";
+import { dataMountsOf, exclusiveMounts, isPerSlot, isSingleReplica } from "../../proto/model/storage.ts";
 import { TaskState, isEnded, wantsToRun } from "../../proto/model/task-state.ts";
 import type { StoreEvent } from "../store/events.ts";
 import { isSameSlot } from "../store/slot-name.ts";
