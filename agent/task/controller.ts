@@ -337,7 +337,8 @@ export class ContainerController implements Controller {
   async #stopUntilEnded(container: Container, signal: AbortSignal): Promise<void> {
     for (;;) {
       try {
-        return await this.#stop(container, signal);
+        await this.#stop(container, signal);
+        return;
       } catch (error) {
         if (signal.aborted || !isSwarmError(error, "DeadlineExceeded")) throw error;
         this.#parts.logger.warn("an unhealthy container does not end; trying again", { task: this.#task.id });

@@ -47,6 +47,7 @@ export async function* serveStream(
       return;
     case "capsules":
     case "figures":
+    case "volumes":
     case "probe":
     case "image":
     case undefined:
