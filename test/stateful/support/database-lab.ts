@@ -1,6 +1,7 @@
 // PostgreSQL as a stack in a lab, with its client. The stack has no `deploy` section: no constraint, no update order, no
 // restart policy. Its images are in no registry.
 
+import assert from "node:assert/strict";
 import { mkdir, writeFile } from "node:fs/promises";
 import { stringify } from "yaml";
 import { TaskState } from "../../../proto/model/task-state.ts";
@@ -57,8 +58,10 @@ export class DatabaseLab {
   }
 
   /** The service's image with its digest: only the manager that imported it knows the tag. */
-  image(): Promise<string> {
-    return this.machines.lab.until((view) => view.service(SERVICE)?.spec.task.container.image);
+  async image(): Promise<string> {
+    const container = await this.machines.lab.until((view) => view.service(SERVICE)?.spec.task.container);
+    assert.ok(container.imageDigest, "the service's image is not pinned");
+    return `${container.image.replace(/@.*/, "")}@${container.imageDigest}`;
   }
 
   /** Writes the stack file, and returns the command that deploys it. `args` are for the server. */
