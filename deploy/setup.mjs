@@ -213,4 +213,4 @@ step({
 if (["images", "bench"].includes(profile)) for (const name of ["registry-tools", "build-peers"]) unpackTools(name);
 if (profile === "test") unpackTools("prometheus");
 if (profile === "stateful") unpackTools("postgresql");
-if (profile === "bench") unpackTools("image-peers");
+if (["network", "bench"].includes(profile)) unpackTools("image-peers");

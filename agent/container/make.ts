@@ -80,12 +80,13 @@ export async function makeContainer(options: MakeOptions, signal: AbortSignal): 
 /** Writes its hosts, resolv.conf and hostname, and says how it is to run. */
 export function composeContainer(
   { dir, image, parts, request }: Omit<MakeOptions, "onProgress">,
-  { addresses, hasNames, namespace }: Reservation,
+  { hasNames, namespace, ...reservation }: Reservation,
 ): Promise<RuntimeSpec> {
   const { cgroupParent } = parts;
   const onHostNetwork = namespace === "host";
   const ownName = onHostNetwork || request.options.uts === "host" ? parts.hostname : request.id.slice(0, 12);
   const hostname = request.spec.hostname || ownName;
+  const addresses = reservation.namedAddresses ?? reservation.addresses;
   return parts.compose({ request, image, cgroupParent, hostname, dir, addresses, hasNames, onHostNetwork });
 }
 

@@ -1,7 +1,6 @@
 // What the agent notes of a container in its folder, so that a restarted agent knows how to stop it, what it holds and which
 // image it keeps in use. The truth about the process is native's (shim socket, exit.json), never here.
 
-import { createHash } from "node:crypto";
 import { existsSync } from "node:fs";
 import { readFile, rename, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -20,11 +19,6 @@ export interface ContainerRecord {
   readonly addresses: readonly string[];
   /** Host ports actually bound. */
   readonly ports: readonly PortConfig[];
-}
-
-/** A task's container on this node: always the same 64 hex digits, so that nothing must be remembered to find it again. */
-export function containerIdOf(taskId: string): string {
-  return createHash("sha256").update(`tsswarm task ${taskId}`).digest("hex");
 }
 
 /** Replaces the record in `dir` whole. */

@@ -176,8 +176,12 @@ export class NodeNetworks {
       : { addresses: [], ports: [] };
     this.#note(containerId, network);
     const addresses = [...bridged.addresses, ...network.networks.flatMap((each) => each.addresses)];
-    const hasNames = this.#known(network).some(({ ingress }) => !ingress);
-    return { namespace, addresses, ports: bridged.ports, hasNames };
+    const named = network.networks.filter(({ networkId }) => this.#table.networks.get(networkId)?.ingress === false);
+    const hasNames = named.length > 0;
+    // Programs advertise the address of their host name, and on another node the bridge's belongs to a different container. Without a
+    // network it is all there is: IPv4 only, as on Docker's default bridge.
+    const namedAddresses = hasNames ? named.flatMap((each) => each.addresses) : bridged.addresses.slice(0, 1);
+    return { namespace, addresses, namedAddresses, ports: bridged.ports, hasNames };
   }
 
   /** Again, for a container that runs already: mends what is not as it should be. */

@@ -33,6 +33,8 @@ export interface Reservation {
   readonly namespace: "own" | "host" | "none" | { readonly pid: number };
   /** CIDR form. */
   readonly addresses: readonly string[];
+  /** Those that its host name stands for in /etc/hosts; absent: all of them. */
+  readonly namedAddresses?: readonly string[];
   /** As published: every host port set. */
   readonly ports: readonly PortConfig[];
   /** Its networks have names, which a DNS server of its own knows. */

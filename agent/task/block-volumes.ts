@@ -1,13 +1,13 @@
 // Volumes on block devices. A file system such as ext4 on iSCSI is corrupted when two nodes mount it, even read-only, so a task has it
 // mounted only between its start and the report of its end.
 
+import { containerIdOf } from "../../proto/base/container-id.ts";
 import { withDeadline } from "../../proto/base/abort.ts";
 import { AssertionError } from "../../proto/base/assert.ts";
 import { errorText, isSwarmError } from "../../proto/base/errors.ts";
 import { Mount_Type } from "../../proto/gen/specs.ts";
 import type { WholeTask } from "../../proto/model/objects.ts";
 import { isBlockDevice } from "../../proto/model/volume.ts";
-import { containerIdOf } from "../container/record.ts";
 import { CLEANUP_MS_MAX } from "../container/unit.ts";
 import { filledIn } from "./fill-in.ts";
 import type { TaskParts } from "./parts.ts";

@@ -4,6 +4,7 @@
 
 import { join } from "node:path";
 import type { Container, ExitRecord } from "../../native/index.ts";
+import { containerIdOf } from "../../proto/base/container-id.ts";
 import { abortable, childOf, withDeadline } from "../../proto/base/abort.ts";
 import { SwarmError, errorText, isSwarmError } from "../../proto/base/errors.ts";
 import type { Slots } from "../../proto/base/slots.ts";
@@ -24,7 +25,6 @@ import { type HealthRecord, writeHealth } from "../container/health-file.ts";
 import { HealthLog } from "../container/health-log.ts";
 import { HealthMonitor } from "../container/health-monitor.ts";
 import type { ContainerImage } from "../container/parts.ts";
-import { containerIdOf } from "../container/record.ts";
 import { CLEANUP_MS_MAX, ContainerUnit, notDone } from "../container/unit.ts";
 import type { GuestContainer } from "../engine/guest.ts";
 import { healthView } from "../engine/view.ts";

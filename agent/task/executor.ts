@@ -4,6 +4,7 @@
 import { mkdir, readdir } from "node:fs/promises";
 import { join } from "node:path";
 import { removeTree } from "../../native/index.ts";
+import { containerIdOf } from "../../proto/base/container-id.ts";
 import { withDeadline } from "../../proto/base/abort.ts";
 import { errorText } from "../../proto/base/errors.ts";
 import { Slots } from "../../proto/base/slots.ts";
@@ -17,7 +18,6 @@ import type { Controller, Executor, ReadTaskFiles } from "../exec/executor.ts";
 import { findContainer } from "../container/adopt.ts";
 import { ContainerController } from "./controller.ts";
 import type { ContainerWires } from "../network/request.ts";
-import { containerIdOf } from "../container/record.ts";
 import { MAKING_MAX } from "../container/unit.ts";
 import { TaskFiles } from "./files/task-files.ts";
 import type { TaskParts } from "./parts.ts";

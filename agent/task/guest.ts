@@ -7,7 +7,8 @@ import { isEnded } from "../../proto/model/task-state.ts";
 import { wholeConfig } from "../engine/config.ts";
 import type { Guest } from "../engine/guest.ts";
 import type { WholeConfig } from "../engine/types.ts";
-import { type NodeFacts, filledIn } from "./fill-in.ts";
+import type { NodeFacts } from "../../proto/model/task-facts.ts";
+import { filledIn } from "./fill-in.ts";
 
 export function guestOf(task: WholeTask, node: NodeFacts): Omit<Guest, "unit" | "health" | "quiesce"> {
   const name = `${taskName(task)}.${task.id}`;

@@ -4,7 +4,7 @@ import type { Archive } from "../../proto/model/archive.ts";
 import type { ContainerParts } from "../container/parts.ts";
 import type { ContainerEngine } from "../engine/engine.ts";
 import type { CapsuleFolder } from "./capsules.ts";
-import type { NodeFacts } from "./fill-in.ts";
+import type { NodeFacts } from "../../proto/model/task-facts.ts";
 import type { LogShipper } from "./shipping/shipper.ts";
 
 export interface TaskParts extends ContainerParts {

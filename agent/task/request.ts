@@ -1,14 +1,15 @@
 // A task as the engine is asked to run it: with its templates filled in, and what it is told of itself in its environment, for logs and
 // answers of its program.
 
+import { containerIdOf } from "../../proto/base/container-id.ts";
 import { MachineOptions } from "../../proto/gen/containers.ts";
 import { resourceVariables } from "../../proto/model/generic-resource.ts";
 import type { WholeTask } from "../../proto/model/objects.ts";
 import { STACK_LABEL } from "../../proto/model/stack.ts";
 import { taskName } from "../../proto/model/task-name.ts";
 import type { ContainerRequest } from "../container/request.ts";
-import { type NodeFacts, filledIn } from "./fill-in.ts";
-import { containerIdOf } from "../container/record.ts";
+import type { NodeFacts } from "../../proto/model/task-facts.ts";
+import { filledIn } from "./fill-in.ts";
 
 /** Throws InvalidArgument for what a template makes that cannot be. */
 export function requestOf(asked: WholeTask, node: NodeFacts): ContainerRequest {

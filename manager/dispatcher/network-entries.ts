@@ -1,10 +1,12 @@
 // What agents are told of stored objects: one entry each, with nothing in it that no agent needs. Pure.
 
+import { isSwarmError } from "../../proto/base/errors.ts";
 import type { EndpointEntry, NetworkEntry, NodeEntry, ServiceEntry } from "../../proto/gen/networks.ts";
 import { type Network, NodeStatus_State } from "../../proto/gen/objects.ts";
 import { PortConfig_PublishMode } from "../../proto/gen/specs.ts";
 import { MACVLAN_DRIVER, isDirect, vxlanOverhead } from "../../proto/model/network-driver.ts";
 import type { WholeAttachment, WholeNode, WholeService, WholeTask } from "../../proto/model/objects.ts";
+import { hostnameOf } from "../../proto/model/task-facts.ts";
 import { taskName } from "../../proto/model/task-name.ts";
 import { TaskState, isEnded, wantsToRun } from "../../proto/model/task-state.ts";
 
@@ -105,13 +107,24 @@ export function endpointEntry(
     nodeId: task.nodeId,
     slot: task.slot,
     name: `${taskName(task)}.${task.id}`,
-    hostname: task.spec.container.hostname,
+    hostname: node === undefined ? "" : hostnameOn(task, node),
     addresses: task.networks.flatMap(({ networkId, addresses }) =>
       addresses.map((address) => ({ networkId, address })),
     ),
     aliases: [],
     serving: runs && !withdrawn && isThere,
+    starting: !runs && !withdrawn && isThere && task.desiredState === TaskState.RUNNING,
   };
+}
+
+function hostnameOn(task: WholeTask, { description }: WholeNode): string {
+  try {
+    return hostnameOf(task, { ...description, platform: description.platform ?? { architecture: "", os: "" } });
+  } catch (error) {
+    // The node rejects such a task, with the reason.
+    if (isSwarmError(error, "InvalidArgument")) return "";
+    throw error;
+  }
 }
 
 export function attachmentEntry(attachment: WholeAttachment, node: WholeNode | undefined): EndpointEntry {
@@ -130,6 +143,7 @@ export function attachmentEntry(attachment: WholeAttachment, node: WholeNode | u
     addresses,
     aliases: serving ? aliases : [],
     serving,
+    starting: false,
   };
 }
 

@@ -5,10 +5,10 @@ import { chownSync, existsSync, mkdirSync, readFileSync, readdirSync, symlinkSyn
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { ContainerExecutor } from "../../agent/task/executor.ts";
-import { containerIdOf } from "../../agent/container/record.ts";
 import type { Controller } from "../../agent/exec/executor.ts";
 import { LocalVolumes } from "../../agent/volume/local.ts";
 import { openCgroups } from "../../native/index.ts";
+import { containerIdOf } from "../../proto/base/container-id.ts";
 import { systemClock } from "../../proto/base/clock.ts";
 import { silentLogger } from "../../proto/base/log.ts";
 import { systemRandom } from "../../proto/base/random.ts";

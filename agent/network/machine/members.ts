@@ -1,7 +1,8 @@
 // Which container is on which network, with which addresses and under which names. Pure.
 
 import type { NetworkEntry } from "../../../proto/gen/networks.ts";
-import { type NameRecord, bare } from "../names/dns-names.ts";
+import { bare } from "../names/dns-names.ts";
+import type { NameRecord } from "../names/network-names.ts";
 import { BRIDGE, isPredefined } from "./network.ts";
 import type { Endpoint } from "./types.ts";
 

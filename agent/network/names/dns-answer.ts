@@ -12,7 +12,7 @@ import {
   encode,
   encodingLength,
 } from "dns-packet";
-import type { NameRecord } from "./dns-names.ts";
+import type { NameRecord } from "./network-names.ts";
 
 export const RCODE = { NO_ERROR: 0, FORMAT: 1, SERVER_FAILURE: 2, NO_NAME: 3, NOT_IMPLEMENTED: 4, REFUSED: 5 } as const;
 

@@ -2,7 +2,8 @@
 // few entries, instead of for all names after each change. Pure.
 
 import type { EndpointEntry, ServiceEntry } from "../../../proto/gen/networks.ts";
-import { type NameRecord, type NetworkNames, bare, findName, namesOf, slotName } from "./dns-names.ts";
+import { bare, fixedNames, namesOf, slotName } from "./dns-names.ts";
+import { type NameRecord, type NetworkNames, findName } from "./network-names.ts";
 import type { NetworkTable, TableChanges } from "../part.ts";
 import { Seen } from "../table/seen.ts";
 
@@ -41,8 +42,8 @@ export class NameIndex {
     if (services.length + endpoints.length + changes.networks.size > 0) this.#answers.clear();
   }
 
-  /** Of the networks in their order; "NAME.NETWORK" names one of a certain network. */
-  find(name: string, networks: readonly NamedNetwork[]): NameRecord | undefined {
+  /** Of the networks in their order; "NAME.NETWORK" names one of a certain network. `own`: the bare addresses of the container that asks. */
+  find(name: string, networks: readonly NamedNetwork[], own: readonly string[] = []): NameRecord | undefined {
     const wanted = name.toLowerCase().replace(/\.$/, "");
     const spellings = networks.flatMap((network) => {
       const suffix = `.${network.name.toLowerCase()}`;
@@ -52,6 +53,7 @@ export class NameIndex {
     return findName(
       wanted,
       networks.map((network) => ({ name: network.name, names: names.get(network.id) })),
+      own,
     );
   }
 
@@ -104,14 +106,14 @@ class Groups {
 
 function keysOfService(service: ServiceEntry | undefined): readonly string[] | undefined {
   if (service === undefined) return undefined;
-  const names = [service.name, `tasks.${service.name}`, ...service.aliases.map(({ name }) => name)];
+  const names = [service, ...service.aliases].flatMap(({ name }) => [name, `tasks.${name}`]);
   return [...names.map((name) => name.toLowerCase()), ...service.virtualAddresses.map(({ address }) => bare(address))];
 }
 
 function keysOfTask(endpoint: EndpointEntry | undefined): readonly string[] | undefined {
   if (endpoint === undefined) return undefined;
-  const names = [endpoint.name, slotName(endpoint), ...endpoint.aliases].map((name) => name.toLowerCase());
-  return [...names, ...endpoint.addresses.map(({ address }) => bare(address))];
+  const names = [...fixedNames(endpoint), slotName(endpoint), endpoint.hostname].filter((name) => name !== "");
+  return [...names.map((name) => name.toLowerCase()), ...endpoint.addresses.map(({ address }) => bare(address))];
 }
 
 function chosen<T>(all: ReadonlyMap<string, T>, ids: ReadonlySet<string>): ReadonlyMap<string, T> {

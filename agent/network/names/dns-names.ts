@@ -1,43 +1,21 @@
-// The names of a network, from the table: services, their tasks, containers, aliases, and back from addresses. Pure.
+// The names of a network, from the table: services, their tasks, host names, containers, aliases, and back from addresses. Pure.
 
+import { containerIdOf } from "../../../proto/base/container-id.ts";
 import type { EndpointEntry, ServiceEntry } from "../../../proto/gen/networks.ts";
 import { EndpointSpec_Mode } from "../../../proto/gen/specs.ts";
+import { isHostName } from "../../../proto/model/host-name.ts";
 import { isReached } from "../overlay/overlay-plan.ts";
 import type { NetworkTable } from "../part.ts";
-
-export interface NameRecord {
-  /** Bare, of both families. Empty: the name exists and nothing serves it. */
-  readonly addresses: readonly string[];
-  /** A virtual address, which stays while tasks come and go. */
-  readonly lasting: boolean;
-}
-
-export interface NetworkNames {
-  /** By name in lower case. */
-  readonly records: ReadonlyMap<string, NameRecord>;
-  /** Name by bare address. */
-  readonly reverse: ReadonlyMap<string, string>;
-}
+import { NetworkNames } from "./network-names.ts";
 
 /** The names of every network of the table, by network id, as containers of a node find them. */
 export function namesOf(whole: NetworkTable, nodeId: string): ReadonlyMap<string, NetworkNames> {
   const table = { ...whole, endpoints: reachedFrom(whole, nodeId) };
   const tasks = endpointsByService(table);
-  const names = new Map<string, Collector>();
-  for (const id of table.networks.keys()) names.set(id, new Collector());
+  const names = new Map<string, NetworkNames>();
+  for (const id of table.networks.keys()) names.set(id, new NetworkNames());
   for (const service of table.services.values()) addService(names, { service, endpoints: tasks.get(service.id) ?? [] });
-  const ofServices = new Map([...names].map(([id, { records }]) => [id, new Set(records.keys())]));
-  for (const endpoint of table.endpoints.values()) {
-    const slot = slotName(endpoint);
-    for (const { networkId, address } of endpoint.addresses) {
-      const collector = names.get(networkId);
-      collector?.addTask(endpoint.name, bare(address));
-      collector?.addReverse(bare(address), endpoint.name);
-      for (const alias of endpoint.aliases) collector?.addTask(alias, bare(address));
-      if (endpoint.serviceId !== "" && ofServices.get(networkId)?.has(slot.toLowerCase()) === false)
-        collector?.add(slot, { addresses: endpoint.serving ? [bare(address)] : [], lasting: false });
-    }
-  }
+  for (const endpoint of table.endpoints.values()) addEndpoint(names, endpoint);
   return names;
 }
 
@@ -54,53 +32,8 @@ function reachedFrom(table: NetworkTable, nodeId: string): ReadonlyMap<string, E
   return new Map(entries);
 }
 
-/** Of the networks in their order; "NAME.NETWORK" names one of a certain network. Undefined: there is no such name. */
-export function findName(
-  name: string,
-  networks: readonly { readonly name: string; readonly names: NetworkNames | undefined }[],
-): NameRecord | undefined {
-  const wanted = name.toLowerCase().replace(/\.$/, "");
-  for (const { name: networkName, names } of networks) {
-    const suffix = `.${networkName.toLowerCase()}`;
-    const found =
-      names?.records.get(wanted) ??
-      (wanted.endsWith(suffix) ? names?.records.get(wanted.slice(0, -suffix.length)) : undefined);
-    if (found !== undefined) return found;
-  }
-  return undefined;
-}
-
-class Collector implements NetworkNames {
-  readonly records = new Map<string, { addresses: string[]; lasting: boolean }>();
-  readonly reverse = new Map<string, string>();
-
-  addTask(name: string, address: string): void {
-    this.#record(name).addresses.push(address);
-  }
-
-  /** The name exists, whatever is added to it. */
-  add(name: string, record: NameRecord): void {
-    const known = this.#record(name);
-    known.addresses.push(...record.addresses);
-    known.lasting ||= record.lasting;
-  }
-
-  addReverse(address: string, name: string): void {
-    this.reverse.set(address, name);
-  }
-
-  #record(name: string): { addresses: string[]; lasting: boolean } {
-    const key = name.toLowerCase();
-    const known = this.records.get(key);
-    if (known !== undefined) return known;
-    const fresh = { addresses: [], lasting: false };
-    this.records.set(key, fresh);
-    return fresh;
-  }
-}
-
 function addService(
-  names: ReadonlyMap<string, Collector>,
+  names: ReadonlyMap<string, NetworkNames>,
   { service, endpoints }: { readonly service: ServiceEntry; readonly endpoints: readonly EndpointEntry[] },
 ): void {
   const ids = new Set([
@@ -119,10 +52,40 @@ function addService(
     const isVirtual = service.mode === EndpointSpec_Mode.VIP && virtual.length > 0;
     const record = { addresses: isVirtual ? virtual : serving, lasting: isVirtual };
     const aliases = service.aliases.filter(onNetwork).map(({ name }) => name);
-    for (const name of new Set([service.name, ...aliases])) collector.add(name, record);
-    collector.add(`tasks.${service.name}`, { addresses: serving, lasting: false });
+    for (const name of new Set([service.name, ...aliases].map((each) => each.toLowerCase()))) {
+      collector.add("service", name, record);
+      collector.add("service", `tasks.${name}`, { addresses: serving, lasting: false });
+      // Without a virtual address, members that are named after their services must find each other before any of them is healthy.
+      for (const { addresses, hostname, starting } of record.addresses.length === 0 ? endpoints : [])
+        if (starting && hostname.toLowerCase() === name)
+          for (const { address } of addresses.filter(onNetwork))
+            collector.addHost("service", name, { address: bare(address), state: "starting" });
+    }
     for (const address of virtual) collector.addReverse(address, service.name);
   }
+}
+
+function addEndpoint(names: ReadonlyMap<string, NetworkNames>, endpoint: EndpointEntry): void {
+  const { hostname, serviceId, serving, starting } = endpoint;
+  const state = serving ? "serving" : starting ? "starting" : "other";
+  const fixed = fixedNames(endpoint);
+  for (const place of endpoint.addresses) {
+    const collector = names.get(place.networkId);
+    if (collector === undefined) continue;
+    const address = bare(place.address);
+    collector.addReverse(address, endpoint.name);
+    for (const name of fixed)
+      collector.add(serviceId === "" ? "container" : "task", name, { addresses: [address], lasting: false });
+    if (serviceId === "") continue;
+    collector.add("task", slotName(endpoint), { addresses: serving ? [address] : [], lasting: false });
+    // An older manager sends templates as they are written.
+    if (isHostName(hostname)) collector.addHost("host", hostname, { address, state });
+  }
+}
+
+/** The names that mean the endpoint in any state: a task's name and short container ID, or a container's name and aliases. */
+export function fixedNames({ aliases, name, serviceId, taskId }: EndpointEntry): readonly string[] {
+  return serviceId === "" ? [name, ...aliases] : [name, containerIdOf(taskId).slice(0, 12)];
 }
 
 /** "web.2", whichever task is in the slot: the task's name without its id. */

@@ -3,6 +3,7 @@
 import { type NetworkPart, type NetworkTable, type TableChanges, type Wiring, isEnclosed } from "../part.ts";
 import { NO_CHANGES } from "../table/seen.ts";
 import { NameIndex } from "./dns-index.ts";
+import { bare } from "./dns-names.ts";
 import { type Resolver, Resolvers, type ResolversOptions } from "./resolvers.ts";
 
 export interface NamesOptions extends ResolversOptions {
@@ -56,13 +57,14 @@ export class NamesPart implements NetworkPart {
 
   resolver({ attachments, containerId, dnsServers, pid, taskId }: Wiring): Resolver {
     const networks = attachments.flatMap(({ network }) => (network.ingress ? [] : [network]));
+    const own = attachments.flatMap(({ addresses }) => addresses.map(bare));
     return {
       containerId,
       title: `task ${taskId}`,
       pid,
       dnsServers,
       isEnclosed: isEnclosed(networks),
-      find: (name) => this.#index.find(name, networks),
+      find: (name) => this.#index.find(name, networks, own),
       reverse: (address) => this.#index.reverse(address, networks),
       lead: async (addresses) => this.#options.lead?.(containerId, addresses),
     };

@@ -6,7 +6,8 @@ import type { FileReference } from "../../../proto/gen/specs.ts";
 import { type TemplateSources, fillInFile } from "../../../proto/model/file-template.ts";
 import { FILE_MODE, FILE_NOUNS, targetPath, versionId } from "../../../proto/model/files.ts";
 import type { WholeTask } from "../../../proto/model/objects.ts";
-import { type NodeFacts, factsOf, filledIn } from "../fill-in.ts";
+import { type NodeFacts, factsOf } from "../../../proto/model/task-facts.ts";
+import { filledIn } from "../fill-in.ts";
 
 export interface TaskFile {
   /** In the container. */

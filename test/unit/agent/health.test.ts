@@ -13,9 +13,9 @@ import { type HealthCheck, healthCheckOf } from "../../../agent/container/health
 import { HEALTH_OUTPUT_BYTES_MAX, HealthLog } from "../../../agent/container/health-log.ts";
 import { probe } from "../../../agent/container/health-probe.ts";
 import { HEALTHY, STARTING, afterCheck, untilNextMs } from "../../../agent/container/health-state.ts";
-import { containerIdOf } from "../../../agent/container/record.ts";
 import type { Executor } from "../../../agent/exec/executor.ts";
 import { TaskManager } from "../../../agent/task-manager.ts";
+import { containerIdOf } from "../../../proto/base/container-id.ts";
 import { silentLogger } from "../../../proto/base/log.ts";
 import { systemRandom } from "../../../proto/base/random.ts";
 import { ContainerStatus_Health as Health, NodeDescription } from "../../../proto/gen/objects.ts";

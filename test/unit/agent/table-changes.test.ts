@@ -6,7 +6,8 @@ import { test } from "node:test";
 import { fc } from "../../support/fast-check.ts";
 import { Directory } from "../../../agent/network/direct/directory.ts";
 import { NameIndex } from "../../../agent/network/names/dns-index.ts";
-import { findName, namesOf } from "../../../agent/network/names/dns-names.ts";
+import { namesOf } from "../../../agent/network/names/dns-names.ts";
+import { findName } from "../../../agent/network/names/network-names.ts";
 import { MeshConcern } from "../../../agent/network/mesh/mesh-concern.ts";
 import { planMesh } from "../../../agent/network/mesh/mesh-plan.ts";
 import { OverlayPlans } from "../../../agent/network/overlay/overlay-plans.ts";
@@ -19,6 +20,7 @@ import {
   NodeEntry,
   ServiceEntry,
 } from "../../../proto/gen/networks.ts";
+import { containerIdOf } from "../../../proto/base/container-id.ts";
 import { PortConfig } from "../../../proto/gen/specs.ts";
 
 const NODE = "n1";
@@ -64,6 +66,8 @@ const item: fc.Arbitrary<Item> = fc.oneof(
         serviceId: `s${of}`,
         nodeId,
         serving,
+        starting: !serving && slot > 1,
+        hostname: ["", "db", "Member", "also1"][(id + slot) % 4] ?? "",
         name: `web.${slot}.t${id}`,
         // Two tasks may have one address for a while.
         addresses: on.map((networkId) => ({ networkId, address: addressOn(networkId, 10 + (id % 2)) })),
@@ -115,7 +119,17 @@ function compare(run: {
       const reverse = whole.get(id)?.reverse.get(address);
       assert.equal(followed.names.reverse(address, [network]) === undefined, reverse === undefined);
     }
-    for (const asked of [...NAMES, "tasks.web", "also1", "web.2", `web.${name}`, "web.1.t1"]) {
+    for (const asked of [
+      ...NAMES,
+      "tasks.web",
+      "also1",
+      "tasks.also1",
+      "member",
+      containerIdOf("t1").slice(0, 12),
+      "web.2",
+      `web.${name}`,
+      "web.1.t1",
+    ]) {
       const found = findName(asked, [{ name, names: whole.get(id) }]);
       const own = followed.names.find(asked, [network]);
       assert.deepEqual(own && new Set(own.addresses), found && new Set(found.addresses), asked);

@@ -1,0 +1,89 @@
+// The names of one network, and which meaning wins when a name has several. It knows nothing of the table. Pure.
+
+export interface NameRecord {
+  /** Bare, of both families. Empty: the name exists and nothing serves it. */
+  readonly addresses: readonly string[];
+  /** A virtual address, which stays while tasks come and go. */
+  readonly lasting: boolean;
+}
+
+/** In order of precedence. Standalone containers come last, because any node can choose their names. */
+const KINDS = ["service", "task", "host", "container"] as const;
+type NameKind = (typeof KINDS)[number];
+
+/** Of the tasks that share a host name, peers get those in the first of these states that any is in. */
+const STATES = ["serving", "starting", "other"] as const;
+
+interface Host {
+  readonly address: string;
+  readonly state: (typeof STATES)[number];
+}
+
+interface Entry {
+  readonly addresses: string[];
+  lasting: boolean;
+  /** Tasks with this host name. They count only while `addresses` is empty. */
+  readonly hosts: Host[];
+}
+
+export class NetworkNames {
+  /** Name by bare address. */
+  readonly reverse: Map<string, string> = new Map();
+  /** By kind and name in lower case. */
+  readonly #entries = new Map<string, Entry>();
+
+  /** The name exists, whatever is added to it. */
+  add(kind: NameKind, name: string, record: NameRecord): void {
+    const entry = this.#entry(kind, name);
+    entry.addresses.push(...record.addresses);
+    entry.lasting ||= record.lasting;
+  }
+
+  addHost(kind: NameKind, name: string, host: Host): void {
+    this.#entry(kind, name).hosts.push(host);
+  }
+
+  addReverse(address: string, name: string): void {
+    this.reverse.set(address, name);
+  }
+
+  /** `name` is in lower case. `own`: the addresses of the container that asks. */
+  get(kind: NameKind, name: string, own: readonly string[]): NameRecord | undefined {
+    const entry = this.#entries.get(`${kind} ${name}`);
+    if (entry === undefined || entry.addresses.length > 0) return entry;
+    const groups = [
+      entry.hosts.filter(({ address }) => own.includes(address)),
+      ...STATES.map((wanted) => entry.hosts.filter(({ state }) => state === wanted)),
+    ];
+    const hosts = groups.find((group) => group.length > 0) ?? [];
+    return { addresses: hosts.map(({ address }) => address), lasting: false };
+  }
+
+  #entry(kind: NameKind, name: string): Entry {
+    const key = `${kind} ${name.toLowerCase()}`;
+    const entry = this.#entries.get(key) ?? { addresses: [], lasting: false, hosts: [] };
+    this.#entries.set(key, entry);
+    return entry;
+  }
+}
+
+/**
+ * The kind of name decides first, then the order of the networks; "NAME.NETWORK" names one of a certain network. `own`: the bare addresses
+ * of the container that asks, which is the only one that its own host name means. Undefined: there is no such name.
+ */
+export function findName(
+  name: string,
+  networks: readonly { readonly name: string; readonly names: NetworkNames | undefined }[],
+  own: readonly string[] = [],
+): NameRecord | undefined {
+  const wanted = name.toLowerCase().replace(/\.$/, "");
+  for (const kind of KINDS)
+    for (const { name: networkName, names } of networks) {
+      const suffix = `.${networkName.toLowerCase()}`;
+      const found =
+        names?.get(kind, wanted, own) ??
+        (wanted.endsWith(suffix) ? names?.get(kind, wanted.slice(0, -suffix.length), own) : undefined);
+      if (found !== undefined) return found;
+    }
+  return undefined;
+}
