@@ -1,11 +1,16 @@
-// The image that a task wants, on this node: the one that is here, else one that other nodes or a registry have. Tasks that want the same
-// image at the same time wait for one fetch.
+// The image that a task wants, on this node: the one that is here, else one that other nodes or a registry have. A registry's tag without a
+// digest is pulled for each task. Tasks that want the same image at the same time wait for one fetch.
 
-import { SwarmError, isSwarmError } from "../../proto/base/errors.ts";
+import { withDeadline } from "../../proto/base/abort.ts";
+import { defined } from "../../proto/base/assert.ts";
+import type { Clock } from "../../proto/base/clock.ts";
+import { SwarmError, errorText, isSwarmError } from "../../proto/base/errors.ts";
+import type { Logger } from "../../proto/base/log.ts";
 import { Slots } from "../../proto/base/slots.ts";
 import type { ContainerSpec, RegistryLogin } from "../../proto/gen/specs.ts";
 import {
   type ImageReference,
+  familiarReference,
   familiarRepository,
   fullReference,
   parseImageReference,
@@ -14,14 +19,19 @@ import { noSuchImage, withDemoHint } from "../../proto/model/no-such-image.ts";
 import { pullingMessage } from "../../proto/model/pulling.ts";
 import { imageDigestOf } from "../../proto/model/service-image.ts";
 import type { Descriptor, Origin, Registries } from "./content.ts";
+import { firstSource } from "./first-source.ts";
 import type { ImageStore, ResolvedImage } from "./image-store.ts";
 import { type Bytes, PullProgress } from "./pull-progress.ts";
 import { RegistryAccess } from "./registry-access.ts";
-import { SharedWork } from "./shared-work.ts";
+import { RegistryOutages } from "./registry-outages.ts";
+import { SharedWork, type Work } from "./shared-work.ts";
 import type { FoundImage, ImageCalls } from "./store-calls.ts";
 
 /** As a service has it. */
-export type WantedImage = Pick<ContainerSpec, "image" | "imageDigest">;
+export type WantedImage = Pick<ContainerSpec, "image" | "imageDigest"> & {
+  /** Whose logins apply. */
+  readonly serviceId?: string;
+};
 
 /** Other nodes of the cluster. */
 export interface PeerOrigins {
@@ -38,40 +48,49 @@ export interface ImageProviderOptions {
   readonly registries: Pick<Registries, "resolve" | "origin">;
   readonly peers: PeerOrigins;
   /** What to log in with at a registry ("docker.io"), the best first; none: as nobody. */
-  readonly loginsFor: (registry: string, signal: AbortSignal) => Promise<readonly RegistryLogin[]>;
+  readonly loginsFor: (registry: string, signal: AbortSignal, serviceId?: string) => Promise<readonly RegistryLogin[]>;
+  readonly clock: Clock;
+  readonly logger: Logger;
 }
 
 /** More would only share the same line and the same disk. */
 const PULLS_MAX = 8;
 /** It is in no registry under that. */
 const ID = /^sha256:[0-9a-f]+$/;
+/** How long a task that has a local copy waits to hear what its tag means. */
+const LOOKUP_MS = 10_000;
+
+interface Pull {
+  readonly reference: ImageReference;
+  readonly serviceId: string | undefined;
+  /** What the tag means, if it was looked up already. */
+  readonly root?: Descriptor;
+}
 
 export class ImageProvider {
   readonly #options: ImageProviderOptions;
   readonly #fetches = new SharedWork<Bytes>();
+  readonly #lookups = new SharedWork<Descriptor>();
   readonly #pulls = new Slots(PULLS_MAX);
+  readonly #outages: RegistryOutages;
 
   constructor(options: ImageProviderOptions) {
     this.#options = options;
+    this.#outages = new RegistryOutages(options.clock);
   }
 
   /** `say` gets messages for the task's status. Rejects in the words of the registry, with Unavailable where another try may do. */
   async provide(wanted: WantedImage, say: (message: string) => void, signal: AbortSignal): Promise<ResolvedImage> {
     const { images } = this.#options;
-    const here = await this.#find(wanted);
-    if (here !== undefined) return images.resolve(here.id);
-    if (ID.test(wanted.image)) throw noSuchImage(wanted.image);
-    say(pullingMessage());
     const digest = imageDigestOf(wanted);
+    const here = await this.#find(wanted);
+    if (here === undefined && ID.test(wanted.image)) throw noSuchImage(wanted.image);
+    const mayHaveMoved = digest === undefined && !ID.test(wanted.image) && here?.from === "registry";
+    if (here !== undefined && !mayHaveMoved) return images.resolve(here.id);
     // A name that has its digest moves no tag.
-    const reference = { ...parseImageReference(wanted.image), digest };
-    const fetch = {
-      work: (tell: (bytes: Bytes) => void, until: AbortSignal): Promise<void> =>
-        this.#pulls.run(() => this.#fetch(reference, tell, until), until),
-      onNews: (bytes: Bytes): void => say(pullingMessage(bytes)),
-    };
+    const pull = { reference: { ...parseImageReference(wanted.image), digest }, serviceId: wanted.serviceId };
     try {
-      await this.#fetches.join(digest ?? fullReference(reference), fetch, signal);
+      await (here === undefined ? this.#pull(pull, say, signal) : this.#refresh({ ...pull, here }, say, signal));
     } catch (error) {
       signal.throwIfAborted();
       throw withDemoHint(wanted.image, await this.#explained(wanted, error));
@@ -80,6 +99,57 @@ export class ImageProvider {
     if (fetched === undefined)
       throw new SwarmError("Unavailable", `image ${wanted.image} was removed as soon as it was here`);
     return images.resolve(fetched.id);
+  }
+
+  /** Pulls a tag if it has moved. After a failure the local copy stays. */
+  async #refresh(
+    pull: Pull & { readonly here: FoundImage },
+    say: (message: string) => void,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { images, logger } = this.#options;
+    const { domain } = pull.reference;
+    if (this.#outages.isDown(domain)) return;
+    try {
+      const root = await this.#lookUp(pull, signal);
+      const known = await images.find(root.digest);
+      if (known?.id !== pull.here.id) await this.#pull({ ...pull, root }, say, signal);
+      this.#outages.succeeded(domain);
+    } catch (error) {
+      signal.throwIfAborted();
+      if (!isSwarmError(error)) throw error;
+      this.#outages.failed(domain, error);
+      const image = familiarReference(pull.reference);
+      logger.warn("cannot pull the image; the task uses the local copy", { image, error: errorText(error) });
+    }
+  }
+
+  /** Tasks of one service that start together share a request. */
+  async #lookUp(pull: Pull, signal: AbortSignal): Promise<Descriptor> {
+    const { reference, serviceId = "" } = pull;
+    const deadline = { clock: this.#options.clock, ms: LOOKUP_MS, what: `the answer of ${reference.domain}` };
+    let root: Descriptor | undefined;
+    const work: Work<Descriptor> = (tell, parent) =>
+      withDeadline({ ...deadline, parent }, async (until) => {
+        const registry = await this.#registry(pull, until);
+        tell(await registry.resolve(until));
+      });
+    const key = `${serviceId} ${fullReference(reference)}`;
+    await this.#lookups.join(key, { work, onNews: (found) => (root = found) }, signal);
+    return defined(root, "the answer of a lookup");
+  }
+
+  #pull(pull: Pull, say: (message: string) => void, signal: AbortSignal): Promise<void> {
+    const { reference, root } = pull;
+    say(pullingMessage());
+    const work: Work<Bytes> = (tell, until) => this.#pulls.run(() => this.#fetch(pull, tell, until), until);
+    const key = reference.digest ?? `${fullReference(reference)} ${root?.digest ?? ""}`;
+    return this.#fetches.join(key, { work, onNews: (bytes) => say(pullingMessage(bytes)) }, signal);
+  }
+
+  async #registry({ reference, serviceId }: Pull, signal: AbortSignal): Promise<RegistryAccess> {
+    const { loginsFor, registries } = this.#options;
+    return new RegistryAccess({ registries, reference, logins: await loginsFor(reference.domain, signal, serviceId) });
   }
 
   /** By its digest alone, where there is one. An image that was loaded before digests were kept is taken for what its name says. */
@@ -103,45 +173,29 @@ export class ImageProvider {
   }
 
   /** Other nodes are asked first, the registry for what they have not got. */
-  async #fetch(wanted: ImageReference, tell: (bytes: Bytes) => void, signal: AbortSignal): Promise<void> {
-    const { images, loginsFor, peers, registries } = this.#options;
-    const logins = await loginsFor(wanted.domain, signal);
-    const registry = new RegistryAccess({ registries, reference: wanted, logins });
-    const named = wanted.digest === undefined ? await registry.resolve(signal) : undefined;
-    const digest = named?.digest ?? wanted.digest ?? "";
+  async #fetch(pull: Pull, tell: (bytes: Bytes) => void, signal: AbortSignal): Promise<void> {
+    const { clock, images, peers } = this.#options;
+    const { reference } = pull;
+    const registry = await this.#registry(pull, signal);
+    const named = pull.root ?? (reference.digest === undefined ? await registry.resolve(signal) : undefined);
+    const digest = named?.digest ?? reference.digest ?? "";
     const end = peers.begin(digest);
     try {
-      const near = await peers.origins(digest, signal);
-      const root = named ?? (await rootOf(digest, near, signal)) ?? (await registry.resolve(signal));
-      const request = { reference: wanted, root, origins: [...near, registry] };
+      const resolve = async (until: AbortSignal): Promise<Descriptor> => named ?? registry.resolve(until);
+      const source = await firstSource(
+        { clock, digest, registry, resolve, peers: (until) => peers.origins(digest, until) },
+        signal,
+      );
       const progress = new PullProgress();
-      for await (const line of images.pull(request, signal)) tell(progress.add(line));
+      for await (const line of images.pull({ reference, ...source }, signal)) tell(progress.add(line));
     } catch (error) {
       const reason = peers.whyNoSource(digest);
       if (reason === "" || !isSwarmError(error)) throw error;
-      const name = familiarRepository(wanted);
+      const name = familiarRepository(reference);
       const text = `image ${name} is unavailable: ${reason}. Start that node, or load the image on another one (pulling it failed: ${error.message})`;
       throw new SwarmError(error.code, text, { cause: error, details: error.details });
     } finally {
       end();
     }
   }
-}
-
-/** As another node has it; undefined: none gives it. */
-async function rootOf(
-  digest: string,
-  origins: readonly Origin[],
-  signal: AbortSignal,
-): Promise<Descriptor | undefined> {
-  for (const origin of origins) {
-    try {
-      const { bytes, mediaType } = await origin.manifest(digest, signal);
-      return { digest, mediaType, sizeBytes: bytes.length };
-    } catch (error) {
-      signal.throwIfAborted();
-      if (!isSwarmError(error)) throw error;
-    }
-  }
-  return undefined;
 }

@@ -255,7 +255,8 @@ export class ContainerController implements Controller {
   /** Outside the bound on containers in the making: one that waits for a slow line holds no other up. */
   async #image(say: (message: string) => void, signal: AbortSignal): Promise<ContainerImage> {
     try {
-      const image = await this.#parts.images.provide(this.#task.spec.container, say, signal);
+      const { serviceId, spec } = this.#task;
+      const image = await this.#parts.images.provide({ ...spec.container, serviceId }, say, signal);
       say("preparing");
       return image;
     } catch (error) {

@@ -218,7 +218,7 @@ export async function openMachine(
   const parts = {
     onExit: (id: string): void => endedRuns.note(engine.find(id)),
     runtime: openContainerRuntime({ clock }),
-    images: new ImageProvider({ images, registries, peers, loginsFor }),
+    images: new ImageProvider({ images, registries, peers, loginsFor, clock, logger: logger.child("images") }),
     volumes,
     runDir: join(runDir, "s"),
     cgroupParent,

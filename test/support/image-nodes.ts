@@ -5,12 +5,14 @@ import { createHash } from "node:crypto";
 import type { Descriptor, ManifestBytes, Origin } from "../../agent/image/content.ts";
 import type { HeldParts } from "../../agent/image/peers/blob-door.ts";
 import { ImagePeers } from "../../agent/image/peers/peers.ts";
+import { ImageProvider } from "../../agent/image/provide.ts";
 import { ImageSources } from "../../manager/dispatcher/image-sources.ts";
 import type { Store } from "../../manager/store/store.ts";
-import { systemClock } from "../../proto/base/clock.ts";
+import { type Clock, systemClock } from "../../proto/base/clock.ts";
 import { SwarmError, isSwarmError } from "../../proto/base/errors.ts";
 import { silentLogger } from "../../proto/base/log.ts";
 import { BlobsService, type ImageSourcesService } from "../../proto/gen/blobs.ts";
+import { ImageProgress } from "../../proto/gen/local.ts";
 import { NodeDescription, NodeStatus, NodeStatus_State } from "../../proto/gen/objects.ts";
 import { TaskState } from "../../proto/model/task-state.ts";
 import { BULK_BLOBS } from "../../proto/rpc/bulk-blobs.ts";
@@ -196,23 +198,42 @@ export class ImageNode {
     this.peers.news.changed();
   }
 
-  /** Gets the image as a store does: each part from the first origin that has it. */
-  async pull(image: TestImage, registry: Origin, signal: AbortSignal): Promise<void> {
-    const end = this.peers.begin(image.digest);
-    try {
-      const origins = [...(await this.peers.origins(image.digest, signal)), registry];
-      const { bytes } = await first(origins, (origin) => origin.manifest(image.digest, signal));
-      this.shelf.put(image.digest, bytes);
-      await Promise.all(
-        image.layers.map(async ({ descriptor }) => {
-          const isRight = await this.shelf.take(descriptor.digest, fromAny(origins, descriptor, signal));
-          if (!isRight) throw new SwarmError("Internal", `${descriptor.digest} came with wrong bytes`);
-        }),
-      );
-      this.#images.add(image.digest);
-    } finally {
-      end();
-    }
+  /** Gets the image as a task does. `clock` times the choice between other nodes and the registry. */
+  async pull(image: TestImage, registry: Origin, signal: AbortSignal, clock: Clock = systemClock): Promise<void> {
+    const { digest } = image;
+    const provider = new ImageProvider({
+      images: {
+        find: (ref) => Promise.resolve(this.#images.has(ref) ? { id: ref, digest, from: "registry" } : undefined),
+        resolve: (id) => Promise.resolve({ id, config: {}, layers: [] } as never),
+        pull: ({ origins }, until) => this.#take(image, origins, until),
+      },
+      registries: {
+        resolve: async (_reference, _login, until) => {
+          const { bytes, mediaType } = await registry.manifest(digest, until);
+          return { digest, mediaType, sizeBytes: bytes.length };
+        },
+        origin: () => registry,
+      },
+      peers: this.peers,
+      loginsFor: () => Promise.resolve([]),
+      clock,
+      logger: silentLogger,
+    });
+    await provider.provide({ image: "registry.example/app:1", imageDigest: digest }, () => undefined, signal);
+  }
+
+  /** As a store does: each part from the first origin that has it. */
+  async *#take(image: TestImage, origins: readonly Origin[], signal: AbortSignal): AsyncGenerator<ImageProgress> {
+    const { bytes } = await first(origins, (origin) => origin.manifest(image.digest, signal));
+    this.shelf.put(image.digest, bytes);
+    await Promise.all(
+      image.layers.map(async ({ descriptor }) => {
+        const isRight = await this.shelf.take(descriptor.digest, fromAny(origins, descriptor, signal));
+        if (!isRight) throw new SwarmError("Internal", `${descriptor.digest} came with wrong bytes`);
+      }),
+    );
+    this.#images.add(image.digest);
+    yield ImageProgress.create({ status: `Digest: ${image.digest}` });
   }
 
   async close(): Promise<void> {

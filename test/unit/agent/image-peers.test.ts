@@ -3,6 +3,9 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import type { Origin } from "../../../agent/image/content.ts";
+import { abortable } from "../../../proto/base/abort.ts";
+import { type Clock, systemClock } from "../../../proto/base/clock.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { BlobsService } from "../../../proto/gen/blobs.ts";
 import { createClient } from "../../../proto/rpc/call.ts";
@@ -30,6 +33,35 @@ test("ten nodes that start the same image at once load the registry once", () =>
     for (const { shelf } of nodes) for (const { descriptor } of IMAGE.layers) assert.ok(shelf.holds(descriptor.digest));
     const times = registry.sentBytes / IMAGE.sizeBytes;
     assert.ok(times >= 1 && times <= 1.3, `${times} times its size left the registry`);
+  }));
+
+test("the only node that reaches the registry does not wait for earlier nodes, and they get the image from it", () =>
+  withCluster(3, async ({ nodes }) => {
+    const [connected, ...isolated] = nodes;
+    assert.ok(connected !== undefined);
+    const fast: Clock = {
+      now: () => systemClock.now(),
+      monotonicMs: () => systemClock.monotonicMs(),
+      after: (ms, action) => systemClock.after(ms, action),
+      sleep: (ms, signal) => systemClock.sleep(ms / 10, signal),
+    };
+    let waiting = 0;
+    const silent: Origin = {
+      name: "registry",
+      repository: "registry/app",
+      manifest: (_digest, signal) => {
+        waiting += 1;
+        return abortable(new Promise<never>(() => undefined), signal);
+      },
+      blob: () => assert.fail("the registry has sent no manifest"),
+    };
+    // The leader sends the last node to those that asked before it.
+    const earlier = Promise.all(isolated.map((node) => node.pull(IMAGE, silent, bound(), fast)));
+    await eventually(() => waiting > 0);
+    const registry = new CountingRegistry(IMAGE);
+    await Promise.all([earlier, connected.pull(IMAGE, registry, bound(), fast)]);
+    for (const { shelf } of nodes) for (const { descriptor } of IMAGE.layers) assert.ok(shelf.holds(descriptor.digest));
+    assert.equal(registry.sentBytes, IMAGE.sizeBytes);
   }));
 
 test("an image that is in no registry comes from the node that has it", () =>

@@ -2,15 +2,16 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Descriptor, Origin } from "../../../agent/image/content.ts";
+import type { Descriptor, ManifestBytes, Origin } from "../../../agent/image/content.ts";
 import { ImageProvider, type ImageProviderOptions } from "../../../agent/image/provide.ts";
 import type { FoundImage, PullRequest } from "../../../agent/image/store-calls.ts";
 import { abortable } from "../../../proto/base/abort.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
+import { silentLogger } from "../../../proto/base/log.ts";
 import { ImageProgress } from "../../../proto/gen/local.ts";
 import { RegistryLogin } from "../../../proto/gen/specs.ts";
 import { familiarReference } from "../../../proto/model/image-reference.ts";
-import { settled } from "../../support/manual-clock.ts";
+import { ManualClock, settled } from "../../support/manual-clock.ts";
 
 const live = new AbortController().signal;
 const [ONE = "", TWO = ""] = ["ab", "cd"].map((hex) => `sha256:${hex.repeat(32)}`);
@@ -31,6 +32,12 @@ class Ground {
   refused: readonly string[] = [];
   /** A pull waits for it. */
   gate: Promise<void> = Promise.resolve();
+  /** What the registry says that the tag means. */
+  tagged = ONE;
+  delayMs = 0;
+  /** How the registry fails; "silent": it never answers. */
+  down: SwarmError | "silent" | undefined;
+  readonly clock = new ManualClock();
   readonly provider: ImageProvider;
 
   constructor() {
@@ -40,13 +47,15 @@ class Ground {
         resolve: (id) => Promise.resolve({ id, config: {}, layers: [] } as never),
         pull: (request, signal) => this.#pull(request, signal),
       },
-      registries: { resolve: (_, login) => Promise.try(() => this.#root(login)), origin: () => this.#origin() },
+      registries: { resolve: (_, login, signal) => this.#root(login, signal), origin: () => this.#origin() },
       peers: {
         begin: (digest) => () => void this.ended.push(digest),
         origins: () => Promise.resolve(this.near),
         whyNoSource: () => this.noSource,
       },
       loginsFor: () => Promise.resolve(this.logins),
+      clock: this.clock,
+      logger: silentLogger,
     } satisfies ImageProviderOptions);
   }
 
@@ -59,11 +68,14 @@ class Ground {
     return this.provider.provide({ image, imageDigest }, say, signal).then(({ id }) => id);
   }
 
-  #root(login: RegistryLogin | undefined): Descriptor {
+  async #root(login: RegistryLogin | undefined, signal: AbortSignal): Promise<Descriptor> {
     const caller = login?.username ?? "";
     this.callers.push(caller);
+    if (this.delayMs > 0) await this.clock.sleep(this.delayMs, signal);
+    if (this.down === "silent") await abortable(new Promise(nothing), signal);
+    else if (this.down !== undefined) throw this.down;
     if (this.refused.includes(caller)) throw new SwarmError("Unauthenticated", `no such user ${caller}`);
-    return { digest: ONE, mediaType: "index", sizeBytes: 7 };
+    return { digest: this.tagged, mediaType: "index", sizeBytes: 7 };
   }
 
   #origin(): Origin {
@@ -91,9 +103,11 @@ test("what is here is taken by its digest, and by its name only where nothing be
   assert.equal(await ground.provide("web:1", ONE), "old", "it was loaded before digests were kept");
   ground.here.set("web:1", { id: "old", digest: TWO, from: "registry" });
   ground.here.set(TWO, { id: "old", digest: TWO, from: "registry" });
+  ground.tagged = TWO;
   assert.equal(await ground.provide("web:1"), "old");
   assert.equal(await ground.provide("web:1", TWO), "old");
   assert.equal(ground.pulls.length, 0);
+  ground.tagged = ONE;
   assert.equal(await ground.provide("web:1", ONE), ID, "the name stands for something else here");
   const [pull] = ground.pulls;
   assert.deepEqual([pull?.reference.tag, pull?.reference.digest], ["1", ONE], "and goes on doing so");
@@ -190,4 +204,83 @@ test("a task that wants the demo's image and finds it nowhere says how to get it
     code: "Unauthenticated",
     message: /^no such user ; .* run `tsswarm image load --demo` on each node$/,
   });
+});
+
+/** A node that has web:1 as TWO, while the tag in the registry has moved to ONE. */
+function withOldCopy(from: FoundImage["from"] = "registry"): Ground {
+  const ground = new Ground();
+  for (const ref of ["web:1", TWO]) ground.here.set(ref, { id: "old", digest: TWO, from });
+  return ground;
+}
+
+test("a registry's tag is looked up for each task, once for tasks that start together, and pulled when it has moved", async () => {
+  const ground = withOldCopy();
+  assert.deepEqual(await Promise.all([ground.provide("web:1"), ground.provide("web:1")]), [ID, ID]);
+  assert.deepEqual([ground.callers.length, ground.pulls.length], [1, 1]);
+  assert.equal(await ground.provide("web:1"), ID);
+  assert.deepEqual([ground.callers.length, ground.pulls.length], [2, 1]);
+  assert.equal(ground.clock.pending, 0);
+});
+
+test("local names, digests and ids are never looked up", async () => {
+  const local = withOldCopy("here");
+  assert.equal(await local.provide("web:1"), "old");
+  const pinned = withOldCopy();
+  assert.equal(await pinned.provide("web:1", TWO), "old");
+  assert.equal(await pinned.provide(`web:1@${TWO}`), "old");
+  assert.equal(await pinned.provide(TWO), "old");
+  assert.deepEqual([...local.callers, ...pinned.callers], []);
+});
+
+test("a silent registry delays one task, and later ones use the local copy at once for a growing time", async () => {
+  const ground = withOldCopy();
+  ground.down = "silent";
+  for (const [lookups, pauseMs] of [30_000, 60_000].entries()) {
+    const delayed = ground.provide("web:1");
+    await settled();
+    await ground.clock.advance(10_000);
+    assert.equal(await delayed, "old");
+    await ground.clock.advance(pauseMs - 1);
+    assert.equal(await ground.provide("web:1"), "old");
+    assert.equal(ground.callers.length, lookups + 1);
+    await ground.clock.advance(1);
+  }
+  ground.down = undefined;
+  assert.equal(await ground.provide("web:1"), ID);
+});
+
+test("a refusal or a failed download falls back to the local copy, and a refusal is not remembered", async () => {
+  const refused = withOldCopy();
+  refused.refused = [""];
+  assert.equal(await refused.provide("web:1"), "old");
+  refused.refused = [];
+  assert.equal(await refused.provide("web:1"), ID);
+  const broken = withOldCopy();
+  broken.gate = Promise.reject(new SwarmError("Unavailable", "connection reset"));
+  assert.equal(await broken.provide("web:1"), "old");
+  assert.equal(await broken.provide("web:1"), "old");
+  assert.equal(broken.pulls.length, 1);
+});
+
+test("an outage does not keep a task without a local copy from trying the registry", async () => {
+  const ground = withOldCopy();
+  ground.down = new SwarmError("Unavailable", "connection refused");
+  assert.equal(await ground.provide("web:1"), "old");
+  ground.down = undefined;
+  assert.equal(await ground.provide("other:1"), ID);
+});
+
+test("a slow registry extends the head start of the node that is fetching from it", async () => {
+  const ground = new Ground();
+  const { clock } = ground;
+  const manifest = (): Promise<ManifestBytes> =>
+    clock.sleep(arrivesMs - clock.now(), live).then(() => ({ mediaType: "index", bytes: new Uint8Array(7) }));
+  const arrivesMs = clock.now() + 7_500;
+  ground.near = [{ name: "node w1", repository: undefined, manifest, blob: () => assert.fail("the store is a list") }];
+  ground.delayMs = 2_500;
+  const provided = ground.provide("web:1", ONE);
+  await settled();
+  await clock.advance(7_500);
+  assert.equal(await provided, ID);
+  assert.equal(ground.pulls[0]?.origins[0]?.name, "node w1");
 });
