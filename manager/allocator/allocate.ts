@@ -14,13 +14,17 @@ import { AddressBook } from "./address-book.ts";
 import { attachmentsFor, nodeAddressesFor, virtualAddressesFor } from "./attach.ts";
 import { allocateAttachment } from "./attachments.ts";
 import { missingNetworks } from "./cluster-networks.ts";
+import { Leftovers } from "./leftovers.ts";
 import { PortBook } from "./ports.ts";
+import { liveTasks, portsOfNewTask, withChangedPorts } from "./task-ports.ts";
 import { Waiting } from "./waiting.ts";
 
 /** What a service waits for whose ports another has, and a task while there is no ingress network. */
 const PORTS = "ports";
 const INGRESS = "ingress";
 const RESTORE = "restore";
+/** What comparing the ports of one task costs, beside a whole step. */
+const TASK_LOOKS = 0.1;
 
 interface Run {
   readonly now: UnixMs;
@@ -49,6 +53,7 @@ export class AllocatePass implements Pass {
   readonly #nodes = new Set<string>();
   readonly #attachments = new Set<string>();
   readonly #waiting = new Waiting();
+  readonly #leftovers = new Leftovers();
   readonly #troubles = new Map<string, Trouble>();
   #ingressId = "";
 
@@ -61,6 +66,7 @@ export class AllocatePass implements Pass {
     this.#ports.observe(event);
     const { id } = event.object;
     if (mayOpenGate(event)) this.#wake(RESTORE);
+    for (const serviceId of this.#leftovers.concerned(event)) this.#services.add(serviceId);
     if (event.kind === "service") this.#services.add(id);
     else if (event.kind === "node") this.#nodes.add(id);
     else if (event.kind === "attachment") {
@@ -77,8 +83,9 @@ export class AllocatePass implements Pass {
   }
 
   run(tx: WriteTx, now: UnixMs, limit: number): UnixMs | null {
+    for (const id of this.#leftovers.due(now)) this.#services.add(id);
     try {
-      return this.#run(tx, { now, limit, gate: RestoreGate.of(tx) });
+      return this.#run(tx, { now, limit, gate: RestoreGate.of(tx) }) ?? this.#leftovers.nextDue();
     } catch (error) {
       // What is dropped with this run is counted already.
       this.#addresses = new AddressBook();
@@ -138,28 +145,38 @@ export class AllocatePass implements Pass {
     if (service === undefined) {
       this.#troubles.delete(id);
       this.#waiting.forget(id);
+      this.#leftovers.forget(id);
       return 1;
     }
-    const outcome = this.#endpointOf(tx, service, run);
+    const tasks = liveTasks(tx, id);
+    const outcome = this.#endpointOf(tx, { service, tasks }, run);
     if (outcome.trouble !== undefined) {
       this.#troubles.set(id, outcome.trouble);
       this.#waiting.park(id, outcome.trouble.waitsFor);
     } else if (this.#troubles.delete(id)) this.#wake(id);
     const { endpoint } = outcome;
-    if (isSameEndpoint(service.endpoint, endpoint)) return 1;
     const changed = { ...service, endpoint };
-    if (!tx.fits(run.limit, [changed])) return "full";
-    tx.services.update(changed);
-    this.#addresses.wrote(tx, id);
+    if (!isSameEndpoint(service.endpoint, endpoint)) {
+      if (!tx.fits(run.limit, [changed])) return "full";
+      tx.services.update(changed);
+      this.#addresses.wrote(tx, id);
+      this.#ports.wrote(tx, id);
+    }
+    const hasPorts = !service.pendingDelete && ![PORTS, RESTORE].includes(outcome.trouble?.waitsFor ?? "");
+    for (const task of hasPorts ? withChangedPorts(tx, changed, tasks) : []) {
+      if (!tx.fits(run.limit, [task])) return "full";
+      tx.tasks.update(task);
+    }
     this.#ports.wrote(tx, id);
-    return 1;
+    this.#leftovers.note(changed, { tasks, now: run.now });
+    return 1 + tasks.length * TASK_LOOKS;
   }
 
   /** What the service is to have; of what it cannot have now, what it has stays. */
   #endpointOf(
     tx: ReadTx,
-    service: WholeService,
-    { gate }: Run,
+    { service, tasks }: { readonly service: WholeService; readonly tasks: readonly WholeTask[] },
+    { gate, now }: Run,
   ): { readonly endpoint: Endpoint; readonly trouble: Trouble | undefined } {
     const before = service.endpoint ?? Endpoint.create();
     // Nobody is sent to it any more, and others may have its ports; its addresses stay until it is gone.
@@ -167,9 +184,10 @@ export class AllocatePass implements Pass {
     if (gate?.awaitedNodes !== undefined)
       return { endpoint: before, trouble: { error: gate.awaitedNodes, waitsFor: RESTORE } };
     const virtual = virtualAddressesFor(tx, this.#addresses, service);
+    const kept = this.#leftovers.keptAddresses(service, tasks, now);
     const ports = this.#ports.portsFor(tx, service);
     const endpoint = {
-      virtualAddresses: virtual.kind === "found" ? virtual.value : before.virtualAddresses,
+      virtualAddresses: virtual.kind === "found" ? [...virtual.value, ...kept] : before.virtualAddresses,
       ports: ports.kind === "found" ? ports.ports : before.ports,
     };
     if (ports.kind === "waits") return { endpoint, trouble: { error: ports.error, waitsFor: PORTS } };
@@ -186,7 +204,7 @@ export class AllocatePass implements Pass {
     if (trouble !== undefined) return this.#hold(tx, task, { ...trouble, waitsFor: service.id, limit: run.limit });
     const held = run.gate?.reasonFor(task, service);
     if (held !== undefined) return this.#hold(tx, task, { error: held, waitsFor: RESTORE, limit: run.limit });
-    const ports = service.endpoint?.ports ?? [];
+    const ports = portsOfNewTask(tx, task, service);
     const isPublished = ports.some(isIngressPort);
     const ingress = isPublished ? this.#ingress(tx) : undefined;
     if (isPublished && ingress === undefined)
@@ -212,6 +230,8 @@ export class AllocatePass implements Pass {
       tx.tasks.update(each);
       this.#addresses.wrote(tx, each.id);
     }
+    // One of its earlier ports may have become a host port while it waited.
+    if (ports.length > 0 && ports !== service.endpoint?.ports) this.#services.add(service.id);
     return 1;
   }
 

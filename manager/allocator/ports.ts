@@ -7,6 +7,7 @@ import type { WholeService } from "../../proto/model/objects.ts";
 import { ownPortsOf } from "../addresses/own-ports.ts";
 import type { StoreEvent } from "../store/events.ts";
 import type { ReadTx } from "../store/tx.ts";
+import { earlierPorts, liveTasks } from "./task-ports.ts";
 
 /** Docker's, and so Kubernetes'. */
 const DYNAMIC: { readonly first: number; readonly last: number } = { first: 30_000, last: 32_767 };
@@ -18,7 +19,7 @@ export type PortsOutcome =
 export class PortBook {
   /** In force, by port and protocol; the service's id. */
   readonly #holders = new Map<string, string>();
-  /** Asked for by specs, whether in force or not, and by how many. */
+  /** Asked for by specs, whether in force or not, or used by tasks of earlier versions; and by how many services. */
   readonly #asked = new Map<string, number>();
   readonly #byService = new Map<string, { readonly inForce: readonly string[]; readonly asked: readonly string[] }>();
   readonly #stale = new Set<string>();
@@ -42,7 +43,10 @@ export class PortBook {
     for (const key of before?.asked ?? []) this.#count(key, -1);
     for (const key of before?.inForce ?? []) if (this.#holders.get(key) === id) this.#holders.delete(key);
     const service = tx.services.get(id);
-    const asked = service === undefined || service.pendingDelete ? [] : fixedKeys(service.spec.endpoint.ports);
+    const asked =
+      service === undefined || service.pendingDelete
+        ? []
+        : fixedKeys([...service.spec.endpoint.ports, ...earlierPorts(service, liveTasks(tx, id))]);
     const inForce = fixedKeys(service?.endpoint?.ports ?? []);
     if (before?.inForce.some((key) => !inForce.includes(key)) === true) this.#released = true;
     for (const key of asked) this.#count(key, 1);
@@ -60,15 +64,22 @@ export class PortBook {
 
   /** The ports of the service with a number each; those that were chosen for it stay. */
   portsFor(tx: ReadTx, service: WholeService): PortsOutcome {
-    const before = service.endpoint?.ports ?? [];
+    const inForce = service.endpoint?.ports ?? [];
+    // A rollback returns to the numbers that the earlier tasks still have.
+    const earlier = earlierPorts(service, liveTasks(tx, service.id));
+    const before = [...inForce, ...earlier.filter((port) => !this.#holders.has(printPort(port)))];
+    const unused = inForce.filter((old) => !service.spec.endpoint.ports.some((port) => isAskedBy(old, port)));
     const ports: PortConfig[] = [];
     for (const port of service.spec.endpoint.ports) {
       if (port.publishMode !== PortConfig_PublishMode.INGRESS) {
         ports.push(port);
         continue;
       }
-      const publishedPort =
-        port.publishedPort || (before.find(chosenLike(port, ports))?.publishedPort ?? this.#free(tx, port, ports));
+      // When only the target changes, clients keep the number that they know.
+      const known =
+        before.filter(({ targetPort }) => targetPort === port.targetPort).find(chosenLike(port, ports)) ??
+        unused.find(chosenLike(port, ports));
+      const publishedPort = port.publishedPort || (known?.publishedPort ?? this.#free(tx, port, ports));
       if (publishedPort === undefined)
         return {
           kind: "waits",
@@ -107,13 +118,19 @@ export class PortBook {
   }
 }
 
-/** One that was chosen for the same port of the tasks, and is not given to another already. */
+function isAskedBy(inForce: PortConfig, asked: PortConfig): boolean {
+  if (inForce.protocol !== asked.protocol) return false;
+  return asked.publishedPort === 0
+    ? asked.targetPort === inForce.targetPort
+    : asked.publishedPort === inForce.publishedPort;
+}
+
+/** A chosen number that would do for the port, and is not given to another already. */
 function chosenLike(port: PortConfig, given: readonly PortConfig[]): (other: PortConfig) => boolean {
   return (other) =>
     !given.some((each) => printPort(each) === printPort(other)) &&
     other.publishMode === port.publishMode &&
     other.protocol === port.protocol &&
-    other.targetPort === port.targetPort &&
     other.publishedPort >= DYNAMIC.first &&
     other.publishedPort <= DYNAMIC.last;
 }

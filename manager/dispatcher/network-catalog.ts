@@ -3,7 +3,7 @@
 
 import { never } from "../../proto/base/assert.ts";
 import type { NetworkTableChange } from "../../proto/gen/networks.ts";
-import type { WholeService } from "../../proto/model/objects.ts";
+import type { WholeService, WholeTask } from "../../proto/model/objects.ts";
 import type { StoreEvent } from "../store/events.ts";
 import type { ReadTx } from "../store/tx.ts";
 import {
@@ -78,12 +78,14 @@ export class NetworkCatalog {
       }
       case "node":
         return this.#observeNode(object.id);
-      case "service": {
-        const before = this.#reach(object.id);
-        this.#placeService(object.id, gone ? undefined : event.object);
-        return this.#touch([`service/${object.id}`], [...before, ...this.#reach(object.id)]);
+      case "service":
+        return this.#observeService(object.id, gone ? undefined : event.object);
+      case "task": {
+        const wasPlaced = this.#placed.has(object.id);
+        const concerns = this.#observeTask(object.id, gone ? undefined : placeOf(event.object));
+        if (wasPlaced === this.#placed.has(object.id)) return concerns;
+        return [...concerns, ...this.#observeEarlierTask(event.object)];
       }
-      case "task":
       case "attachment":
         return this.#observeTask(object.id, gone ? undefined : placeOf(event.object));
       default:
@@ -170,7 +172,7 @@ export class NetworkCatalog {
       }
       case "service": {
         const service = services.get(id);
-        return service && { $case: kind, value: serviceEntry(service) };
+        return service && { $case: kind, value: serviceEntry(service, tasks.byService(id)) };
       }
       case "endpoint": {
         const attachment = attachments.get(id);
@@ -190,6 +192,18 @@ export class NetworkCatalog {
       default:
         return never(kind);
     }
+  }
+
+  #observeService(serviceId: string, service: WholeService | undefined): readonly Concern[] {
+    const before = this.#reach(serviceId);
+    this.#placeService(serviceId, service);
+    return this.#touch([`service/${serviceId}`], [...before, ...this.#reach(serviceId)]);
+  }
+
+  /** A service keeps the networks and aliases of an earlier version for as long as a task of that version is an endpoint. */
+  #observeEarlierTask({ serviceId, specVersion }: WholeTask): readonly Concern[] {
+    const service = this.#view().services.get(serviceId);
+    return service === undefined || service.specVersion === specVersion ? [] : this.#observeService(serviceId, service);
   }
 
   #observeNode(nodeId: string): readonly Concern[] {
@@ -274,7 +288,7 @@ export class NetworkCatalog {
     this.#published.delete(serviceId);
     if (service === undefined) return;
     if (isPublished(service)) this.#published.add(serviceId);
-    const networkIds = networksOf(service);
+    const networkIds = networksOf(service, this.#view().tasks.byService(serviceId));
     this.#attached.set(serviceId, networkIds);
     for (const networkId of networkIds) this.#membersOf(networkId).serviceIds.add(serviceId);
   }

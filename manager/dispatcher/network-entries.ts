@@ -1,12 +1,13 @@
 // What agents are told of stored objects: one entry each, with nothing in it that no agent needs. Pure.
 
 import { isSwarmError } from "../../proto/base/errors.ts";
-import type { EndpointEntry, NetworkEntry, NodeEntry, ServiceEntry } from "../../proto/gen/networks.ts";
+import type { EndpointEntry, NetworkAlias, NetworkEntry, NodeEntry, ServiceEntry } from "../../proto/gen/networks.ts";
 import { type Network, NodeStatus_State } from "../../proto/gen/objects.ts";
-import { PortConfig_PublishMode } from "../../proto/gen/specs.ts";
+import type { NetworkAttachmentConfig } from "../../proto/gen/specs.ts";
 import { MACVLAN_DRIVER, isDirect, vxlanOverhead } from "../../proto/model/network-driver.ts";
 import type { WholeAttachment, WholeNode, WholeService, WholeTask } from "../../proto/model/objects.ts";
 import { hostnameOf } from "../../proto/model/task-facts.ts";
+import { isIngressPort } from "../../proto/model/port.ts";
 import { taskName } from "../../proto/model/task-name.ts";
 import { TaskState, isEnded, wantsToRun } from "../../proto/model/task-state.ts";
 
@@ -71,16 +72,34 @@ function nodeAddress({ description, status }: WholeNode): string {
   return addr === "" ? status.addr : addr;
 }
 
-export function serviceEntry(service: WholeService): ServiceEntry {
+/** `tasks`: all of the service. */
+export function serviceEntry(service: WholeService, tasks: readonly WholeTask[]): ServiceEntry {
   const { endpoint, spec } = service;
+  const earlier = earlierNetworks(service, tasks);
+  const aliases = aliasesOf([...spec.task.networks, ...earlier]);
+  const current = new Set(spec.task.networks.map(({ target }) => target));
   return {
     id: service.id,
     name: spec.name,
     mode: spec.endpoint.mode,
     virtualAddresses: endpoint?.virtualAddresses ?? [],
-    ports: (endpoint?.ports ?? []).filter((port) => port.publishMode === PortConfig_PublishMode.INGRESS),
-    aliases: spec.task.networks.flatMap(({ target, aliases }) => aliases.map((name) => ({ networkId: target, name }))),
+    ports: (endpoint?.ports ?? []).filter(isIngressPort),
+    aliases: [...new Map(aliases.map((alias) => [`${alias.networkId}/${alias.name}`, alias])).values()],
+    leavingNetworkIds: [...new Set(earlier.map(({ target }) => target))].filter((id) => !current.has(id)),
   };
+}
+
+/** The networks of each earlier version of the service that still has an endpoint, oldest version first. */
+function earlierNetworks(service: WholeService, tasks: readonly WholeTask[]): readonly NetworkAttachmentConfig[] {
+  const versions = new Map<number, readonly NetworkAttachmentConfig[]>();
+  for (const task of tasks)
+    if (task.specVersion !== service.specVersion && isEndpoint(task))
+      versions.set(task.specVersion, task.spec.networks);
+  return [...versions].sort(([a], [b]) => a - b).flatMap(([, networks]) => networks);
+}
+
+function aliasesOf(networks: readonly NetworkAttachmentConfig[]): readonly NetworkAlias[] {
+  return networks.flatMap(({ target, aliases }) => aliases.map((name) => ({ networkId: target, name })));
 }
 
 export interface EndpointFacts {
@@ -113,6 +132,11 @@ export function endpointEntry(
     ),
     aliases: [],
     serving: runs && !withdrawn && isThere,
+    // A kept task is reached as the service entry says that its node reported.
+    routes:
+      task.kept === undefined
+        ? { ports: task.ports.filter(isIngressPort), aliases: aliasesOf(task.spec.networks) }
+        : undefined,
     starting: !runs && !withdrawn && isThere && task.desiredState === TaskState.RUNNING,
   };
 }
@@ -143,6 +167,7 @@ export function attachmentEntry(attachment: WholeAttachment, node: WholeNode | u
     addresses,
     aliases: serving ? aliases : [],
     serving,
+    routes: undefined,
     starting: false,
   };
 }
@@ -168,14 +193,14 @@ function isEndpoint(task: WholeTask): boolean {
 }
 
 /** Ids of the networks that the service has a name, an address or tasks on. */
-export function networksOf(service: WholeService): readonly string[] {
+export function networksOf(service: WholeService, tasks: readonly WholeTask[]): readonly string[] {
   const ids = [
     ...(service.endpoint?.virtualAddresses ?? []).map(({ networkId }) => networkId),
-    ...service.spec.task.networks.map(({ target }) => target),
+    ...[...service.spec.task.networks, ...earlierNetworks(service, tasks)].map(({ target }) => target),
   ];
   return [...new Set(ids)];
 }
 
 export function isPublished(service: WholeService): boolean {
-  return (service.endpoint?.ports ?? []).some((port) => port.publishMode === PortConfig_PublishMode.INGRESS);
+  return (service.endpoint?.ports ?? []).some(isIngressPort);
 }

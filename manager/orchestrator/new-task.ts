@@ -64,7 +64,7 @@ export function newTask(
     cause,
     jobIteration: options.jobIteration ?? service.jobStatus?.iteration ?? 0,
   });
-  const whole = wholeTask({ ...task, spec: like?.spec ?? service.spec.task });
+  const whole = wholeTask({ ...task, spec: like?.spec ?? service.spec.task, ports: like?.ports ?? [] });
   return waits || earlierWriters(tx, service, whole).length === 0 ? whole : { ...whole, desiredState: TaskState.READY };
 }
 

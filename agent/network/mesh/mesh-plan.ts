@@ -2,12 +2,7 @@
 // tasks on the ingress network are, and which of them answer for which port. Pure; knows nothing of the kernel.
 
 import { ipBytes, ipText } from "../../../native/index.ts";
-import {
-  type EndpointEntry,
-  type NetworkEntry,
-  type NodeEntry,
-  type ServiceEntry,
-} from "../../../proto/gen/networks.ts";
+import { type EndpointEntry, type NetworkEntry, type NodeEntry } from "../../../proto/gen/networks.ts";
 import { type PortConfig, PortConfig_PublishMode } from "../../../proto/gen/specs.ts";
 import { type ProtocolName, protocolName } from "../../../proto/model/port.ts";
 import type { NetworkTable } from "../part.ts";
@@ -97,7 +92,7 @@ export function planMesh(table: NetworkTable, nodeId: string): MeshPlan | undefi
     peers: [...peers.values()].sort((a, b) => compareNumbers(toNumber(a.address), toNumber(b.address))),
     remotes,
     addresses: endpoints.map((each) => each.address),
-    ports: portsOf({ services: table.services.values(), endpoints, turn }),
+    ports: portsOf({ services: table.services, endpoints, turn }),
     vnis: [...new Set([...table.networks.values()].map(({ vni }) => vni).filter((vni) => vni > 0))].sort(
       compareNumbers,
     ),
@@ -130,29 +125,42 @@ interface Placed {
   readonly address: Pair;
 }
 
-/** `turn`: where this node's first client goes, so that the first ones of all nodes do not meet. */
+type Backend = MeshPort["backends"][number];
+
+/**
+ * Each task gets the ports that it has itself, so a port stays published while a task of an earlier version serves it. When the port has
+ * moved to another service, that one takes over with its first serving task. `turn`: where this node's first client goes, so that the first
+ * ones of all nodes do not meet.
+ */
 function portsOf(from: {
-  readonly services: Iterable<ServiceEntry>;
+  readonly services: NetworkTable["services"];
   readonly endpoints: readonly Placed[];
   readonly turn: number;
 }): readonly MeshPort[] {
-  const serving = new Map<string, Pair[]>();
+  /** Backends by service; the service that publishes the port now is the first. */
+  const ports = new Map<string, Omit<MeshPort, "backends"> & { readonly byService: Map<string, Backend[]> }>();
+  const backendsOf = (config: PortConfig, serviceId: string): Backend[] => {
+    const port = { protocol: protocolName(config.protocol), port: config.publishedPort };
+    const known = ports.get(portKey(port)) ?? { ...port, byService: new Map<string, Backend[]>() };
+    const backends = known.byService.get(serviceId) ?? [];
+    known.byService.set(serviceId, backends);
+    ports.set(portKey(port), known);
+    return backends;
+  };
+  for (const service of from.services.values())
+    for (const port of service.ports.filter(isMeshPort)) backendsOf(port, service.id);
   for (const { entry, address } of from.endpoints) {
     if (!entry.serving) continue;
-    const known = serving.get(entry.serviceId);
-    if (known === undefined) serving.set(entry.serviceId, [address]);
-    else known.push(address);
+    const own = (entry.routes ?? from.services.get(entry.serviceId))?.ports ?? [];
+    for (const port of own.filter(isMeshPort))
+      backendsOf(port, entry.serviceId).push({ address, port: port.targetPort });
   }
-  const ports = new Map<string, MeshPort>();
-  for (const service of from.services) {
-    const addresses = rotated(serving.get(service.id) ?? [], from.turn);
-    for (const port of service.ports.filter(isMeshPort)) {
-      const protocol = protocolName(port.protocol);
-      const backends = addresses.map((address) => ({ address, port: port.targetPort }));
-      ports.set(portKey({ protocol, port: port.publishedPort }), { protocol, port: port.publishedPort, backends });
-    }
-  }
-  return [...ports.values()].sort((a, b) => compareNumbers(a.port, b.port) || (a.protocol < b.protocol ? -1 : 1));
+  return [...ports.values()]
+    .map(({ byService, protocol, port }) => {
+      const backends = [...byService.values()].find((each) => each.length > 0) ?? [];
+      return { protocol, port, backends: rotated(backends, from.turn) };
+    })
+    .sort((a, b) => compareNumbers(a.port, b.port) || (a.protocol < b.protocol ? -1 : 1));
 }
 
 /** "tcp_8080" */

@@ -1,20 +1,25 @@
 // The names of a network, from the table: services, their tasks, host names, containers, aliases, and back from addresses. Pure.
 
 import { containerIdOf } from "../../../proto/base/container-id.ts";
-import type { EndpointEntry, ServiceEntry } from "../../../proto/gen/networks.ts";
-import { EndpointSpec_Mode } from "../../../proto/gen/specs.ts";
+import type { EndpointEntry } from "../../../proto/gen/networks.ts";
 import { isHostName } from "../../../proto/model/host-name.ts";
 import { isReached } from "../overlay/overlay-plan.ts";
 import type { NetworkTable } from "../part.ts";
 import { NetworkNames } from "./network-names.ts";
+import { addService } from "./service-names.ts";
 
 /** The names of every network of the table, by network id, as containers of a node find them. */
 export function namesOf(whole: NetworkTable, nodeId: string): ReadonlyMap<string, NetworkNames> {
   const table = { ...whole, endpoints: reachedFrom(whole, nodeId) };
-  const tasks = endpointsByService(table);
+  const [tasks, everywhere] = [endpointsByService(table), endpointsByService(whole)];
   const names = new Map<string, NetworkNames>();
   for (const id of table.networks.keys()) names.set(id, new NetworkNames());
-  for (const service of table.services.values()) addService(names, { service, endpoints: tasks.get(service.id) ?? [] });
+  for (const service of table.services.values())
+    addService(names, {
+      service,
+      endpoints: tasks.get(service.id) ?? [],
+      everywhere: everywhere.get(service.id) ?? [],
+    });
   for (const endpoint of table.endpoints.values()) addEndpoint(names, endpoint);
   return names;
 }
@@ -30,39 +35,6 @@ function reachedFrom(table: NetworkTable, nodeId: string): ReadonlyMap<string, E
     return [id, addresses.length === endpoint.addresses.length ? endpoint : { ...endpoint, addresses }] as const;
   });
   return new Map(entries);
-}
-
-function addService(
-  names: ReadonlyMap<string, NetworkNames>,
-  { service, endpoints }: { readonly service: ServiceEntry; readonly endpoints: readonly EndpointEntry[] },
-): void {
-  const ids = new Set([
-    ...service.virtualAddresses.map(({ networkId }) => networkId),
-    ...service.aliases.map(({ networkId }) => networkId),
-    ...endpoints.flatMap(({ addresses }) => addresses.map(({ networkId }) => networkId)),
-  ]);
-  for (const id of ids) {
-    const collector = names.get(id);
-    if (collector === undefined) continue;
-    const onNetwork = ({ networkId }: { readonly networkId: string }): boolean => networkId === id;
-    const virtual = service.virtualAddresses.filter(onNetwork).map(({ address }) => bare(address));
-    const serving = endpoints
-      .filter((endpoint) => endpoint.serving)
-      .flatMap(({ addresses }) => addresses.filter(onNetwork).map(({ address }) => bare(address)));
-    const isVirtual = service.mode === EndpointSpec_Mode.VIP && virtual.length > 0;
-    const record = { addresses: isVirtual ? virtual : serving, lasting: isVirtual };
-    const aliases = service.aliases.filter(onNetwork).map(({ name }) => name);
-    for (const name of new Set([service.name, ...aliases].map((each) => each.toLowerCase()))) {
-      collector.add("service", name, record);
-      collector.add("service", `tasks.${name}`, { addresses: serving, lasting: false });
-      // Without a virtual address, members that are named after their services must find each other before any of them is healthy.
-      for (const { addresses, hostname, starting } of record.addresses.length === 0 ? endpoints : [])
-        if (starting && hostname.toLowerCase() === name)
-          for (const { address } of addresses.filter(onNetwork))
-            collector.addHost("service", name, { address: bare(address), state: "starting" });
-    }
-    for (const address of virtual) collector.addReverse(address, service.name);
-  }
 }
 
 function addEndpoint(names: ReadonlyMap<string, NetworkNames>, endpoint: EndpointEntry): void {

@@ -5,7 +5,13 @@ export interface NameRecord {
   readonly addresses: readonly string[];
   /** A virtual address, which stays while tasks come and go. */
   readonly lasting: boolean;
+  /** Of a service's name: how many of its serving tasks the name leads to on this network. Absent: as "most". */
+  readonly served?: Served;
 }
+
+/** In order of precedence. */
+const SERVED = ["most", "few", "none"] as const;
+export type Served = (typeof SERVED)[number];
 
 /** In order of precedence. Standalone containers come last, because any node can choose their names. */
 const KINDS = ["service", "task", "host", "container"] as const;
@@ -20,9 +26,8 @@ interface Host {
 }
 
 interface Entry {
-  readonly addresses: string[];
-  lasting: boolean;
-  /** Tasks with this host name. They count only while `addresses` is empty. */
+  readonly records: NameRecord[];
+  /** Tasks with this host name. They count only while no record has an address. */
   readonly hosts: Host[];
 }
 
@@ -34,9 +39,7 @@ export class NetworkNames {
 
   /** The name exists, whatever is added to it. */
   add(kind: NameKind, name: string, record: NameRecord): void {
-    const entry = this.#entry(kind, name);
-    entry.addresses.push(...record.addresses);
-    entry.lasting ||= record.lasting;
+    this.#entry(kind, name).records.push(record);
   }
 
   addHost(kind: NameKind, name: string, host: Host): void {
@@ -50,7 +53,9 @@ export class NetworkNames {
   /** `name` is in lower case. `own`: the addresses of the container that asks. */
   get(kind: NameKind, name: string, own: readonly string[]): NameRecord | undefined {
     const entry = this.#entries.get(`${kind} ${name}`);
-    if (entry === undefined || entry.addresses.length > 0) return entry;
+    if (entry === undefined) return undefined;
+    const record = merged(entry.records);
+    if (record.addresses.length > 0 || entry.hosts.length === 0) return record;
     const groups = [
       entry.hosts.filter(({ address }) => own.includes(address)),
       ...STATES.map((wanted) => entry.hosts.filter(({ state }) => state === wanted)),
@@ -61,14 +66,30 @@ export class NetworkNames {
 
   #entry(kind: NameKind, name: string): Entry {
     const key = `${kind} ${name.toLowerCase()}`;
-    const entry = this.#entries.get(key) ?? { addresses: [], lasting: false, hosts: [] };
+    const entry = this.#entries.get(key) ?? { records: [], hosts: [] };
     this.#entries.set(key, entry);
     return entry;
   }
 }
 
+/** A service without a serving task gets no share of an alias that another one serves. Who shares it may change, so it is not cached. */
+function merged(records: readonly NameRecord[]): NameRecord {
+  const serving = records.filter(({ served }) => served !== "none");
+  const chosen = serving.length > 0 ? serving : records;
+  return {
+    addresses: chosen.flatMap(({ addresses }) => addresses),
+    lasting: records.length === 1 && chosen.every(({ lasting }) => lasting),
+    served: bestOf(chosen)?.served ?? "most",
+  };
+}
+
+/** The first of those that are served best. */
+function bestOf(records: readonly NameRecord[]): NameRecord | undefined {
+  return SERVED.flatMap((wanted) => records.find(({ served = "most" }) => served === wanted) ?? [])[0];
+}
+
 /**
- * The kind of name decides first, then the order of the networks; "NAME.NETWORK" names one of a certain network. `own`: the bare addresses
+ * The kind of name decides first, then where tasks serve, then the order of the networks; "NAME.NETWORK" names one of a certain network. `own`: the bare addresses
  * of the container that asks, which is the only one that its own host name means. Undefined: there is no such name.
  */
 export function findName(
@@ -77,13 +98,15 @@ export function findName(
   own: readonly string[] = [],
 ): NameRecord | undefined {
   const wanted = name.toLowerCase().replace(/\.$/, "");
-  for (const kind of KINDS)
-    for (const { name: networkName, names } of networks) {
+  for (const kind of KINDS) {
+    const records = networks.flatMap(({ name: networkName, names }) => {
       const suffix = `.${networkName.toLowerCase()}`;
       const found =
         names?.get(kind, wanted, own) ??
         (wanted.endsWith(suffix) ? names?.get(kind, wanted.slice(0, -suffix.length), own) : undefined);
-      if (found !== undefined) return found;
-    }
+      return found ?? [];
+    });
+    if (records.length > 0) return bestOf(records);
+  }
   return undefined;
 }

@@ -1,0 +1,76 @@
+// Tracks services that still have ports or virtual addresses which their spec no longer asks for, and says when to look at them again:
+// when one of their tasks ends, or when clients can no longer have the address in their DNS caches.
+
+import type { UnixMs } from "../../proto/base/clock.ts";
+import type { VirtualAddress } from "../../proto/gen/networks.ts";
+import { EndpointSpec_Mode } from "../../proto/gen/specs.ts";
+import type { WholeService, WholeTask } from "../../proto/model/objects.ts";
+import { isIngressPort } from "../../proto/model/port.ts";
+import { earlier } from "../pass.ts";
+import type { StoreEvent } from "../store/events.ts";
+import { holdsAddresses } from "./address-book.ts";
+import { earlierPorts } from "./task-ports.ts";
+
+/** Twice the time to live of a virtual address in a DNS answer. */
+const DNSRR_GRACE_MS = 10_000;
+
+export class Leftovers {
+  readonly #serviceIds = new Set<string>();
+  /** By service that has changed to dnsrr: when its virtual addresses are released. A new leader starts the wait again. */
+  readonly #releaseAt = new Map<string, UnixMs>();
+
+  /** Ids of the services whose leftovers the change may end. */
+  concerned(event: StoreEvent): readonly string[] {
+    if (event.kind === "service")
+      return event.object.spec.endpoint.ports.every(isIngressPort) ? [] : [...this.#serviceIds];
+    if (event.kind !== "task") return [];
+    const { action, object: task, old } = event;
+    // A task that a restore adopts has the ports that its node knew.
+    if (old?.kept !== undefined && task.kept === undefined) return [task.serviceId];
+    const isOver = action === "remove" || !holdsAddresses(task);
+    return isOver && this.#serviceIds.has(task.serviceId) ? [task.serviceId] : [];
+  }
+
+  /** Ids of the services whose wait is over. */
+  due(now: UnixMs): readonly string[] {
+    return [...this.#releaseAt].flatMap(([id, at]) => (at <= now ? [id] : []));
+  }
+
+  nextDue(): UnixMs | null {
+    return earlier([...this.#releaseAt.values()]);
+  }
+
+  /** The virtual addresses that the service keeps although its spec does not ask for them. */
+  keptAddresses(service: WholeService, tasks: readonly WholeTask[], now: UnixMs): readonly VirtualAddress[] {
+    const { endpoint, id, spec } = service;
+    const isVip = spec.endpoint.mode === EndpointSpec_Mode.VIP;
+    const kept = (endpoint?.virtualAddresses ?? []).filter(
+      ({ networkId }) => !(isVip && isOn(spec.task, networkId)) && tasks.some((task) => isOn(task.spec, networkId)),
+    );
+    if (isVip || kept.length === 0) {
+      this.#releaseAt.delete(id);
+      return kept;
+    }
+    const releaseAt = Math.min(this.#releaseAt.get(id) ?? Infinity, now + DNSRR_GRACE_MS);
+    this.#releaseAt.set(id, releaseAt);
+    return releaseAt > now ? kept : [];
+  }
+
+  /** Records the service as it was just written. */
+  note(service: WholeService, { tasks, now }: { readonly tasks: readonly WholeTask[]; readonly now: UnixMs }): void {
+    const { endpoint, id, spec } = service;
+    if ((this.#releaseAt.get(id) ?? Infinity) <= now) this.#releaseAt.delete(id);
+    const hasAddresses = endpoint?.virtualAddresses.some(({ networkId }) => !isOn(spec.task, networkId)) === true;
+    if (hasAddresses || earlierPorts(service, tasks).length > 0) this.#serviceIds.add(id);
+    else this.#serviceIds.delete(id);
+  }
+
+  forget(serviceId: string): void {
+    this.#serviceIds.delete(serviceId);
+    this.#releaseAt.delete(serviceId);
+  }
+}
+
+function isOn({ networks }: WholeTask["spec"], networkId: string): boolean {
+  return networks.some(({ target }) => target === networkId);
+}
