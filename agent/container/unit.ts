@@ -8,6 +8,7 @@ import { type ExitRecord, removeTree } from "../../native/index.ts";
 import { abortable, withDeadline } from "../../proto/base/abort.ts";
 import { SwarmError, errorText, isSwarmError } from "../../proto/base/errors.ts";
 import type { Slots } from "../../proto/base/slots.ts";
+import { LOST_CONTAINER } from "../../proto/model/lost-container.ts";
 import type { Existing } from "./existing.ts";
 import { ROOT_PARTS } from "./files.ts";
 import type { HealthCheck } from "./health-config.ts";
@@ -20,8 +21,6 @@ import type { ContainerRequest } from "./request.ts";
 export const CLEANUP_MS_MAX = 30_000;
 /** Containers made at once: more would only wait for each other's disk and processors. */
 export const MAKING_MAX = 16;
-/** The sentence of a container that nobody saw end. */
-export const LOST = "the container was lost: its shim is gone and left no exit record";
 
 export interface UnitOptions {
   readonly parts: ContainerParts;
@@ -126,7 +125,7 @@ export class ContainerUnit {
     } catch (error) {
       if (signal.aborted || !isSwarmError(error, "Unavailable")) throw error;
       await this.release({ kind: "lost" });
-      throw new SwarmError("Unavailable", LOST, { cause: error });
+      throw new SwarmError("Unavailable", LOST_CONTAINER, { cause: error });
     }
     const { parts, title } = this.#options;
     try {
@@ -145,7 +144,7 @@ export class ContainerUnit {
   /** There is less than there should be: gives back what there is. */
   async lost(): Promise<never> {
     await this.release({ kind: "lost" });
-    throw new SwarmError("Unavailable", LOST);
+    throw new SwarmError("Unavailable", LOST_CONTAINER);
   }
 
   /** Gives back what it held. Its end is told even when that fails: removing it tries again. */

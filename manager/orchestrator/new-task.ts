@@ -13,6 +13,7 @@ import { isHeldByVolume } from "../volumes/obstacle.ts";
 import { earlierWriters } from "../volumes/writers.ts";
 import { isOutdated } from "./outdated.ts";
 import { type Slot, isOutOfTheWay, isOver, slotOf } from "./slots.ts";
+import { isInterrupted } from "./update-failure.ts";
 
 /** What the maker of a task says of it; the spec is the service's newest. */
 export interface NewTaskOptions {
@@ -129,6 +130,7 @@ function isHeldBack(tx: ReadTx, task: WholeTask, service: WholeService): boolean
 
 /** Whoever brings a slot to the newest spec while an update is under way does the update's work, and is watched as its own. */
 function causeOf(tx: ReadTx, old: WholeTask, service: WholeService): string {
+  if (isInterrupted(old, service)) return UPDATE_CAUSE;
   return isUnderWay(service.updateStatus) && isOutdated(tx, old, service) ? UPDATE_CAUSE : "";
 }
 

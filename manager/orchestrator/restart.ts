@@ -23,6 +23,7 @@ import {
   withoutGrowth,
 } from "./restart-policy.ts";
 import { isOutOfTheWay, slotOf } from "./slots.ts";
+import { isInterrupted } from "./update-failure.ts";
 
 /** A task that does not stop holds the next one back for its grace period and this long, at least a minute in all; one with data, until it ends. */
 const STOP_MARGIN_MS = 10_000;
@@ -119,7 +120,8 @@ export class RestartPass implements Pass {
       tx.tasks.update(stopped);
       return true;
     }
-    const restarts = isOutdated(tx, task, service) ? NO_RESTARTS : afterRestart(task, { policy, now: run.now });
+    const isFirstTry = isOutdated(tx, task, service) || isInterrupted(task, service);
+    const restarts = isFirstTry ? NO_RESTARTS : afterRestart(task, { policy, now: run.now });
     const { quickFailures = 0 } = restarts;
     const delayMs = restartDelayMs(policy, { quickFailures, draw: this.#draw() });
     const restartedAtMs = withoutGrowth(restarts.restartedAtMs, { policy, delayMs });

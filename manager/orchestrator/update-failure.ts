@@ -3,11 +3,12 @@
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { printDuration } from "../../proto/base/units.ts";
+import { isContainerLost } from "../../proto/model/lost-container.ts";
 import type { WholeService, WholeTask } from "../../proto/model/objects.ts";
 import { isComing } from "../../proto/model/pulling.ts";
 import { taskName } from "../../proto/model/task-name.ts";
 import { TaskState, taskStateName, wantsToRun } from "../../proto/model/task-state.ts";
-import { UPDATE_CAUSE, type UpdatePlan } from "../../proto/model/update-plan.ts";
+import { UPDATE_CAUSE, type UpdatePlan, isUnderWay } from "../../proto/model/update-plan.ts";
 import type { Slot } from "./slots.ts";
 
 export interface Failure {
@@ -25,14 +26,22 @@ export function isMade(task: WholeTask, service: WholeService): boolean {
   return task.cause === UPDATE_CAUSE && task.specVersion === service.specVersion;
 }
 
+/** Did the update under way make the task, and its container was lost? Its replacement then does the update's work. */
+export function isInterrupted(task: WholeTask, service: WholeService): boolean {
+  return isUnderWay(service.updateStatus) && isMade(task, service) && isContainerLost(task.status);
+}
+
 /** The first failure of the slot in this update. */
 export function failureOf(
   slot: Slot,
   facts: { readonly service: WholeService; readonly plan: UpdatePlan; readonly now: UnixMs },
 ): Failure | undefined {
   const { service, plan, now } = facts;
+  // A power cut says nothing about the new version. Only one loss is excused, because a version may bring its node down.
+  const lost = slot.tasks.find((task) => isInterrupted(task, service));
+  const isReplaced = lost !== undefined && (wantsToRun(lost.desiredState) || lost !== slot.tasks.at(-1));
   for (const task of slot.tasks) {
-    if (!isMade(task, service)) continue;
+    if (!isMade(task, service) || (task === lost && isReplaced)) continue;
     if (endedTooSoon(task, plan.monitorMs)) return { slot, atMs: task.endedAtMs, reason: endedReason(task) };
     const deadline = progressAt(task) + plan.progressDeadlineMs;
     if (isStuck(task) && now >= deadline) return { slot, atMs: deadline, reason: stuckReason(task, plan) };

@@ -11,6 +11,7 @@ import {
   UpdateConfig_FailureAction,
   UpdateConfig_Order,
 } from "../../../proto/gen/specs.ts";
+import { LOST_CONTAINER } from "../../../proto/model/lost-container.ts";
 import { type WholeServiceSpec, type WholeTask, wholeServiceSpec } from "../../../proto/model/objects.ts";
 import { pullingMessage } from "../../../proto/model/pulling.ts";
 import { TaskState, isEnded, wantsToRun } from "../../../proto/model/task-state.ts";
@@ -152,6 +153,44 @@ test("a task that ends within the monitoring time fails the update, one that end
     fake.settle();
     assert.equal(status(fake).state, state);
   }
+});
+
+/** Waits until a task of web:2 has this state, and fails it with the error. */
+function failNewTask(fake: FakeCluster, state: TaskState, error: string): void {
+  for (let round = 0; round < 500; round += 1) {
+    const task = fake.wanted("s1").find((each) => imageOf(each) === "web:2" && each.status.state === state);
+    if (task !== undefined) {
+      fake.report(task, TaskState.FAILED, error);
+      return;
+    }
+    if (!fake.run() && !fake.step()) fake.nowMs += 1_000;
+  }
+  assert.fail("no new task reaches that state");
+}
+
+test("a container that is lost in a power cut does not fail the update, and its replacement is monitored", () => {
+  for (const order of [START_FIRST, UpdateConfig_Order.STOP_FIRST])
+    for (const state of [TaskState.ASSIGNED, TaskState.RUNNING])
+      for (const [errors, outcome, runs] of [
+        [[LOST_CONTAINER], UpdateStatus_State.COMPLETED, "web:2"],
+        [[LOST_CONTAINER, "exit 1"], UpdateStatus_State.ROLLBACK_COMPLETED, "web:1"],
+        [[LOST_CONTAINER, LOST_CONTAINER], UpdateStatus_State.ROLLBACK_COMPLETED, "web:1"],
+      ] as const) {
+        const fake = web({ replicas: 1, update: { order, monitorMs: 5_000, failureAction: ROLLBACK } });
+        fake.updateService("s1", image("web:2"));
+        for (const error of errors) failNewTask(fake, state, error);
+        fake.newLeader();
+        fake.settle();
+        assert.deepEqual([status(fake).state, images(fake)], [outcome, [runs]], `${order} ${state} ${errors.join()}`);
+      }
+});
+
+test("a lost container that the restart policy does not replace fails the update", () => {
+  const fake = web({ replicas: 1, update: { monitorMs: 5_000 }, restart: RestartPolicy_Condition.NONE });
+  fake.updateService("s1", image("web:2"));
+  failNewTask(fake, TaskState.RUNNING, LOST_CONTAINER);
+  fake.settle();
+  assert.equal(status(fake).state, UpdateStatus_State.PAUSED);
 });
 
 test("a task that was told to stop is no failure", () => {
