@@ -40,6 +40,7 @@ export { type KernelCheck, checkKernel } from "./kernel-checks.ts";
 export type { MapElement } from "./network/nftables.ts";
 export { detachMemory, forbidCoreFiles, mountMemory } from "./memory.ts";
 export { socketPath } from "./socket-path.ts";
+export { hasUnreadBytes, setSendQueueSize } from "./socket-queue.ts";
 export { sendNotice } from "./notify.ts";
 export { type NetworkJob, NetworkWorker } from "./network/network.ts";
 export { type HearPacket, PacketListener } from "./network/packet-listener.ts";

@@ -3,6 +3,7 @@
 import { readFileSync } from "node:fs";
 import type { Socket } from "node:net";
 import { libc } from "./ffi.ts";
+import { descriptorOf } from "./socket-queue.ts";
 
 const SOL_SOCKET = 1;
 const SO_PEERCRED = 17;
@@ -22,10 +23,9 @@ export interface PeerUser {
 
 /** Undefined for a socket that is closed, or of another kind. */
 export function peerUser(socket: Socket): PeerUser | undefined {
-  const handle = Reflect.get(socket, "_handle") as { readonly fd?: number } | null | undefined;
   const credentials = new Uint32Array(UCRED_FIELDS);
   const result = getsockopt(
-    handle?.fd ?? -1,
+    descriptorOf(socket),
     SOL_SOCKET,
     SO_PEERCRED,
     credentials,

@@ -1,9 +1,11 @@
 // Writes an answer, no faster than the client reads.
 
 import { once } from "node:events";
-import { STATUS_CODES, type ServerResponse } from "node:http";
+import { STATUS_CODES, type IncomingMessage, type ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import type { Writable } from "node:stream";
+import { setSendQueueSize } from "../../../native/index.ts";
+import { WINDOW_BYTES } from "../../../proto/buildkit/messages.ts";
 import { VERSION } from "../../version.ts";
 import {
   type Answer,
@@ -14,10 +16,17 @@ import {
   type WholeAnswer,
   json,
 } from "./answer.ts";
+import { afterHeader } from "./header-read.ts";
 import { API_VERSIONS } from "./router.ts";
 
 const KEEP_ALIVE_MS = 30_000;
 const WRITE_BYTES = 65_536;
+/**
+ * Node's HTTP/2 stops reading a socket while one of its writes is pending, so two Node peers whose writes both wait never read again.
+ * With room for all that the client's window admits, the daemon's writes do not wait. The factor covers frame headers, the kernel's
+ * overhead, and that a unix socket counts as writable only while it is three quarters empty.
+ */
+const HTTP2_QUEUE_BYTES = 8 * WINDOW_BYTES;
 
 const COMMON: Headers = {
   "Api-Version": API_VERSIONS.newest,
@@ -41,21 +50,24 @@ export async function send(answer: Answer, response: ServerResponse, signal: Abo
 /** On a connection that Node's server no longer speaks on. The answer ends by closing it. */
 export async function sendRaw(
   answer: HttpAnswer,
-  to: { readonly socket: Writable; readonly input: AsyncIterable<Uint8Array>; readonly isUpgrade: boolean },
+  { message, input }: { readonly message: IncomingMessage; readonly input: AsyncIterable<Uint8Array> },
   signal: AbortSignal,
 ): Promise<void> {
-  const { socket, input, isUpgrade } = to;
+  const { socket } = message;
+  const isUpgrade = message.headers.upgrade !== undefined;
   if (answer.kind === "whole") {
     socket.end(wholeText(answer));
     return;
   }
   const connection = isUpgrade ? { Connection: "Upgrade", Upgrade: "tcp" } : { Connection: "close" };
   socket.write(headText(isUpgrade ? "101 UPGRADED" : "200 OK", { ...answer.headers, ...connection }));
-  await pour(answer.kind === "stream" ? answer.body : answer.talk(input), socket, signal);
+  const output = answer.kind === "stream" ? answer.body : answer.talk(input);
+  await pour(afterHeader(output, message, signal), socket, signal);
 }
 
 /** What came with the header is dropped, as Docker does: dockerode sends an empty body in chunks. */
 export async function switchToHttp2({ serve }: Http2Answer, socket: Socket): Promise<void> {
+  setSendQueueSize(socket, HTTP2_QUEUE_BYTES);
   const text = headText("101 Switching Protocols", { Connection: "Upgrade", Upgrade: "h2c" });
   await new Promise((resolve) => socket.write(text, resolve));
   if (socket.readable) await serve(socket.setKeepAlive(true, KEEP_ALIVE_MS).once("end", () => socket.destroy()));

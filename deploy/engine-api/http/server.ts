@@ -78,10 +78,10 @@ export class ApiServer {
   }
 
   #takeOver(message: IncomingMessage, head: Buffer): Promise<void> {
-    const { socket, headers } = message;
+    const { socket } = message;
     this.#takenOver.add(socket);
     const raw = new RawInput(message, head);
-    const to = { socket, input: raw.input(), isUpgrade: headers.upgrade !== undefined };
+    const to = { message, input: raw.input() };
     const sendOn: Exchange["send"] = (answer, signal) => {
       if (answer.kind === "http2") return switchToHttp2(answer, socket);
       if (!socket.destroyed) tend(socket, this.#options.clock);

@@ -15,6 +15,8 @@ import { GrpcError, STATUS } from "../../../proto/buildkit/status.ts";
 import { Packet, PacketType, Stat } from "../../../proto/gen/buildkit.ts";
 import { BUILT, scriptedBuilder } from "./scripted-builder.ts";
 
+const SOON = { timeout: 60_000 };
+
 test("of a folder only what is asked for is sent, and a long selection arrives as it is", async (t) => {
   const selection = {
     paths: ["ä +.txt", " a, b"],
@@ -49,6 +51,27 @@ test("of a folder only what is asked for is sent, and a long selection arrives a
   await solve();
   assert.deepEqual(sent, wanted);
 });
+
+for (const way of ["its own connection", "a call"])
+  test(`requests and files that fill the socket both ways do not deadlock a session on ${way}`, SOON, async (t) => {
+    const entry = { stat: Stat.create({ path: "file", mode: 0o644 }), read: () => [Buffer.alloc(1_000)] };
+    const entries = Array.from({ length: 30_000 }, () => entry);
+    let receivedBytes = 0;
+    const { client, openSession, solve } = await scriptedBuilder(t, async ({ context }, signal) => {
+      assert.equal(context.kind, "remote");
+      await using transfer = await context.open({ paths: [], excludes: [] }, signal);
+      for await (const { data } of transfer.fetch([...entries.keys()])) receivedBytes += data.length;
+    });
+    const handler = streaming(SESSION.readFolder, (call) => sendFolder(call, entries));
+    if (way === "a call") {
+      const metadata = { "x-docker-expose-session-uuid": ["s"] };
+      const [near, far] = duplexPair();
+      void serveGrpc(near, [handler]);
+      void tunnel(far, client.open(CONTROL.session, { signal: t.signal, metadata }));
+    } else await openSession(handler);
+    await solve();
+    assert.equal(receivedBytes, 30_000_000);
+  });
 
 test("an archive that is cut off with its session is not taken for whole", async (t) => {
   const { openSession, solve } = await scriptedBuilder(t, async ({ context }) => {

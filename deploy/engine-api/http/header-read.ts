@@ -1,0 +1,32 @@
+// Keeps a hijacked connection's output apart from its header. Docker's Python SDK reads the header through a buffer and the output from
+// the bare socket, so it loses any output that is already there when it reads the header.
+
+import type { IncomingMessage } from "node:http";
+import { hasUnreadBytes } from "../../../native/index.ts";
+import { systemClock } from "../../../proto/base/clock.ts";
+import type { Pieces } from "./answer.ts";
+
+/** A client that has not read the header by then gets the output anyway. */
+const WAIT_MS_MAX = 10_000;
+const POLL_MS_MAX = 50;
+/** Over TCP or behind a proxy the SDK's reads cannot be seen. It gets about the time that dockerd takes to start a command. */
+const SDK_DELAY_MS = 50;
+
+/** Holds the first piece back until the client has read the header. Input is not held up. */
+export async function* afterHeader(output: Pieces, message: IncomingMessage, signal: AbortSignal): Pieces {
+  let isFirst = true;
+  for await (const piece of output) {
+    if (isFirst) await headerRead(message, signal);
+    isFirst = false;
+    yield piece;
+  }
+}
+
+/** The wait is for another process, so it is in real time. */
+async function headerRead({ socket, headers }: IncomingMessage, signal: AbortSignal): Promise<void> {
+  if (headers["user-agent"]?.startsWith("docker-sdk-python/") === true) await systemClock.sleep(SDK_DELAY_MS, signal);
+  if (socket.remoteAddress !== undefined) return;
+  const deadlineMs = systemClock.monotonicMs() + WAIT_MS_MAX;
+  for (let ms = 1; hasUnreadBytes(socket) && systemClock.monotonicMs() < deadlineMs; ms = Math.min(2 * ms, POLL_MS_MAX))
+    await systemClock.sleep(ms, signal);
+}
