@@ -28,6 +28,8 @@ struct proc {
     int outs[2]; /* read ends of standard output and error; the terminal's master is outs[0] */
     bool reaped; /* and `status` is from waitpid */
     int status;
+    int64_t wait_until_ms; /* of a reaped exec, monotonic: how long its children may still write; 0 before */
+    uint64_t late_bytes;   /* of a reaped exec: output read since */
     bool done; /* reported; to be freed */
     int64_t started_ms;
     struct client *client; /* of an exec, while connected */

@@ -21,6 +21,10 @@
 #define DRAIN_CONTAINER_MAX (4u << 20)
 #define DRAIN_EXEC_MAX (256u << 10)
 #define LINGER_MS 10000
+/* How long the children of an ended exec may keep its output open, as in Docker. */
+#define CHILDREN_MS 2000
+/* Up to this much of their output, a slow reader does not use that time up. */
+#define CHILDREN_PATIENT_BYTES (16u << 20)
 
 static void say_ready(struct shim *shim, const char *failure) {
     char line[700];
@@ -150,6 +154,8 @@ void shim_on_sync(struct shim *shim, struct proc *proc) {
 
 static void give_output(struct shim *shim, struct proc *proc, uint32_t stream, const char *data, size_t length) {
     if (!proc->container) {
+        if (proc->reaped)
+            proc->late_bytes += length;
         if (proc->client != NULL)
             client_send(proc->client, FRAME_OUTPUT, stream, data, length);
         return;
@@ -274,11 +280,25 @@ static void finish_container(struct shim *shim, struct proc *proc, int code) {
     shim->leave_at_ms = monotonic_ms() + LINGER_MS;
 }
 
+/* Whether a reaped exec's output is still open in a process that it started, and worth waiting for. */
+static bool waits_for_children(const struct shim *shim, struct proc *proc) {
+    if (proc->container || shim->container.reaped || proc->state != PROC_RUNNING || proc->client == NULL)
+        return false;
+    if (proc->outs[0] < 0 && proc->outs[1] < 0)
+        return false;
+    int64_t now_ms = monotonic_ms();
+    if (proc->wait_until_ms == 0 || (client_is_behind(proc->client) && proc->late_bytes < CHILDREN_PATIENT_BYTES))
+        proc->wait_until_ms = now_ms + CHILDREN_MS;
+    return now_ms < proc->wait_until_ms;
+}
+
 static void finish(struct shim *shim, struct proc *proc) {
     shim_on_sync(shim, proc);
     /* The helper of an exec may hold the pair open a little longer than the command itself lived. */
     if (proc->sync >= 0)
         on_running(shim, proc);
+    if (waits_for_children(shim, proc))
+        return;
     drain(shim, proc);
     int code = proc->failure.text[0] != '\0' && proc->failure_code != 0 ? proc->failure_code : proc_exit_code(proc);
     if (proc->container) {

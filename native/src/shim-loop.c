@@ -200,12 +200,19 @@ static bool may_leave(const struct shim *shim) {
     return true;
 }
 
+/* -1 when no deadline is running. */
+static int poll_timeout_ms(const struct shim *shim) {
+    for (const struct proc *proc = shim->execs; proc != NULL; proc = proc->next)
+        if (proc->reaped)
+            return 100;
+    return shim->finished || waits_for_reader(shim, &shim->container) ? 1000 : -1;
+}
+
 int shim_run(struct shim *shim) {
     static struct round round;
     while (!may_leave(shim)) {
         collect(&round, shim);
-        bool timed = shim->finished || waits_for_reader(shim, &shim->container);
-        if (poll(round.fds, round.count, timed ? 1000 : -1) < 0 && errno != EINTR)
+        if (poll(round.fds, round.count, poll_timeout_ms(shim)) < 0 && errno != EINTR)
             return 1;
         serve(shim, &round);
         shim_finish_ended(shim);

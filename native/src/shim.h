@@ -41,7 +41,7 @@ void shim_on_output(struct shim *shim, struct proc *proc, int which);
 void shim_on_stdin_room(struct shim *shim, struct proc *proc);
 void shim_on_signals(struct shim *shim);
 void shim_on_oom(struct shim *shim);
-/* Reports every process that ended since the last call. */
+/* Reports every process that has ended; an exec once its children have closed its output, or had their time. */
 void shim_finish_ended(struct shim *shim);
 /* shim-requests.c: what clients ask. */
 void shim_on_client(struct shim *shim, struct client *client);

@@ -81,6 +81,32 @@ test("a slow reader holds the command back and loses nothing", async () => {
   assert.equal(await session.wait(), 0);
 });
 
+test("output that a child writes after the command has ended arrives, with the command's exit code", async () => {
+  const late = await execIn(long.container, ["sh", "-c", "(sleep 0.3; echo out; echo err >&2) & exit 3"]);
+  assert.deepEqual(late, { code: 3, stdout: "out\n", stderr: "err\n" });
+  const script = "mkfifo /tmp/pipe; sort -rn </tmp/pipe & seq 50000 >/tmp/pipe";
+  const { stdout } = await execIn(long.container, ["sh", "-c", script]);
+  assert.equal(stdout, Array.from({ length: 50_000 }, (_, index) => `${50_000 - index}\n`).join(""));
+});
+
+test("a child that keeps the output open, silent or not, does not keep the session open", async () => {
+  const [silent, talking] = await Promise.all([
+    execIn(long.container, ["sh", "-c", "sleep 1000 & echo started"]),
+    execIn(long.container, ["sh", "-c", "while echo again; do sleep 0.1; done &"]),
+  ]);
+  assert.deepEqual(silent, { code: 0, stdout: "started\n", stderr: "" });
+  assert.match(talking.stdout, /^(again\n)+$/);
+});
+
+test("a slow reader does not use up the time that a child has to write", async () => {
+  const args = ["sh", "-c", "head -c 3000000 /dev/zero &"];
+  const request = { args, env: [], cwd: "", user: "", tty: false, stdin: false, size: undefined };
+  const session = await long.container.exec(request, bound());
+  session.stderr.resume();
+  await execIn(long.container, ["sleep", "2.5"]);
+  assert.equal((await collect(session.stdout)).length, 3_000_000);
+});
+
 test("a command with a terminal has its size, follows a resize, and its end ends the session", async () => {
   const session = await long.container.exec(
     {
