@@ -18,8 +18,8 @@ export {
   type NumberedLine,
   type ReadLogsOptions,
   readLogs,
-  tryWatch,
-} from "./container/log-file.ts";
+} from "./container/log-reader.ts";
+export { tryWatch } from "./container/log-changes.ts";
 export { resumeLog } from "./container/log-resume.ts";
 export { STDIN_ANNOTATION } from "./container/plan.ts";
 export { containerCapabilities } from "./container/capabilities.ts";

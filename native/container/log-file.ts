@@ -1,183 +1,37 @@
-// Reads a container's log: over its rotated files from the oldest, on as it grows, and on again when the file is rotated under
-// the reader. Lines are numbered by the shim, so what rotation or a full disk took away is told as lost, never passed over.
+// The files of a container's log: opens them while the shim rotates them, and reads their records forward or backward.
 
-import { type FSWatcher, watch } from "node:fs";
 import { type FileHandle, open, stat } from "node:fs/promises";
-import { dirname } from "node:path";
 
-import type { Clock } from "../../proto/base/clock.ts";
-import { type LogLine, parseLogLine } from "./log-line.ts";
-
-/** Counted from 1, over all files of the log. */
-export type NumberedLine = LogLine & { readonly number: number };
-
-export type LogLineRecord =
-  | NumberedLine
-  /** So many lines are missing here. */
-  | { readonly kind: "lost"; readonly lines: number };
-
-export interface ReadLogsOptions {
-  /** The file written to; older ones are beside it as ".1", ".2" ... */
-  readonly path: string;
-  /** Go on until `ended`. */
-  readonly follow: boolean;
-  /** Only so many of the last whole lines that match; undefined: all. */
-  readonly tail: number | undefined;
-  /** Unix time; 0: all. */
-  readonly sinceMs: number;
-  readonly stdout: boolean;
-  readonly stderr: boolean;
-  readonly clock: Clock;
-  /** True once nothing more will be written: the container's exit record is there, or the container is lost. */
-  ended(): boolean;
-}
-
-/** The lines in the order in which they were written. A log that does not exist (yet) is empty. Rejects with the signal's reason. */
-export async function* readLogs(
-  options: ReadLogsOptions,
-  signal: AbortSignal,
-): AsyncGenerator<LogLineRecord, void, undefined> {
-  const changes = options.follow ? new Changes(options, signal) : undefined;
-  const reader = new LogReader(options, () => options.path);
-  try {
-    await reader.begin();
-    for (;;) {
-      // Asked before reading: what was written until then is read below.
-      const over = changes === undefined || options.ended();
-      for (let batch = await reader.next(); batch !== undefined; batch = await reader.next()) {
-        signal.throwIfAborted();
-        yield* batch;
-      }
-      if (over) return;
-      await changes.wait();
-    }
-  } finally {
-    changes?.close();
-    await reader.close();
-  }
-}
+import { parseLogLine } from "./log-line.ts";
 
 const CHUNK_BYTES = 64 * 1024;
 /** Longer than any line the shim writes. */
 const LINE_BYTES_MAX = 32 * 1024;
 const ROTATED_MAX = 1000;
-/** Longest wait between two looks: what the watch did not tell. */
-const LOOK_MS = 1000;
-const LOOK_UNWATCHED_MS = 200;
+const NEWLINE = 0x0a;
 
-type Selection = Pick<ReadLogsOptions, "tail" | "sinceMs" | "stdout" | "stderr">;
-
-export class LogReader {
-  readonly #options: Selection;
-  readonly #path: () => string;
-  #file: LogFile | undefined;
-  /** Number of the line expected next; 0 before the first. */
-  #expected = 0;
-  /** Whole lines that match and are still to be left out, for tail. */
-  #skip = 0;
-
-  /** `path` may change between two reads, to links of the same files. */
-  constructor(options: Selection, path: () => string) {
-    this.#options = options;
-    this.#path = path;
-  }
-
-  /** Begins with the file that holds this line, or else with the oldest. */
-  async beginNear(line: number): Promise<void> {
-    const files = await openAll(this.#path());
-    this.#expected = files.findLast((file) => file.first <= line)?.first ?? 0;
-    await closeAll(files);
-  }
-
-  /** Finds where to begin. */
-  async begin(): Promise<void> {
-    const { tail } = this.#options;
-    if (tail === undefined) return;
-    const files = await openAll(this.#path());
-    try {
-      let total = 0;
-      for (const file of [...files].reverse()) {
-        total += await this.#count(file);
-        this.#expected = file.first;
-        if (total >= tail) break;
-      }
-      this.#skip = Math.max(0, total - tail);
-    } finally {
-      await closeAll(files);
-    }
-  }
-
-  /** The next records; undefined when all that is written was read. */
-  async next(): Promise<LogLineRecord[] | undefined> {
-    for (;;) {
-      this.#file ??= await openFrom(this.#path(), this.#expected);
-      if (this.#file === undefined) return undefined;
-      // Looked at before reading: when it was replaced by then, nothing more is written to the one that is open.
-      const replaced = await this.#file.replaced(this.#path());
-      const lines = await this.#file.read();
-      if (lines !== undefined) return this.#select(lines);
-      if (!replaced) return undefined;
-      await this.#file.close();
-      this.#file = undefined;
-    }
-  }
-
-  async close(): Promise<void> {
-    await this.#file?.close();
-  }
-
-  #select(lines: readonly Buffer[]): LogLineRecord[] {
-    const records: LogLineRecord[] = [];
-    for (const bytes of lines) {
-      const line = parseLogLine(bytes);
-      if (line === undefined) continue;
-      if (line.kind === "number") {
-        const lost = line.next - this.#expected;
-        if (this.#expected > 0 && lost > 0) records.push({ kind: "lost", lines: lost });
-        this.#expected = line.next;
-        continue;
-      }
-      const number = this.#expected++;
-      if (!this.#matches(line)) continue;
-      if (this.#skip > 0) {
-        if (!line.partial) this.#skip--;
-        continue;
-      }
-      records.push(Object.assign(line, { number }));
-    }
-    return records;
-  }
-
-  #matches(line: LogLine): boolean {
-    return (line.stderr ? this.#options.stderr : this.#options.stdout) && line.atUs >= this.#options.sinceMs * 1000;
-  }
-
-  /** Whole lines of a file that match. */
-  async #count(file: LogFile): Promise<number> {
-    let count = 0;
-    for (let lines = await file.read(); lines !== undefined; lines = await file.read()) {
-      for (const bytes of lines) {
-        const line = parseLogLine(bytes);
-        if (line?.kind === "line" && !line.partial && this.#matches(line)) count++;
-      }
-    }
-    return count;
-  }
+/** A line of a file, without its newline. */
+export interface StoredLine {
+  readonly bytes: Buffer;
+  readonly offset: number;
 }
 
-/** One file, open, with the number of its first line. */
-class LogFile {
+/** One file, open. */
+export class LogFile {
+  /** The number of its first line. */
   readonly first: number;
+  /** When it was opened. */
+  readonly sizeBytes: number;
   readonly #handle: FileHandle;
   readonly #inode: number;
-  readonly #chunk: Buffer = Buffer.allocUnsafe(CHUNK_BYTES);
   #position = 0;
   #rest: Buffer = Buffer.alloc(0);
 
-  constructor(options: { readonly handle: FileHandle; readonly inode: number; readonly first: number }) {
+  constructor(options: { readonly handle: FileHandle } & Readonly<Record<"inode" | "first" | "sizeBytes", number>>) {
     this.#handle = options.handle;
     this.#inode = options.inode;
     this.first = options.first;
+    this.sizeBytes = options.sizeBytes;
   }
 
   /** Another file is at `path` by now. */
@@ -185,25 +39,47 @@ class LogFile {
     return (await inodeOf(path)) !== this.#inode;
   }
 
-  /** The next whole lines; undefined at the end of what is written. */
-  async read(): Promise<Buffer[] | undefined> {
-    const { bytesRead } = await this.#handle.read(this.#chunk, 0, CHUNK_BYTES, this.#position);
-    if (bytesRead === 0) return undefined;
-    this.#position += bytesRead;
-    const bytes = Buffer.concat([this.#rest, this.#chunk.subarray(0, bytesRead)]);
-    const lines: Buffer[] = [];
-    let from = 0;
-    for (let end = bytes.indexOf(0x0a); end >= 0; end = bytes.indexOf(0x0a, from)) {
-      lines.push(bytes.subarray(from, end));
-      from = end + 1;
-    }
-    this.#rest = bytes.length - from > LINE_BYTES_MAX ? Buffer.alloc(0) : bytes.subarray(from);
+  /** The next whole lines before offset `end`; undefined there, or at the end of what is written. */
+  async read(end: number): Promise<StoredLine[] | undefined> {
+    const chunk = await this.#chunk({ from: this.#position, to: Math.min(end, this.#position + CHUNK_BYTES) });
+    if (chunk.length === 0) return undefined;
+    const { lines, rest } = split(Buffer.concat([this.#rest, chunk]), this.#position - this.#rest.length);
+    this.#position += chunk.length;
+    this.#rest = rest.length > LINE_BYTES_MAX ? Buffer.alloc(0) : rest;
     return lines;
+  }
+
+  /** The whole lines that it had when it was opened, the last one first. */
+  async *readBackward(): AsyncGenerator<StoredLine[], void, undefined> {
+    for (let to = this.sizeBytes; to > 0;) {
+      const from = Math.max(0, to - CHUNK_BYTES);
+      const { lines } = split(await this.#chunk({ from, to }), from);
+      // The first one may begin before the chunk: the next chunk ends with it.
+      if (from > 0) lines.shift();
+      to = lines[0]?.offset ?? from;
+      yield lines.reverse();
+    }
   }
 
   close(): Promise<void> {
     return this.#handle.close();
   }
+
+  async #chunk({ from, to }: { readonly from: number; readonly to: number }): Promise<Buffer> {
+    const chunk = Buffer.allocUnsafe(to - from);
+    return chunk.subarray(0, (await this.#handle.read(chunk, 0, chunk.length, from)).bytesRead);
+  }
+}
+
+/** `offset`: of the bytes in their file. */
+function split(bytes: Buffer, offset: number): { readonly lines: StoredLine[]; readonly rest: Buffer } {
+  const lines: StoredLine[] = [];
+  let from = 0;
+  for (let end = bytes.indexOf(NEWLINE); end >= 0; end = bytes.indexOf(NEWLINE, from)) {
+    lines.push({ bytes: bytes.subarray(from, end), offset: offset + from });
+    from = end + 1;
+  }
+  return { lines, rest: bytes.subarray(from) };
 }
 
 async function inodeOf(path: string): Promise<number | undefined> {
@@ -225,16 +101,17 @@ async function openOne(path: string): Promise<LogFile | "missing" | "empty"> {
     throw error;
   }
   const head = Buffer.alloc(32);
-  const [{ ino }, { bytesRead }] = await Promise.all([handle.stat(), handle.read(head, 0, head.length, 0)]);
-  const end = head.subarray(0, bytesRead).indexOf(0x0a);
+  const { bytesRead } = await handle.read(head, 0, head.length, 0);
+  const { ino, size } = await handle.stat();
+  const end = head.subarray(0, bytesRead).indexOf(NEWLINE);
   const line = end < 0 ? undefined : parseLogLine(head.subarray(0, end));
-  if (line?.kind === "number") return new LogFile({ handle, inode: ino, first: line.next });
+  if (line?.kind === "number") return new LogFile({ handle, inode: ino, first: line.next, sizeBytes: size });
   await handle.close();
   return "empty";
 }
 
 /** All files, the oldest first. The caller closes them. */
-async function openAll(path: string): Promise<LogFile[]> {
+export async function openAll(path: string): Promise<LogFile[]> {
   const files = new Map<number, LogFile>();
   // From the newest: a file that is rotated meanwhile moves on in this direction, and is seen twice rather than missed.
   for (let index = 0, missing = 0; index < ROTATED_MAX && missing < 2; index++) {
@@ -242,82 +119,26 @@ async function openAll(path: string): Promise<LogFile[]> {
     // In the midst of a rotation one name is free.
     missing = file === "missing" ? missing + 1 : 0;
     if (file === "missing" || file === "empty") continue;
-    if (files.has(file.first)) await file.close();
+    // After two rotations, a later name can hold a file that is newer than the first one opened.
+    const [newest = Infinity] = files.keys();
+    if (files.has(file.first) || file.first > newest) await file.close();
     else files.set(file.first, file);
   }
   return [...files.values()].sort((left, right) => left.first - right.first);
 }
 
 /** The file that holds line `expected`, or the oldest after it. Undefined when nothing was written from there on. */
-async function openFrom(path: string, expected: number): Promise<LogFile | undefined> {
+export async function openFrom(path: string, expected: number): Promise<LogFile | undefined> {
   const files = await openAll(path);
   const wanted = files.find((file) => file.first >= expected);
   await closeAll(files.filter((file) => file !== wanted));
   return wanted;
 }
 
-async function closeAll(files: readonly LogFile[]): Promise<void> {
+export async function closeAll(files: readonly LogFile[]): Promise<void> {
   await Promise.all(files.map((file) => file.close()));
 }
 
 function isMissing(error: unknown): boolean {
   return (error as NodeJS.ErrnoException).code === "ENOENT";
-}
-
-/** Wakes whoever follows when something happens in the log's folder. */
-class Changes {
-  readonly #clock: Clock;
-  readonly #signal: AbortSignal;
-  readonly #watcher: FSWatcher | undefined;
-  #raised = false;
-  #wake: (() => void) | undefined;
-
-  constructor(options: ReadLogsOptions, signal: AbortSignal) {
-    this.#clock = options.clock;
-    this.#signal = signal;
-    this.#watcher = tryWatch(dirname(options.path), () => {
-      this.#raised = true;
-      this.#wake?.();
-    });
-  }
-
-  /** Settles at a change since the last wait, or after a while. Rejects with the signal's reason. */
-  wait(): Promise<void> {
-    return new Promise((resolve, reject) => {
-      const ms = this.#watcher === undefined ? LOOK_UNWATCHED_MS : LOOK_MS;
-      const settle = (): void => {
-        this.#wake = undefined;
-        this.#raised = false;
-        cancel();
-        this.#signal.removeEventListener("abort", fail);
-        resolve();
-      };
-      const cancel = this.#clock.after(ms, settle);
-      const fail = (): void => {
-        this.#wake = undefined;
-        cancel();
-        reject(this.#signal.reason as Error);
-      };
-      this.#wake = settle;
-      if (this.#signal.aborted) fail();
-      else if (this.#raised) settle();
-      else this.#signal.addEventListener("abort", fail, { once: true });
-    });
-  }
-
-  close(): void {
-    this.#watcher?.close();
-  }
-}
-
-/** Machines bound the number of watches: without one, looking now and then does. */
-export function tryWatch(dir: string, onChange: () => void): FSWatcher | undefined {
-  try {
-    const watcher = watch(dir, { persistent: false }, onChange);
-    watcher.on("error", () => watcher.close());
-    return watcher;
-  } catch (error) {
-    if (error instanceof Error && "code" in error) return undefined;
-    throw error;
-  }
 }

@@ -15,9 +15,13 @@ export interface LogLine {
 
 export type LogFileLine = LogLine | { readonly kind: "number"; readonly next: number };
 
+export function isNumberLine(bytes: Buffer): boolean {
+  return bytes[0] === 0x23;
+}
+
 /** A line of the file, without its newline; undefined for what is none (a crash of the machine may leave such). */
 export function parseLogLine(bytes: Buffer): LogFileLine | undefined {
-  if (bytes[0] === 0x23) {
+  if (isNumberLine(bytes)) {
     const number = /^# (\d{1,15})$/.exec(bytes.toString("latin1", 0, 20));
     return number === null ? undefined : { kind: "number", next: Number(number[1]) };
   }

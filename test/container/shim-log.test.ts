@@ -82,7 +82,8 @@ test("a tail is the last lines, over files and by stream", async () => {
   const lines: LogLineRecord[] = [];
   for await (const line of three) lines.push(line);
   assert.equal(textOf(lines, true), "3\n4\n5\n");
-  assert.equal(textOf(await logOf(made, { tail: 0 }), false), "open");
+  assert.deepEqual(await logOf(made, { tail: 0 }), []);
+  assert.equal(textOf(await logOf(made, { tail: 1 }), false), "open");
   await harness.remove(made);
 });
 

@@ -1,7 +1,7 @@
 // What can be done with a container whoever runs it: signals, pausing, streams, commands, waiting; and its events. Its owner tells when it
 // starts, ends and is removed.
 
-import type { Container, LogLineRecord } from "../../../native/index.ts";
+import { type Container, type LogLineRecord, readLogs } from "../../../native/index.ts";
 import { withDeadline } from "../../../proto/base/abort.ts";
 import { isSwarmError } from "../../../proto/base/errors.ts";
 import { signalNumber } from "../../../proto/base/signals.ts";
@@ -24,7 +24,6 @@ import type {
 import { Attached } from "./attachment.ts";
 import { Exec } from "./exec.ts";
 import { Freezer } from "./freezer.ts";
-import { logsUntil } from "./logs.ts";
 import { Waiters } from "./waiters.ts";
 
 export const SIGKILL = 9;
@@ -230,10 +229,7 @@ export class Live {
     if (path === "") throw conflict("configured logging driver does not support reading");
     const run = this.#running;
     const follow = options.follow && run !== undefined;
-    return logsUntil(
-      { ...options, path, follow, clock: this.#parts.clock, ended: () => this.#running !== run },
-      signal,
-    );
+    return readLogs({ ...options, path, follow, clock: this.#parts.clock, ended: () => this.#running !== run }, signal);
   }
 
   createExec(config: ExecConfig): EngineExec {

@@ -80,7 +80,7 @@ export class Shipment {
     await this.#save(signal);
     await untilArchived(this.#parts, () => this.#catchUp(signal), signal);
     const path = (): string => join(this.#dir, LOG_FILE);
-    const reader = new LogReader({ tail: undefined, sinceMs: 0, stdout: true, stderr: true }, path);
+    const reader = new LogReader({ follow: true, tail: undefined, sinceMs: 0, stdout: true, stderr: true }, path);
     try {
       await this.#folder.run(() => reader.beginNear(this.#cursor.line + 1), signal);
       while (await this.#round(reader, signal)) await this.#parts.clock.sleep(GATHER_MS, signal);

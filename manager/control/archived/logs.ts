@@ -2,6 +2,7 @@
 
 import type { UnixMs } from "../../../proto/base/clock.ts";
 import { isSwarmError } from "../../../proto/base/errors.ts";
+import { LastLines } from "../../../proto/base/last-lines.ts";
 import type { LogsMessage, LogsRequest } from "../../../proto/gen/control.ts";
 import type { LogLine } from "../../../proto/gen/streams.ts";
 import type { Archive, ArchiveRange, FoundRecord, Series } from "../../../proto/model/archive.ts";
@@ -28,6 +29,13 @@ export interface Stretch {
   readonly sinceMs: UnixMs;
   /** So many of the last; undefined: all. */
   readonly tail: number | undefined;
+}
+
+/** The number of each stream's first line, and a time before which neither lies. */
+interface Start {
+  readonly stdout: number;
+  readonly stderr: number;
+  readonly sinceMs: UnixMs;
 }
 
 const TASKS_MAX = 20_000;
@@ -89,15 +97,25 @@ export class ArchivedLogs {
     }
   }
 
+  /** The number after the last line that the Archive has now. */
+  async endOf(taskId: string): Promise<number> {
+    const range = { sinceMs: this.#request.sinceMs, untilMs: Infinity, newestFirst: true };
+    for await (const page of this.#read(lineSeries(taskId), range))
+      return page.reduce((last, record) => Math.max(last, archivedLine(record).number), 0) + 1;
+    return 0;
+  }
+
   /** In their order, each once. */
   async *lines(taskId: string, stretch: Stretch): AsyncGenerator<readonly LogLine[], void, undefined> {
-    if (stretch.tail === 0) return;
+    let { after } = stretch;
+    if (stretch.tail === 0 || after >= stretch.before - 1) return;
     const start = await this.#startOf(taskId, stretch);
-    let { after } = start;
+    if (start === undefined) return;
     for await (const page of this.#read(lineSeries(taskId), { sinceMs: start.sinceMs, untilMs: Infinity })) {
       const lines: LogLine[] = [];
       for (const line of page.map(archivedLine)) {
-        if (line.number > after && line.number < stretch.before && this.#isWanted(line)) lines.push(line);
+        const isInside = line.number >= (line.stderr ? start.stderr : start.stdout) && line.number < stretch.before;
+        if (line.number > after && isInside && this.#isWanted(line)) lines.push(line);
         after = Math.max(after, line.number);
       }
       if (lines.length > 0) yield lines;
@@ -105,20 +123,25 @@ export class ArchivedLogs {
     }
   }
 
-  /** Goes back over the tail's whole lines. */
-  async #startOf(taskId: string, stretch: Stretch): Promise<Pick<Stretch, "after" | "sinceMs">> {
-    let { before, tail } = stretch;
-    if (tail === undefined) return stretch;
-    const range = { sinceMs: stretch.sinceMs, untilMs: Infinity, newestFirst: true };
-    for await (const page of this.#read(lineSeries(taskId), range)) {
+  /** Goes back over the tail's lines. Undefined: there are none. */
+  async #startOf(taskId: string, { before, sinceMs, tail }: Stretch): Promise<Start | undefined> {
+    if (tail === undefined) return { sinceMs, stdout: 0, stderr: 0 };
+    const lastLines = new LastLines(tail);
+    let start: Start | undefined;
+    let earliest = before;
+    for await (const page of this.#read(lineSeries(taskId), { sinceMs, untilMs: Infinity, newestFirst: true })) {
       for (const record of page) {
         const line = archivedLine(record);
-        if (line.number >= before || line.partial || !this.#isWanted(line)) continue;
-        before = line.number;
-        if (tail-- === 0) return { after: line.number, sinceMs: record.atMs };
+        if (line.number >= earliest || !this.#isWanted(line)) continue;
+        earliest = line.number;
+        if (lastLines.take(line)) {
+          const known = start ?? { stdout: before, stderr: before };
+          start = { ...known, sinceMs: record.atMs, [line.stderr ? "stderr" : "stdout"]: line.number };
+        }
+        if (lastLines.isComplete) return start;
       }
     }
-    return stretch;
+    return start;
   }
 
   #isWanted(line: LogLine): boolean {

@@ -46,17 +46,20 @@ export class JoinedLog {
 
   /** `askNode` answers the request as far as the node can. */
   async *whole(askNode: () => Lines): Lines {
+    // Fixed before the node is asked, so that nothing written after its answer is added to it.
+    const end = await this.#archived.endOf(this.#task.id);
     for await (const lines of askNode()) {
       const before = lines[0]?.line?.number ?? 0;
       if (this.#last === 0 && before > 1) yield* this.rest({ before, tail: await this.#tailLeft(lines, askNode) });
       yield this.fresh(lines);
     }
-    yield* this.rest();
+    yield* this.rest({ before: end });
   }
 
-  /** What the Archive has after the last line given out. */
+  /** What the Archive has now, after the last line given out. */
   async *rest(bounds: Partial<Stretch> = {}): Lines {
-    const stretch = { ...this.#from, after: this.#last, before: Infinity, ...bounds };
+    const before = bounds.before ?? (await this.#archived.endOf(this.#task.id));
+    const stretch = { ...this.#from, after: this.#last, ...bounds, before };
     for await (const lines of this.#archived.lines(this.#task.id, stretch))
       yield this.fresh(lines.map((line) => ({ line })));
   }
@@ -66,8 +69,13 @@ export class JoinedLog {
     let { tail } = this.#from;
     if (tail === undefined) return undefined;
     if (wholeLines(first) >= tail) return 0;
-    for await (const lines of askNode()) tail -= wholeLines(lines);
-    return Math.max(0, tail);
+    /** By `stderr`: whether the stream ends without a newline, which makes one more line. */
+    const isOpen = new Map<boolean, boolean>();
+    for await (const lines of askNode()) {
+      tail -= wholeLines(lines);
+      for (const { line } of lines) if (line !== undefined) isOpen.set(line.stderr, line.partial);
+    }
+    return Math.max(0, tail - [...isOpen.values()].filter(Boolean).length);
   }
 }
 
