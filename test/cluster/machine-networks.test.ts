@@ -95,6 +95,40 @@ test("ports answer on the addresses that they were published on, and are free ag
   await until(async () => (await answerAt("127.0.0.1:8080")) === "late");
 });
 
+test("steady UDP senders follow a container through restarts, on the default bridge and on a user-defined one", async () => {
+  await here.network("app", { EnableIPv6: true, IPAM: { Config: [{ Subnet: "fd56::/64" }] } });
+  const script = `for (const [at, host] of process.argv.slice(1).entries()) {
+    const socket = dgram.createSocket(host.includes(":") ? "udp6" : "udp4");
+    socket.bind(5001 + at, () => socket.send("x", 6001, host, () => socket.close()));
+  }`;
+  const sendFrom = (node: string, ...hosts: string[]): Promise<unknown> =>
+    lab.on(node, [process.execPath, "-e", script, ...hosts]);
+  const send = (): Promise<unknown> =>
+    Promise.all([sendFrom("m1", lab.address("w1")), sendFrom("w1", lab.address("w1"), "127.0.0.1", "::1")]);
+  // Each start has a new network namespace, whose kernel counts the datagrams for a port without a listener.
+  const allArrive = async (): Promise<void> => {
+    await send();
+    await until(async () => /^Udp: 0 4 /m.test(await here.sh("sink", "cat /proc/net/snmp")));
+  };
+  for (const network of ["bridge", "app"]) {
+    await send();
+    const host = { PortBindings: { "7/udp": [{ HostPort: "6001" }] } };
+    await here.run("sink", { command: IDLE, on: { [network]: {} }, host });
+    await allArrive();
+    await api.ok("POST /containers/sink/restart?t=0");
+    await allArrive();
+    await api.ok("POST /containers/sink/stop?t=0");
+    await send();
+    await api.ok("POST /containers/sink/start");
+    await allArrive();
+    await lab.kill("w1");
+    await lab.start("w1");
+    await api.ok("POST /containers/sink/restart?t=0");
+    await allArrive();
+    await here.removeAll();
+  }
+});
+
 test("a UDP client that keeps its socket finds whoever has the port now", async () => {
   const script = `const socket = dgram.createSocket("udp4"); socket.bind(5000, () => socket.send("x", 6000, "127.0.0.1", () => socket.close()))`;
   const send = (): Promise<unknown> => lab.on("w1", [process.execPath, "-e", script]);

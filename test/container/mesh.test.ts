@@ -273,6 +273,36 @@ function tests(): void {
     }
   });
 
+  test("a steady UDP sender follows its port from a stopping task, to another service, and out of the mesh", async (t) => {
+    const [old = assert.fail("no task")] = await tasksOn(t, 2);
+    const { address, host } = lab.node(1);
+    const senders = [
+      ...FAMILIES.map((family) => [lab.client, address[family]] as const),
+      ...[address.v4, address.v6, "127.0.0.2"].map((own) => [host, own] as const),
+    ];
+    const reaches = async (expected: string): Promise<void> => {
+      await lab.apply();
+      for (const [at, [peer, to]] of senders.entries())
+        assert.equal(
+          nameOf(await peer.call({ protocol: "udp", host: to, port: 8080, localPort: 41_010 + at })),
+          expected,
+          to,
+        );
+    };
+    await reaches(old.name);
+    const next = await lab.addTask("web", lab.node(3));
+    lab.setServing(old, false);
+    await reaches(next.name);
+    lab.publish("web", "8080");
+    lab.publish("api", "8080/udp");
+    const other = await lab.addTask("api", lab.node(2));
+    await reaches(other.name);
+    lab.publish("api", "9090/udp");
+    await reaches("ECONNREFUSED");
+    lab.publish("web", "8080/udp");
+    await reaches(next.name);
+  });
+
   test("a port that no task answers for refuses at once, and one that is no longer published is the node's again", async (t) => {
     const [task] = await tasksOn(t, 2);
     assert.ok(task !== undefined);

@@ -247,6 +247,41 @@ function tests(): void {
     assert.equal(await ask(), other.name);
   });
 
+  test("a steady UDP sender reaches the task that took over while its node's daemon was down", async () => {
+    const [first, second, client] = await webAndClient();
+    const ask = async (): Promise<string | undefined> =>
+      (await client.peer.call({ host: VIRTUAL.v4, port: 80, protocol: "udp", localPort: 4_000 })).split(" ")[0];
+    const [mine, other] = (await ask()) === first.name ? [first, second] : [second, first];
+    await lab.kill(0);
+    lab.setServing(mine, false);
+    await lab.restart(0);
+    for (const task of [first, client]) await lab.attach(task);
+    assert.equal(await ask(), other.name);
+  });
+
+  test("a steady UDP sender reaches a service that is created, and created again, after it began", async () => {
+    const [first, second, client] = await webAndClient();
+    const ask = async (withinMs?: number): Promise<string | undefined> => {
+      const target = { host: VIRTUAL.v4, port: 80, protocol: "udp", localPort: 4_000 } as const;
+      return (await client.peer.call(withinMs === undefined ? target : { ...target, withinMs })).split(" ")[0];
+    };
+    for (const [serving, idle] of [
+      [first, second],
+      [second, first],
+    ] as const) {
+      lab.hasService = false;
+      await lab.apply();
+      assert.equal(await ask(200), "lost");
+      lab.hasService = true;
+      lab.setServing(serving, true);
+      lab.setServing(idle, false);
+      await lab.apply();
+      // The datagram that makes the node write the rules still belongs to the old flow.
+      await ask();
+      assert.equal(await ask(), serving.name);
+    }
+  });
+
   test("rules of virtual addresses that somebody took away are made again, and told", async () => {
     const [, , client] = await webAndClient();
     const broken = [

@@ -10,6 +10,8 @@ import { Slots } from "../../../proto/base/slots.ts";
 import { type PortConfig, PortConfig_PublishMode } from "../../../proto/gen/specs.ts";
 import { printPort } from "../../../proto/model/port.ts";
 import { PortCounters, countedPort } from "../counters/port-counters.ts";
+import { redirectFlows } from "../flows/flow-table.ts";
+import type { ContainerPort } from "../flows/port-flows.ts";
 import { type BridgeGuests, GUEST_VETH } from "./guests.ts";
 import { speaksV6 } from "./host-v6.ts";
 import { KernelNetwork, type WantedNetwork } from "./kernel.ts";
@@ -112,6 +114,11 @@ export class NodeNetwork {
     return { name: this.#bridge, subnet: textOf(this.#started()) };
   }
 
+  /** Call it after the rules of these ports have changed. */
+  redirectFlows(ports: readonly ContainerPort[]): Promise<void> {
+    return redirectFlows({ worker: this.worker, logger: this.#options.logger }, ports);
+  }
+
   reservedFor(taskId: string): TaskNetwork | undefined {
     const reserved = this.#reserved.get(taskId);
     return reserved && this.#subnet && this.#view(reserved, this.#subnet);
@@ -128,7 +135,7 @@ export class NodeNetwork {
     const veths = new Set(await this.#kernel.veths());
     this.#attached.clear();
     for (const taskId of this.#reserved.keys()) if (veths.has(vethName(taskId))) this.#attached.add(taskId);
-    await this.#kernel.build(() => this.#wanted(subnet));
+    await this.#build(subnet);
     for (const [taskId, { ports }] of this.#reserved) for (const port of ports) await this.#keep(port, taskId);
     this.#subnet = subnet;
     await this.#followPorts();
@@ -177,6 +184,7 @@ export class NodeNetwork {
     }
     this.#attached.add(taskId);
     await this.#kernel.publish(this.#elementsOf(taskId));
+    await this.redirectFlows(this.#portsOf(taskId));
     await this.#followPorts();
   }
 
@@ -193,6 +201,7 @@ export class NodeNetwork {
     this.#attached.delete(taskId);
     await this.#followPorts();
     await this.#kernel.withdraw(elements);
+    await this.redirectFlows(reserved.ports.map((port) => ({ port, addresses: [] })));
     await this.#kernel.unplug(vethName(taskId));
     for (const port of reserved.ports) await this.claims.release(port, taskId);
     this.#reserved.delete(taskId);
@@ -309,12 +318,24 @@ export class NodeNetwork {
       this.#options.logger.warn("somebody else changed part of the node's network; it is made again", {
         what: changed.join(", "),
       });
-      await this.#kernel.build(() => this.#wanted(subnet));
+      await this.#build(subnet);
       await this.counters.mend();
     } else if ((await this.#kernel.firewall.pass()) > 0) {
       this.#options.logger.info("the host's firewall is told to let containers pass");
     }
     await this.#followPorts();
+  }
+
+  async #build(subnet: Subnet): Promise<void> {
+    await this.#kernel.build(() => this.#wanted(subnet));
+    await this.redirectFlows([...this.#attached].flatMap((taskId) => this.#portsOf(taskId)));
+  }
+
+  #portsOf(taskId: string): readonly ContainerPort[] {
+    const reserved = this.#reserved.get(taskId);
+    if (reserved === undefined) return [];
+    const addresses = [reserved.address, reserved.addressV6 ?? []].flat();
+    return reserved.ports.map((port) => ({ port, addresses }));
   }
 
   #wanted(subnet: Subnet): WantedNetwork {

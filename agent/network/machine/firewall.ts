@@ -3,12 +3,11 @@
 import { nftables } from "../../../native/index.ts";
 import { isSwarmError } from "../../../proto/base/errors.ts";
 import type { NetworkEntry } from "../../../proto/gen/networks.ts";
-import { PortConfig_Protocol } from "../../../proto/gen/specs.ts";
-import { PROTOCOL_NUMBER } from "../../../proto/model/port.ts";
 import { elementText, sameTexts } from "../bridge/kernel.ts";
 import type { Family } from "../bridge/rules.ts";
 import { type PortCounters, countedPort } from "../counters/port-counters.ts";
 import { speaks } from "../device/plug.ts";
+import type { ContainerPort } from "../flows/port-flows.ts";
 import type { MeshSpace } from "../mesh/mesh-space.ts";
 import { ruleText } from "../rule-parts.ts";
 import type { BoundPort } from "./host-ports.ts";
@@ -22,15 +21,19 @@ export interface Published {
   readonly addresses: readonly string[];
 }
 
+type RedirectFlows = (ports: readonly ContainerPort[]) => Promise<void>;
+
 /** Invariant: messages are sent in the turn in which they are worked out, so the kernel gets changes in their order. */
 export class Firewall {
   readonly #space: MeshSpace;
   readonly #counters: PortCounters;
+  readonly #redirectFlows: RedirectFlows;
   /** By container. */
   readonly #published = new Map<string, Published>();
   #networks: readonly NetworkEntry[] = [];
 
-  constructor(space: MeshSpace, counters: PortCounters) {
+  constructor(space: MeshSpace, counters: PortCounters, redirectFlows: RedirectFlows) {
+    this.#redirectFlows = redirectFlows;
     this.#counters = counters;
     this.#space = space;
   }
@@ -46,6 +49,7 @@ export class Firewall {
     await this.#space.nft("host", [...tables, ...leadMessages("add", this.#leads())]);
     await this.#counters.mend();
     await this.#count();
+    await this.#redirectFlows([...this.#published.values()].flatMap(containerPorts));
   }
 
   async publish(containerId: string, { addresses, ports }: Published): Promise<void> {
@@ -62,7 +66,7 @@ export class Firewall {
       await this.write(this.#networks);
     }
     if (ports.length > 0) await this.#count();
-    await this.#forgetStreams({ ports, addresses: before });
+    await this.#redirectFlows(containerPorts({ addresses, ports }));
   }
 
   async isIntact(): Promise<boolean> {
@@ -79,22 +83,6 @@ export class Firewall {
     return true;
   }
 
-  /** A UDP client that keeps sending would go on to where the port led before, or to nobody. */
-  async #forgetStreams({ addresses, ports }: Published): Promise<void> {
-    const udp = new Set(
-      ports.flatMap(({ port }) => (port.protocol === PortConfig_Protocol.UDP ? port.publishedPort : [])),
-    );
-    if (udp.size === 0) return;
-    await this.#space.forget(PROTOCOL_NUMBER.udp, (all) =>
-      all.filter(
-        ({ isTranslated, original, reply }) =>
-          original.protocol === PROTOCOL_NUMBER.udp &&
-          udp.has(original.destinationPort) &&
-          (isTranslated ? addresses.includes(reply.source) : reply.destination === original.source),
-      ),
-    );
-  }
-
   #count(): Promise<void> {
     return this.#counters.count(
       "machine",
@@ -107,4 +95,8 @@ export class Firewall {
   #leads(): readonly Lead[] {
     return [...this.#published.values()].flatMap(({ addresses, ports }) => leadsOf(ports, addresses));
   }
+}
+
+function containerPorts({ addresses, ports }: Published): readonly ContainerPort[] {
+  return ports.map(({ hostIp, port }) => ({ port, hostIp, addresses }));
 }

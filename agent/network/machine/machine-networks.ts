@@ -61,7 +61,7 @@ export class MachineNetworks implements EngineNetworks {
     this.#options = options;
     const { claims, counters, worker } = options.bridge;
     const space = new MeshSpace({ worker, path: "" });
-    this.#firewall = new Firewall(space, counters);
+    this.#firewall = new Firewall(space, counters, (ports) => options.bridge.redirectFlows(ports));
     const parts = { ...options, members: this.#members, firewall: this.#firewall, veths: new Veths(space) };
     this.#catalog = new Catalog({ ...parts, others: () => options.node.networks.values() });
     this.#cluster = new ClusterPlaces(options);

@@ -1,45 +1,60 @@
-// Clients of UDP and SCTP that were led to what is no more. The kernel decides with the first packet of a client where all of them go, and
-// the rules can reset TCP alone: one that goes on sending, or begins anew from the same port, is to be decided for anew, when its task is gone
-// or its port was not published then. Pure.
+// Finds the UDP and SCTP flows that a change of the mesh leaves with the wrong receiver; flows/port-flows.ts explains why they
+// must be deleted. A UDP flow leaves a task when it stops serving. An SCTP association stays until the task is gone. Pure.
 
 import type { conntrack } from "../../../native/index.ts";
-import { PROTOCOL_NUMBER, type ProtocolName } from "../../../proto/model/port.ts";
+import { PROTOCOL_NUMBER } from "../../../proto/model/port.ts";
+import { type Delivery, FLOW_PROTOCOLS, type Place, deliveriesOf } from "../flows/port-flows.ts";
 import { networkOf } from "./mesh-constants.ts";
-import { type MeshPlan, addressTexts, portKey } from "./mesh-plan.ts";
+import { type MeshPlan, type MeshPort, addressTexts, portKey } from "./mesh-plan.ts";
 
-/** The protocols that this is about. */
-const NUMBERS: Readonly<Partial<Record<ProtocolName, number>>> = {
-  udp: PROTOCOL_NUMBER.udp,
-  sctp: PROTOCOL_NUMBER.sctp,
-};
-
-/** Those in which ports are published. */
-export function flowProtocols(plan: MeshPlan): readonly number[] {
-  return [...new Set(plan.ports.flatMap(({ protocol }) => NUMBERS[protocol] ?? []))];
+/** The protocols whose flows must be checked after a change. Without `from`, the previous rules are unknown. */
+export function changedProtocols({ from, to }: { readonly from?: MeshPlan; readonly to: MeshPlan }): readonly number[] {
+  if (from === undefined) return FLOW_PROTOCOLS;
+  const remaining = new Set(addressTexts(to));
+  const losesTask = addressTexts(from).some((address) => !remaining.has(address));
+  return FLOW_PROTOCOLS.filter((protocol) => {
+    const [before, after] = [routesOf(from, protocol), routesOf(to, protocol)];
+    return before !== after || (losesTask && after !== "");
+  });
 }
 
-/** Whether a change of the plan can leave clients behind that were led to what is no more. */
-export function leavesFlows(change: { readonly from: MeshPlan; readonly to: MeshPlan }): boolean {
-  const { from, to } = change;
-  if (flowProtocols(to).length === 0) return false;
-  const known = new Set(from.ports.map(portKey));
-  if (to.ports.some((port) => NUMBERS[port.protocol] !== undefined && !known.has(portKey(port)))) return true;
-  const there = new Set(addressTexts(to));
-  return addressTexts(from).some((address) => !there.has(address));
-}
-
-/** Of the connections that the node knows, those to forget. `own`: addresses of the node, as the kernel lists them. */
+/** The entries to delete. `own` holds the node's addresses. */
 export function staleFlows(
   connections: readonly conntrack.Connection[],
   { plan, own }: { readonly plan: MeshPlan; readonly own: ReadonlySet<string> },
 ): readonly conntrack.Connection[] {
-  const ports = new Set(plan.ports.map(({ protocol, port }) => `${NUMBERS[protocol] ?? "reset"} ${port}`));
-  const there = new Set(addressTexts(plan));
-  return connections.filter(({ original, reply, isTranslated }) => {
-    if (!ports.has(`${original.protocol} ${original.destinationPort}`)) return false;
-    if (!isTranslated) return own.has(original.destination);
-    return isOfMesh(plan, reply.source) && !there.has(reply.source);
+  const ports = new Map(plan.ports.map((port) => [`${PROTOCOL_NUMBER[port.protocol]} ${port.port}`, port]));
+  const tasks = new Set(addressTexts(plan));
+  const isStale = ({ sentTo, receiver }: Delivery, port: MeshPort): boolean => {
+    // A flow to a container outside the mesh is deleted when that container gives up the port.
+    if (!isOfMesh(plan, receiver.address))
+      return receiver.address === sentTo.address && port.kept?.includes(sentTo.address) !== true;
+    if (!tasks.has(receiver.address)) return true;
+    return port.protocol === "udp" && port.backends.length > 0 && !isBackend(port, receiver);
+  };
+  return connections.filter((connection) => {
+    const { isTranslated, original, reply } = connection;
+    if (!FLOW_PROTOCOLS.includes(original.protocol)) return false;
+    const portAt = (number: number): MeshPort | undefined => ports.get(`${original.protocol} ${number}`);
+    const isUnpublished = isTranslated && portAt(original.destinationPort) === undefined;
+    if (isUnpublished && isOfMesh(plan, reply.source)) return true;
+    return deliveriesOf(connection, own).some((delivery) => {
+      const port = portAt(delivery.sentTo.port);
+      return port !== undefined && isStale(delivery, port);
+    });
   });
+}
+
+/** The ports of one protocol and their receivers, as text to compare. */
+function routesOf(plan: MeshPlan, protocol: number): string {
+  return plan.ports
+    .filter((port) => PROTOCOL_NUMBER[port.protocol] === protocol)
+    .map((port) => JSON.stringify([portKey(port), port.backends, port.kept]))
+    .join();
+}
+
+function isBackend({ backends }: MeshPort, { address, port }: Place): boolean {
+  return backends.some((each) => each.port === port && (each.address.v4 === address || each.address.v6 === address));
 }
 
 function isOfMesh({ subnets }: MeshPlan, address: string): boolean {

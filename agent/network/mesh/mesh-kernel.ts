@@ -19,7 +19,8 @@ import { type MeshConstants, constantsOf, hostSettings, ingressSettings } from "
 import { meshDrift, ofKernel } from "./mesh-drift.ts";
 import { type MeshEntry, entriesOf, entryChanges, entryText } from "./mesh-entries.ts";
 import { ingressMessages } from "./mesh-ingress-rules.ts";
-import { flowProtocols, leavesFlows, staleFlows } from "./mesh-flows.ts";
+import { deleteFlows } from "../flows/flow-table.ts";
+import { changedProtocols, staleFlows } from "./mesh-flows.ts";
 import { MESH } from "./mesh-names.ts";
 import { type MeshPlan, type Pair } from "./mesh-plan.ts";
 import { HOST_TABLE, hostMessages, hostSets, portMessages } from "./mesh-rules.ts";
@@ -121,10 +122,12 @@ export class MeshKernel {
 
   /** All of it, whatever there is. */
   async remove(): Promise<void> {
+    const plan = this.#built?.plan;
     this.#built = undefined;
     this.#entries = new Map();
     this.#veths.forget();
     await this.#space.nft("host", dropTable(HOST_TABLE));
+    if (plan !== undefined) await this.#forgetFlows({ from: plan, to: { ...plan, ports: [] } });
     await this.#space.drop("host", [rtnetlink.deleteLink(MESH.hostDevice)]);
     // Links of a namespace that is let go end some time later; until then nobody else could have the same network identifier.
     if (existsSync(this.#path) && !(await this.#space.open()))
@@ -156,7 +159,7 @@ export class MeshKernel {
     const { dataPath, bridge } = this.#options;
     await this.#space.nft("host", hostMessages({ plan, device: devices.host, dataPathPort: dataPath.port, bridge }));
     this.#built = { plan, devices };
-    await this.#forgetFlows(plan);
+    await this.#forgetFlows({ to: plan });
   }
 
   /** New tasks are there before anybody is led to them, and nobody is led to one that goes. */
@@ -167,18 +170,13 @@ export class MeshKernel {
     await this.#space.nft("host", messages);
     await this.#tell(built.devices, wanted);
     this.#built = { plan, devices: built.devices };
-    if (leavesFlows({ from: built.plan, to: plan })) await this.#forgetFlows(plan);
+    await this.#forgetFlows({ from: built.plan, to: plan });
   }
 
-  async #forgetFlows(plan: MeshPlan): Promise<void> {
-    const protocols = flowProtocols(plan);
-    if (protocols.length === 0) return;
-    const lists = [rtnetlink.AF.INET, rtnetlink.AF.INET6].map((family) =>
-      this.#space.list("host", rtnetlink.dumpAddresses(family)),
+  #forgetFlows(change: { readonly from?: MeshPlan; readonly to: MeshPlan }): Promise<void> {
+    return deleteFlows(this.#options.worker, changedProtocols(change), (connections, own) =>
+      staleFlows(connections, { plan: change.to, own }),
     );
-    const own = new Set((await Promise.all(lists)).flatMap(rtnetlink.addressesOf).map(({ address }) => address));
-    for (const protocol of protocols)
-      await this.#space.forget(protocol, (connections) => staleFlows(connections, { plan, own }));
   }
 
   #drift(devices: MeshDevices, plan: MeshPlan): Promise<string[]> {

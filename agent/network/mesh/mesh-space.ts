@@ -1,7 +1,7 @@
 // The two network namespaces of the mesh as a place to send messages to: the node's own, and the ingress namespace pinned beside it.
 // What is wanted to be there may be there already, and what is to go may be gone.
 
-import { type NetworkWorker, conntrack, nftables, rtnetlink } from "../../../native/index.ts";
+import { type NetworkWorker, nftables } from "../../../native/index.ts";
 import { isSwarmError } from "../../../proto/base/errors.ts";
 import type { Message } from "../rule-parts.ts";
 
@@ -80,22 +80,6 @@ export class MeshSpace {
   async list(where: Where, dump: Message): Promise<Answer> {
     const [answer = []] = await this.#worker.run([{ protocol: "route", ...this.#place(where), messages: [dump] }]);
     return answer;
-  }
-
-  /** Has the node's connection tracking forget those of the connections of one protocol that are chosen. The answer: how many. */
-  async forget(
-    protocol: number,
-    choose: (connections: readonly conntrack.Connection[]) => readonly conntrack.Connection[],
-  ): Promise<number> {
-    const jobs = [rtnetlink.AF.INET, rtnetlink.AF.INET6].map((family) => ({
-      protocol: "nftables" as const,
-      messages: [conntrack.dumpConnections({ protocol, family })],
-    }));
-    const known = (await this.#worker.run(jobs)).flatMap(conntrack.connectionsOf);
-    const chosen = choose(known).map(conntrack.deleteConnection);
-    for (const message of chosen)
-      await allowing(GONE, this.#worker.run([{ protocol: "nftables", messages: [message] }]));
-    return chosen.length;
   }
 
   /** Empty where what is asked for is not there. */

@@ -44,6 +44,8 @@ export class VipClient {
   readonly #turn = new Slots(1);
   /** What counts as told is on its way to the kernel. */
   #isTelling = false;
+  /** The container has sent to an unassigned address. Such a flow stays untranslated when a service gets the address. */
+  #hasSentToUnassigned = false;
   #frame: VipFrame = { subnets: [], queue: undefined };
 
   constructor(options: VipClientOptions) {
@@ -72,6 +74,7 @@ export class VipClient {
   learn(addresses: Iterable<string>): Promise<void> {
     for (const address of addresses) {
       const meaning = this.#options.meaningOf(address);
+      if (meaning === undefined) this.#hasSentToUnassigned = true;
       if (meaning?.kind === "task") this.#met.add(address);
       else if (meaning !== this.#known.get(address)) this.#stale.add(address);
     }
@@ -108,7 +111,7 @@ export class VipClient {
       const messages = leadMessages(changes, this.#options.turn);
       // Where the kernel does not have what is to be changed, all of it is made anew.
       if (messages.length > 0 && !(await this.#options.space.send(messages))) await this.#write();
-      if (changes.some(losesTasks)) await this.#forget();
+      if (changes.some((change) => losesTasks(change) || this.#mayFollowFlows(change))) await this.#forget(changes);
       const gone = changes.filter(({ after, before }) => after?.kind === "gone" && before?.kind !== "gone");
       if (gone.length > 0) await this.#breakOff(new Set(gone.map(({ address }) => address)));
     } finally {
@@ -151,7 +154,10 @@ export class VipClient {
   async #write(): Promise<boolean> {
     const { space, turn } = this.#options;
     const isBare = await space.isBare();
-    return space.send(vipMessages(this.#frame, { leads: this.#leads(), turn, isBare }));
+    const isTaken = await space.send(vipMessages(this.#frame, { leads: this.#leads(), turn, isBare }));
+    // Tasks may have changed while the rules were missing or no daemon ran.
+    if (isTaken && this.#known.size > 0) await this.#forget([]);
+    return isTaken;
   }
 
   /** Whether the rules, and the sets that they look addresses up in, are as they should be, or the container has ended. */
@@ -170,11 +176,18 @@ export class VipClient {
     return new Map([...this.#known].flatMap(([address, each]) => (each.kind === "task" ? [] : [[address, each]])));
   }
 
-  /** Has UDP clients of services decided for anew that were led to what serves no more. */
-  async #forget(): Promise<void> {
+  /** Whether a new service address may have flows already. Usually it has none: the first packet waits for the rules. */
+  #mayFollowFlows({ before, after }: LeadChange): boolean {
+    if (after?.kind !== "service" || before?.kind === "service") return false;
+    return before !== undefined || this.#hasSentToUnassigned || this.#frame.queue === undefined;
+  }
+
+  /** Deletes the UDP flows that reach no serving task. */
+  async #forget(changes: readonly LeadChange[]): Promise<void> {
+    const removed = new Set(changes.flatMap(({ address, before }) => (before?.kind === "service" ? address : [])));
     const { space } = this.#options;
     const known = await space.connections(PROTOCOL_NUMBER.udp);
-    for (const connection of staleFlows(known, this.#known)) await space.forget(connection);
+    for (const connection of staleFlows(known, this.#known, removed)) await space.forget(connection);
   }
 
   /** What is sent to these is reset from now on; who has sent all and listens is told by the kernel, where it can. */

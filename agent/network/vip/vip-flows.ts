@@ -4,19 +4,19 @@ import type { conntrack } from "../../../native/index.ts";
 import { PROTOCOL_NUMBER } from "../../../proto/model/port.ts";
 import type { Meaning } from "../direct/directory.ts";
 
-/** Those to forget: UDP has no reset, and its next packet is led anew. */
+/**
+ * The UDP flows to delete, so that their next packet is translated again: those to a service that reach none of its serving
+ * tasks, and those to `removed`, the addresses of services that no longer exist.
+ */
 export function staleFlows(
   connections: readonly conntrack.Connection[],
   meanings: ReadonlyMap<string, Meaning>,
+  removed: ReadonlySet<string> = new Set(),
 ): readonly conntrack.Connection[] {
-  return connections.filter(({ original, reply, isTranslated }) => {
+  return connections.filter(({ original, reply }) => {
+    if (original.protocol !== PROTOCOL_NUMBER.udp) return false;
     const meaning = meanings.get(original.destination);
-    return (
-      original.protocol === PROTOCOL_NUMBER.udp &&
-      isTranslated &&
-      meaning?.kind === "service" &&
-      !meaning.backends.includes(reply.source)
-    );
+    return meaning?.kind === "service" ? !meaning.backends.includes(reply.source) : removed.has(original.destination);
   });
 }
 

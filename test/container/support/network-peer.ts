@@ -18,6 +18,8 @@ export interface Target {
   readonly protocol: "tcp" | "udp";
   readonly host: string;
   readonly port: number;
+  /** The source port of a UDP call. Calls from the same port are one flow. */
+  readonly localPort?: number;
   readonly withinMs?: number;
 }
 
@@ -40,7 +42,7 @@ function callTcp({ host, port, withinMs = ANSWER_MS }: Target): Promise<string> 
   });
 }
 
-function callUdp({ host, port, withinMs = ANSWER_MS }: Target): Promise<string> {
+function callUdp({ host, port, localPort = 0, withinMs = ANSWER_MS }: Target): Promise<string> {
   return new Promise((resolve) => {
     const socket = createSocket(host.includes(":") ? "udp6" : "udp4");
     const end = (said: string): void => {
@@ -51,7 +53,7 @@ function callUdp({ host, port, withinMs = ANSWER_MS }: Target): Promise<string> 
     const timer = setTimeout(() => end("lost"), withinMs);
     socket.on("message", (data) => end(data.toString()));
     socket.on("error", (error: NodeJS.ErrnoException) => end(error.code ?? "unknown"));
-    socket.connect(port, host, () => socket.send("?"));
+    socket.bind(localPort, () => socket.connect(port, host, () => socket.send("?")));
   });
 }
 

@@ -53,6 +53,8 @@ interface LabNode {
 }
 
 export class OverlayLab {
+  /** Whether the table has the service "web". */
+  hasService = true;
   readonly #nodes: LabNode[] = [];
   readonly #tasks: Map<string, OverlayTask> = new Map();
   #endpoints: EndpointEntry[] = [];
@@ -93,7 +95,7 @@ export class OverlayLab {
       name: "web",
       virtualAddresses: this.#networks.flatMap((network) => placed(network, VIRTUAL_NUMBER)),
     };
-    return { networks: this.#networks, nodes, services: [web], endpoints: this.#endpoints };
+    return { networks: this.#networks, nodes, services: this.hasService ? [web] : [], endpoints: this.#endpoints };
   }
 
   node(index: number): LabNode {
@@ -185,6 +187,7 @@ export class OverlayLab {
   }
 
   async clear(): Promise<void> {
+    this.hasService = true;
     for (const task of [...this.#tasks.values()]) await this.endTask(task);
     await this.apply();
   }

@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { fc } from "../../support/fast-check.ts";
 
 import { entriesOf, entryChanges, entryText } from "../../../agent/network/mesh/mesh-entries.ts";
-import { leavesFlows, staleFlows } from "../../../agent/network/mesh/mesh-flows.ts";
+import { changedProtocols, staleFlows } from "../../../agent/network/mesh/mesh-flows.ts";
 import { ingressRules, markOf } from "../../../agent/network/mesh/mesh-ingress-rules.ts";
 import { type MeshPlan, linkLocalOf, macOf, planMesh, withoutV6 } from "../../../agent/network/mesh/mesh-plan.ts";
 import { hostRules, portElements, portMessages, portRuleTexts } from "../../../agent/network/mesh/mesh-rules.ts";
@@ -150,15 +150,22 @@ test("a kernel without IPv6 is told of no IPv6 address", () => {
   assert.ok([...entriesOf(bare).keys()].every((text) => !/fd00|fe80/.test(text)));
 });
 
-test("of UDP clients those are decided for anew whose task is gone, or whose port was not published then", () => {
+test("UDP flows are deleted when their task is gone or another one serves, or their port is published or removed", () => {
   const udp = port(53, { protocol: PortConfig_Protocol.UDP });
   const from = planned(tableOf({ endpoints: [task(1, { on: 1 }), task(2, { on: 2 })], services: [web(udp)] }));
   const drained = [task(1, { on: 1, serving: false }), task(2, { on: 2 })];
   const to = planned(tableOf({ endpoints: drained.slice(0, 1), services: [web(udp)] }));
-  assert.ok(leavesFlows({ from, to }));
-  assert.ok(!leavesFlows({ from, to: planned(tableOf({ endpoints: drained, services: [web(udp)] })) }));
-  assert.ok(leavesFlows({ from: planned(tableOf({})), to }));
-  assert.ok(!leavesFlows({ from, to: planned(tableOf({})) }));
+  const draining = planned(tableOf({ endpoints: drained, services: [web(udp)] }));
+  const empty = planned(tableOf({}));
+  for (const change of [
+    { from, to },
+    { from, to: draining },
+    { from: draining, to },
+    { from: empty, to },
+    { from, to: empty },
+  ])
+    assert.deepEqual(changedProtocols(change), [17]);
+  assert.deepEqual(changedProtocols({ from, to: from }), []);
   const flow = (
     destination: string,
     options: { readonly to?: string; readonly protocol?: number } = {},
@@ -180,6 +187,8 @@ test("of UDP clients those are decided for anew whose task is gone, or whose por
   ];
   const own = new Set(["192.0.2.1", "fd77::1"]);
   assert.deepEqual(staleFlows([...kept, ...gone], { plan: to, own }), gone);
+  assert.deepEqual(staleFlows(kept, { plan: draining, own }), kept.slice(0, 1));
+  assert.deepEqual(staleFlows(kept, { plan: empty, own }), kept.slice(0, 1));
 });
 
 const anyTable = fc

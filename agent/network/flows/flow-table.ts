@@ -1,0 +1,65 @@
+// Deletes entries from the node's connection-tracking table. The next packet of such a flow is translated by the current rules,
+// so callers change the rules first.
+
+import { type NetworkWorker, conntrack, rtnetlink } from "../../../native/index.ts";
+import { errorText, isSwarmError } from "../../../proto/base/errors.ts";
+import type { Logger } from "../../../proto/base/log.ts";
+import { type ContainerPort, FLOW_PROTOCOLS, protocolOf, stalePortFlows } from "./port-flows.ts";
+
+const FAMILIES = [rtnetlink.AF.INET, rtnetlink.AF.INET6];
+/** In one request, so that the socket has room for every acknowledgement. */
+const DELETIONS_MAX = 1_000;
+
+/** `own` holds the node's addresses. */
+type ChooseFlows = (
+  connections: readonly conntrack.Connection[],
+  own: ReadonlySet<string>,
+) => readonly conntrack.Connection[];
+
+/** Deletes the chosen entries of these protocols. */
+export async function deleteFlows(
+  worker: NetworkWorker,
+  protocols: readonly number[],
+  choose: ChooseFlows,
+): Promise<void> {
+  const dumps = protocols.flatMap((protocol) =>
+    FAMILIES.map((family) => conntrack.dumpConnections({ protocol, family })),
+  );
+  if (dumps.length === 0) return;
+  const lists = await worker.run(dumps.map((dump) => ({ protocol: "nftables", messages: [dump] })));
+  // Kernels before 5.8 list every protocol.
+  const known = lists.flatMap(conntrack.connectionsOf).filter(({ original }) => protocols.includes(original.protocol));
+  if (known.length === 0) return;
+  const deletions = choose(known, await ownAddresses(worker)).map(conntrack.deleteConnection);
+  for (let at = 0; at < deletions.length; at += DELETIONS_MAX) {
+    try {
+      await worker.run([{ protocol: "nftables", messages: deletions.slice(at, at + DELETIONS_MAX) }]);
+    } catch (error) {
+      // An entry has expired meanwhile. The kernel still deletes the others.
+      if (!isSwarmError(error) || error.details["errno"] !== "ENOENT") throw error;
+    }
+  }
+}
+
+/** Moves the steady senders of these ports to their containers. A failure is logged: it must not fail a start or a removal. */
+export async function redirectFlows(
+  { worker, logger }: { readonly worker: NetworkWorker; readonly logger: Logger },
+  ports: readonly ContainerPort[],
+): Promise<void> {
+  const protocols = FLOW_PROTOCOLS.filter((protocol) => ports.some((port) => protocolOf(port) === protocol));
+  try {
+    await deleteFlows(worker, protocols, (connections, own) => stalePortFlows(connections, { ports, own }));
+  } catch (error) {
+    if (!isSwarmError(error)) throw error;
+    logger.warn("cannot delete the tracked flows of a published port; its UDP clients may need a new source port", {
+      error: errorText(error),
+    });
+  }
+}
+
+async function ownAddresses(worker: NetworkWorker): Promise<ReadonlySet<string>> {
+  const lists = await worker.run(
+    FAMILIES.map((family) => ({ protocol: "route", messages: [rtnetlink.dumpAddresses(family)] })),
+  );
+  return new Set(lists.flatMap(rtnetlink.addressesOf).map(({ address }) => address));
+}
