@@ -5,6 +5,7 @@ import { abortable, withDeadline } from "../proto/base/abort.ts";
 import type { Clock } from "../proto/base/clock.ts";
 import { isSwarmError } from "../proto/base/errors.ts";
 import type { RegistryLogin } from "../proto/gen/specs.ts";
+import { loginsInOrder } from "../proto/model/logins.ts";
 import type { WholeRegistryCredential } from "../proto/model/objects.ts";
 
 /** Tasks that were there before a restart wait so long for a manager, then pull without what it would have told. */
@@ -23,7 +24,7 @@ export class ClusterLogins {
   readonly #startedMs: number;
   readonly #told: PromiseWithResolvers<void> = Promise.withResolvers();
   /** By id. */
-  #logins = new Map<string, RegistryLogin>();
+  #logins = new Map<string, WholeRegistryCredential>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -33,16 +34,15 @@ export class ClusterLogins {
   take({ complete, removed, updated }: LoginChanges): void {
     if (complete) this.#logins = new Map();
     for (const id of removed) this.#logins.delete(id);
-    for (const { id, spec } of updated) this.#logins.set(id, spec);
+    for (const login of updated) this.#logins.set(login.id, login);
     this.#told.resolve();
   }
 
-  /** Of the registry as an image names it. Waits a little where no manager has said anything yet. */
-  async loginFor(registry: string, signal: AbortSignal): Promise<RegistryLogin | undefined> {
+  /** For the registry as an image names it, the best first. Waits a little where no manager has said anything yet. */
+  async loginsFor(registry: string, signal: AbortSignal, serviceId?: string): Promise<readonly RegistryLogin[]> {
     const ms = this.#startedMs + FIRST_WORD_MS - this.#clock.monotonicMs();
     if (ms > 0) await this.#firstWord(ms, signal);
-    const login = this.#logins.values().find((each) => each.registry === registry.toLowerCase());
-    return login && { ...login, registry };
+    return loginsInOrder(this.#logins.values(), { registry, serviceId });
   }
 
   async #firstWord(ms: number, parent: AbortSignal): Promise<void> {

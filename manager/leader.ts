@@ -32,6 +32,7 @@ import { PassRunner } from "./pass-runner.ts";
 import type { NewId, Pass } from "./pass.ts";
 import { SchedulePass } from "./scheduler/schedule.ts";
 import { DeployPass } from "./stacks/deploy-pass.ts";
+import { LoginPass } from "./stacks/login-pass.ts";
 import type { Store } from "./store/store.ts";
 import { HomePass } from "./volumes/home-pass.ts";
 
@@ -40,6 +41,8 @@ export function leaderPasses(newTaskId: NewId, draw: () => number = () => 0): re
   const passes = [
     // The first: one of its steps may need a whole transaction.
     new DeployPass(newTaskId),
+    // Before tasks are created: they need the logins.
+    new LoginPass(newTaskId),
     new RestorePass(),
     new FileRollPass(newTaskId),
     new JobPass(newTaskId),

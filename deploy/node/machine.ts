@@ -198,10 +198,14 @@ export async function openMachine(
     logger: registryLogger,
   });
   const logins = new ClusterLogins(clock);
-  const loginsFor = async (registry: string, until: AbortSignal): Promise<readonly RegistryLogin[]> => {
-    const shared = await logins.loginFor(registry, until);
+  const loginsFor = async (
+    registry: string,
+    until: AbortSignal,
+    serviceId?: string,
+  ): Promise<readonly RegistryLogin[]> => {
+    const shared = await logins.loginsFor(registry, until, serviceId);
     const own = await ownLogins(registry, registryLogger, until);
-    return shared === undefined ? own : [shared, ...own];
+    return [...shared, ...own];
   };
   const transfers = new Transfers({ images, registries, clock });
   const events = await EventBus.open(clock, new EventFiles({ dir: join(stateDir, "events"), logger }));

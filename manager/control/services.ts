@@ -36,6 +36,7 @@ import { pagesOf } from "../../proto/rpc/pages.ts";
 import { resolve } from "./resolve.ts";
 import { checkConflicts, networkWarnings, withNetworkIds } from "./service-networks.ts";
 import { withKeptDigest, withKnownDigest } from "./service-image.ts";
+import { addServiceLogin, checkedLogins } from "./service-logins.ts";
 import { serviceWithCounts } from "./service-counts.ts";
 import { checkImageVolumes, storageWarnings } from "./storage-warnings.ts";
 import { compareText } from "./text.ts";
@@ -58,6 +59,7 @@ export async function createService(
   context: CallContext,
 ): Promise<CreateServiceResponse> {
   const asked = withKeptVolumePolicy(checkedSpec(request), undefined);
+  const logins = checkedLogins(request.login === undefined ? [] : [request.login], deps.random);
   const id = newId(deps.random);
   const revisionId = newId(deps.random);
   await deps.store.update((tx) => {
@@ -75,6 +77,7 @@ export async function createService(
     const author = authorOf(tx, context, deps.members());
     const service = wholeService(Service.create({ id, spec, specVersion: 1 }));
     tx.services.create(addRevision(tx, service, { id: revisionId, author, action: "create" }));
+    addServiceLogin(tx, service, logins);
   });
   const service = findService(deps.store.view(), id);
   return { service, warnings: warningsOf(deps.store.view(), service.spec, request.imageVolumes) };

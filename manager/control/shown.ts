@@ -1,6 +1,8 @@
 // What of the stored objects leaves the managers: all but what their kind calls secret, which is shown empty.
 
+import { isClusterLogin } from "../../proto/model/logins.ts";
 import type { Caller } from "../../proto/rpc/caller.ts";
+import type { StoreEvent } from "../store/events.ts";
 import { KINDS, KIND_NAMES, type Kind, type Objects } from "../store/kinds.ts";
 
 interface Secret {
@@ -26,6 +28,11 @@ export function shownTo<K extends Kind>(caller: Caller, kind: K, object: Objects
   return secrets
     .filter(({ toOperators }) => !(toOperators && isOperator))
     .reduce((shown, { steps }) => emptied(shown, steps) as Objects[K], object);
+}
+
+/** Logins of services and stacks are left out of events, history and watches. */
+export function isHidden({ kind, object }: Pick<StoreEvent, "kind" | "object">): boolean {
+  return kind === "registryCredential" && !isClusterLogin(object as Objects["registryCredential"]);
 }
 
 function emptied(value: unknown, [step, ...rest]: readonly string[]): unknown {

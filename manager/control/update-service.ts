@@ -19,6 +19,7 @@ import { checkHostSysctls } from "./host-sysctls.ts";
 import { type ServiceDeps, checkedSpec, findService, warningsOf } from "./services.ts";
 import { checkRollbackImage, withKeptDigest, withKnownDigest } from "./service-image.ts";
 import { checkConflicts, withNetworkIds } from "./service-networks.ts";
+import { addServiceLogin, checkedLogins } from "./service-logins.ts";
 import { resumed } from "./steer-update.ts";
 import { checkImageVolumes } from "./storage-warnings.ts";
 import { checkNumber, refused } from "./validate.ts";
@@ -45,6 +46,7 @@ export async function updateService(
   const asked = request.rollbackTo === undefined ? checkedSpec(request) : undefined;
   checkCanary(request);
   if (asked === undefined) checkImageVolumes(request.imageVolumes);
+  const logins = checkedLogins(request.login === undefined ? [] : [request.login], deps.random);
   const { id } = findService(deps.store.view(), request.id);
   const revisionId = newId(deps.random);
   await deps.store.update((tx) => {
@@ -67,6 +69,7 @@ export async function updateService(
     if (change.isRollback) checkRollbackImage(deps, { from: service.spec, to: spec });
     else checkHostSysctls(tx, spec, service.spec);
     const changed = changedService(service, { ...change, spec }, { canary: request.canary ?? 0, atMs: tx.atMs });
+    addServiceLogin(tx, changed, logins);
     if (changed === service) return;
     if (equalValues(changed.spec, service.spec)) tx.services.update(changed);
     else {

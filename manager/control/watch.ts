@@ -8,7 +8,7 @@ import { KINDS, KIND_NAMES, type Kind, type Objects } from "../store/kinds.ts";
 import type { Store } from "../store/store.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { committedChanges } from "./changes.ts";
-import { shownTo } from "./shown.ts";
+import { isHidden, shownTo } from "./shown.ts";
 import { invalid, refused } from "./validate.ts";
 
 /**
@@ -48,6 +48,7 @@ function selection({ kinds, serviceId }: WatchRequest): (event: StoreEvent) => b
       throw invalid({ path: `kinds[${index}]`, value: kind }, `it must be one of ${KIND_NAMES.join(", ")}`);
   });
   return ({ kind, object }) => {
+    if (isHidden({ kind, object })) return false;
     if (kinds.length > 0 && !kinds.includes(kind)) return false;
     return serviceId === "" || serviceOf(kind, object) === serviceId;
   };

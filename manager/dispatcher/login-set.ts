@@ -4,9 +4,10 @@
 import { AssignmentChange, AssignmentChange_Action } from "../../proto/gen/dispatcher.ts";
 import { RegistryCredential } from "../../proto/gen/objects.ts";
 import { RedisSetting } from "../../proto/gen/redis.ts";
-import { REDIS, REGISTRY_LOGINS } from "../../proto/model/features.ts";
+import { REDIS, REGISTRY_LOGINS, SERVICE_LOGINS } from "../../proto/model/features.ts";
 import { registryOfImage } from "../../proto/model/image-reference.ts";
 import { levelOfVersion } from "../../proto/model/levels.ts";
+import { fallbackAmong, isClusterLogin } from "../../proto/model/logins.ts";
 import type { WholeRegistryCredential, WholeTask } from "../../proto/model/objects.ts";
 import { TaskState, isEnded, wantsToRun } from "../../proto/model/task-state.ts";
 import type { ReadTx } from "../store/tx.ts";
@@ -64,20 +65,37 @@ export class LoginSet {
     // Most clusters keep none, and this is asked at each change of a task.
     if (view.registryCredentials.count() === 0) return wanted;
     if (this.#level(view) < REGISTRY_LOGINS.level) return wanted;
-    const images = new Set(view.tasks.byNode(this.#nodeId).filter(mayPull).map(imageOf));
-    const registries = new Set([...images].map(registryOfImage));
-    for (const credential of view.registryCredentials.all())
-      if (registries.has(credential.spec.registry)) wanted.set(credential.id, credential);
+    const tasks = view.tasks.byNode(this.#nodeId);
+    const knowsServices = this.#level(view) >= SERVICE_LOGINS.level;
+    const byImage = Map.groupBy(tasks.filter(mayPull), ({ spec }) => spec.container.image);
+    for (const [registry, images] of Map.groupBy(byImage, ([image]) => registryOfImage(image))) {
+      const pulling = images.flatMap(([, each]) => each);
+      const logins = registry === undefined ? [] : view.registryCredentials.byRegistry(registry);
+      const services = new Set(pulling.map(({ serviceId }) => serviceId));
+      const own = logins.filter(({ serviceId }) => serviceId !== "" && services.has(serviceId));
+      const shared = [logins.find(isClusterLogin), fallbackAmong(logins)].filter((login) => login !== undefined);
+      const sent = knowsServices ? [...own, ...shared] : [...untried(own, tasks), ...shared, ...own].slice(0, 1);
+      for (const login of sent) wanted.set(login.id, login);
+    }
     return wanted;
   }
+}
+
+/** An older node uses one login for a registry. It gets that of a task that is about to pull, unless the node has failed with it. */
+function untried(logins: readonly WholeRegistryCredential[], tasks: readonly WholeTask[]): WholeRegistryCredential[] {
+  return logins
+    .filter(({ meta, serviceId }) => {
+      const own = tasks.filter((task) => task.serviceId === serviceId);
+      const hasFailed = own.some(
+        (task) => task.status.state === TaskState.REJECTED && task.meta.createdAtMs >= meta.createdAtMs,
+      );
+      return !hasFailed && own.some((task) => mayPull(task) && task.status.state < TaskState.READY);
+    })
+    .sort((a, b) => b.meta.createdAtMs - a.meta.createdAtMs);
 }
 
 function mayPull({ desiredState, kept, status }: WholeTask): boolean {
   // The node itself said what a kept task's image is.
   if (kept !== undefined) return false;
   return status.state >= TaskState.ASSIGNED && !isEnded(status.state) && wantsToRun(desiredState);
-}
-
-function imageOf({ spec }: WholeTask): string {
-  return spec.container.image;
 }

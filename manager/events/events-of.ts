@@ -1,6 +1,7 @@
 // The events of one entry of the log: one for each object that it changed, and one more where an update took a turn, a task left
 // its data or a leader began. Pure, so every manager tells the same, at once or from its history.
 
+import { isHidden } from "../control/shown.ts";
 import type { ClusterEvent } from "../../proto/gen/events.ts";
 import type { PastCommit } from "../history/types.ts";
 import type { StoreEvent } from "../store/events.ts";
@@ -33,6 +34,7 @@ export function eventsOf(commit: PastCommit): ClusterEvent[] {
     });
   }
   for (const change of changes) {
+    if (isHidden(change)) continue;
     drafts.push(draftOf(change, find));
     if (change.kind === "task" && change.action !== "remove") drafts.push(...volumeWarning(change, find));
     const turn = change.kind === "service" ? updateTurn(change) : undefined;

@@ -5,6 +5,7 @@ import { NodeRole, NodeSpec_Availability } from "../../proto/gen/specs.ts";
 import type { WholeFile, WholeServiceSpec } from "../../proto/model/objects.ts";
 import { fieldDifferences, specDifferences } from "../../proto/model/spec-diff.ts";
 import { equalValues } from "../control/equal.ts";
+import { isHidden } from "../control/shown.ts";
 import { nodeName } from "../control/node-name.ts";
 import { wordOf } from "../events/outlines.ts";
 import type { Kind, Objects } from "../store/kinds.ts";
@@ -64,7 +65,7 @@ export const COMPARED_KINDS = Object.keys(ROWS) as readonly Kind[];
 
 /** Undefined: to people there is no such object. */
 export function compared<K extends Kind>(kind: K, object: Objects[K] | undefined): Compared | undefined {
-  return object && ROWS[kind]?.(object);
+  return object === undefined || isHidden({ kind, object }) ? undefined : ROWS[kind]?.(object);
 }
 
 /** A line for each field. Networks are called by the names that they have in `views`. */

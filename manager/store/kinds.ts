@@ -101,8 +101,10 @@ interface Types {
   readonly registryCredential: {
     readonly object: WholeRegistryCredential;
     readonly lookups: {
-      /** One at most, by the name that images have for it. */
+      /** The cluster's login and those of services, by the name that images have for the registry. */
       readonly byRegistry: string;
+      readonly byService: string;
+      readonly byDeployment: string;
     };
   };
 }
@@ -219,7 +221,11 @@ export const KINDS: { readonly [K in Kind]: KindDescriptor<K, Objects[K], Lookup
   registryCredential: {
     message: RegistryCredential,
     whole: wholeRegistryCredential,
-    lookups: { byRegistry: by(({ spec }) => spec.registry) },
+    lookups: {
+      byRegistry: by(({ spec }) => spec.registry),
+      byService: by(({ serviceId }) => serviceId),
+      byDeployment: by(({ deploymentId }) => deploymentId),
+    },
     secrets: {
       "spec.password": "shown to nobody",
       "spec.identityToken": "shown to nobody",

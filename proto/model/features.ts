@@ -43,6 +43,14 @@ export const REGISTRY_LOGINS: Feature = {
   otherwise: "refuse",
 };
 
+/** Nodes that do not know them are sent one login for each registry. */
+export const SERVICE_LOGINS: Feature = {
+  level: 3,
+  what: "a login for one service",
+  fields: ["RegistryCredential.serviceId", "RegistryCredential.deploymentId", "RegistryCredential.state"],
+  otherwise: "refuse",
+};
+
 /** Nodes that do not know it are not told of it. */
 export const REDIS: Feature = { level: 2, what: "a Redis", fields: ["RedisSetting"], otherwise: "refuse" };
 
@@ -135,6 +143,7 @@ export const RESTORE_HOLD: Feature = {
 export const FEATURES: readonly Feature[] = [
   IMAGE_DIGEST,
   REGISTRY_LOGINS,
+  SERVICE_LOGINS,
   REDIS,
   FILES,
   GATEWAY_HOSTS,

@@ -74,11 +74,46 @@ test("a stack brings the login too, and the digest that its tag stands for", asy
   assert.match(task?.spec.container.imageDigest ?? "", /^sha256:/);
 });
 
+test("a job's token does not replace the cluster's login, which takes over when the token expires", async () => {
+  registry.mock.door.password = "hush-job";
+  assert.equal((await person("job", ["login", "-u", "anna", "--password-stdin", registry.host], "hush-job")).code, 0);
+  registry.mock.door.password = SECOND;
+  assert.equal((await logIn(SECOND)).code, 0);
+  const words = ["service", "create", "-d", "--name", "job", "--with-registry-auth", ...QUICK, image("job")];
+  assert.equal((await person("job", words)).code, 0);
+  await lab.untilRunning("job", 1);
+});
+
+test("a new task of an unpinned tag runs what the registry has now, or the local copy when it is down", async () => {
+  const pulled = async (): Promise<string> => (await lab.run("image", "inspect", "--format", "{{.Id}}", name)).trim();
+  const name = image("moving");
+  await lab.create(
+    "moving",
+    "--no-resolve-image",
+    "--constraint",
+    "node.hostname==m1",
+    "--update-monitor",
+    "1s",
+    ...QUICK,
+    name,
+  );
+  await lab.untilRunning("moving", 1);
+  const first = await pulled();
+  registry.mock.content.add("team/moving", "1", runningImage("moved"));
+  await lab.run("service", "update", "-q", "--force", "moving");
+  assert.notEqual(await pulled(), first);
+  const users = await lab.run("ps", "-q", "--filter", `ancestor=${await pulled()}`);
+  assert.equal(users.trim().split("\n").filter(Boolean).length, 1);
+  await registry.down();
+  await lab.run("service", "update", "-q", "--force", "moving");
+  await lab.untilRunning("moving", 1);
+});
+
 test("no password is in any file of the nodes, nor in what the managers say", async () => {
   const found = await runProgram([
     "grep",
     "-rlaE",
-    "hush-(first|second|wrong)",
+    "hush-(first|second|wrong|job)",
     "--exclude-dir=scratch",
     labDir(lab.lab.name),
   ]);

@@ -6,6 +6,7 @@ import type { RegistryLogin } from "../../../proto/gen/specs.ts";
 import { registryOfImage } from "../../../proto/model/image-reference.ts";
 import { wholeRegistryCredential } from "../../../proto/model/objects.ts";
 import { gather } from "../../../proto/rpc/pages.ts";
+import { offerLogins } from "../../../proto/rpc/service-logins.ts";
 import { type Context, warn } from "../context.ts";
 import { type Columns, formatList } from "../format/list.ts";
 import { storedLogin } from "./stored-login.ts";
@@ -31,11 +32,16 @@ export async function forgetInCluster(context: Context, registry: string): Promi
   }
 }
 
-/** Gives the nodes the person's login for the registry of the image. Without one they go as nobody, as with docker. */
-export async function shareLogin(context: Context, image: string): Promise<void> {
-  const registry = registryOfImage(image);
-  const login = registry === undefined ? undefined : await storedLogin(context, registry);
-  if (login !== undefined) await keepInCluster(context, login);
+/** The user's logins for the registries of the images, to send with the request. Without one, nodes pull anonymously, as in Docker. */
+export async function loginsToSend(context: Context, images: readonly string[]): Promise<readonly RegistryLogin[]> {
+  const found: RegistryLogin[] = [];
+  for (const registry of new Set(images.map(registryOfImage))) {
+    const login = registry === undefined ? undefined : await storedLogin(context, registry);
+    if (login !== undefined) found.push(login);
+  }
+  const { logins, warnings } = await offerLogins(await context.control(), found, { signal: context.signal });
+  for (const warning of warnings) warn(context, warning);
+  return logins;
 }
 
 export async function listClusterLogins(context: Context): Promise<void> {

@@ -7,7 +7,9 @@ import { onNewest } from "../on-newest.ts";
 
 type Change = (
   service: WholeService,
-) => Promise<Partial<Pick<UpdateServiceRequest, "spec" | "rollbackTo" | "canary" | "imageResolved" | "imageVolumes">>>;
+) => Promise<
+  Partial<Pick<UpdateServiceRequest, "spec" | "rollbackTo" | "canary" | "imageResolved" | "imageVolumes" | "login">>
+>;
 
 /** Throws OutOfSequence when others write faster. */
 export async function changeService(context: Context, ref: string, change: Change): Promise<UpdateServiceResponse> {

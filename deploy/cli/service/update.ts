@@ -7,7 +7,7 @@ import { registryOfImage } from "../../../proto/model/image-reference.ts";
 import { type WholeServiceSpec, wholeService } from "../../../proto/model/objects.ts";
 import { type Context, print, warn } from "../context.ts";
 import { wholeNumber } from "../options.ts";
-import { shareLogin } from "../registry/cluster-logins.ts";
+import { loginsToSend } from "../registry/cluster-logins.ts";
 import { storedLogin } from "../registry/stored-login.ts";
 import { SERVICE_POLICIES, checkVolumePolicyKnown, parseVolumePolicy } from "../volume-policy.ts";
 import { changeService } from "./change.ts";
@@ -40,12 +40,13 @@ export async function updateService(context: Context, ref: string, asked: Given)
     await checkVolumePolicyKnown(context, [{ onVolumeUnavailable: parseVolumePolicy(policy, SERVICE_POLICIES) }]);
   if (given["plan"] === true) return planUpdate(context, ref, given);
   const canary = canaryOf(given);
-  if (given["withRegistryAuth"] === true) await shareLogin(context, await imageAfter(context, ref, given));
+  const [login] =
+    given["withRegistryAuth"] === true ? await loginsToSend(context, [await imageAfter(context, ref, given)]) : [];
   const pinned = await newlyPinned(context, given);
   let missing: readonly string[] = [];
   const { service, warnings } = await changeService(context, ref, async ({ spec }) => {
     missing = missingRemovals(spec, given);
-    return { ...(await requestFor(context, spec, { given, pinned })), imageResolved: true, ...canary };
+    return { ...(await requestFor(context, spec, { given, pinned })), imageResolved: true, login, ...canary };
   });
   for (const warning of [...missing, ...warnings]) warn(context, warning);
   print(context, ref);

@@ -8,11 +8,12 @@ import { Action } from "../../../proto/model/stack.ts";
 import { gather } from "../../../proto/rpc/pages.ts";
 import { stackMessages } from "../../../proto/rpc/stack-messages.ts";
 import { type Context, print, warn } from "../context.ts";
+import { loginsToSend } from "../registry/cluster-logins.ts";
 import { checkVolumePolicyKnown } from "../volume-policy.ts";
 import type { Flags } from "./deploy-flags.ts";
 import { readStack } from "./files.ts";
 import { followDeployment } from "./follow.ts";
-import { shareLogins, withDigests } from "./images.ts";
+import { withDigests } from "./images.ts";
 import { persisting } from "./persist.ts";
 import { planLines, planSummary } from "./report.ts";
 
@@ -21,8 +22,9 @@ export async function deploy(context: Context, name: string, flags: Flags): Prom
   const stack = await prepare(context, name, flags);
   const { prune = false, timeout: timeoutMs = 0 } = flags;
   const requestId = newId(systemRandom);
-  if (flags.withRegistryAuth === true) await shareLogins(context, stack);
-  await send(context, stack, { requestId, prune, timeoutMs, noRollback: flags.rollback === false });
+  const images = stack.services.map(({ spec }) => spec?.task?.container?.image ?? "");
+  const logins = flags.withRegistryAuth === true ? { logins: await loginsToSend(context, images) } : undefined;
+  await send(context, stack, { requestId, prune, timeoutMs, logins, noRollback: flags.rollback === false });
   await followDeployment(context, { stack: name, requestId }, flags);
 }
 

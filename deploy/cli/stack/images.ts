@@ -1,10 +1,8 @@
-// The images of a stack before it is sent: their digests, as --resolve-image says, and the logins that nodes need for them.
+// The images of a stack before it is sent: their digests, as --resolve-image says.
 
 import type { ImageVolumes } from "../../../proto/gen/specs.ts";
 import type { StackService, StackSpec } from "../../../proto/gen/stacks.ts";
-import { registryOfImage } from "../../../proto/model/image-reference.ts";
 import type { Context } from "../context.ts";
-import { shareLogin } from "../registry/cluster-logins.ts";
 import { type Pinned, imageVolumesOf, pinnedImage, withPinned } from "../service/pinned-image.ts";
 import { servicesOf } from "./lists.ts";
 
@@ -37,11 +35,6 @@ export async function withDigests(
     services.push({ ...service, spec, imageVolumes: volumes.get(image) });
   }
   return { ...stack, services };
-}
-
-export async function shareLogins(context: Context, { services }: StackSpec): Promise<void> {
-  const byRegistry = new Map(services.map(imageOf).map((image) => [registryOfImage(image), image]));
-  for (const image of byRegistry.values()) await shareLogin(context, image);
 }
 
 function imageOf({ spec }: Pick<StackService, "spec">): string {

@@ -9,6 +9,7 @@ import { registryOfImage } from "../../../proto/model/image-reference.ts";
 import { type WholeServiceSpec, wholeService } from "../../../proto/model/objects.ts";
 import { randomName } from "../../../proto/model/random-name.ts";
 import { imageText } from "../../../proto/model/service-image.ts";
+import { type OfferedLogins, offerLogins } from "../../../proto/rpc/service-logins.ts";
 import { inForceJson } from "../../docker/objects.ts";
 import type { Json } from "../../docker/spec.ts";
 import { apiServiceJson, extended } from "../../docker/swarm/api-json.ts";
@@ -59,11 +60,14 @@ async function create(request: ApiRequest, backend: Backend): Promise<Answer> {
   const body = await request.json();
   const asked = await withOwnImagePinned(readServiceSpec(body), request, backend);
   const ignored = serviceWarnings(body);
-  await shareLogin(asked, request, backend);
+  const offered = await offeredLogin(asked, request, backend);
   const spec = { ...asked, name: asked.name || randomName(systemRandom) };
   const imageVolumes = await imageVolumesOf(spec, { request, backend, isChanged: true });
-  const { service, warnings } = await backend.control.createService({ spec, imageVolumes }, request);
-  return json({ ID: service?.id, Warnings: orNull([...ignored, ...warnings]) }, 201);
+  const { service, warnings } = await backend.control.createService(
+    { spec, imageVolumes, login: offered.logins[0] },
+    request,
+  );
+  return json({ ID: service?.id, Warnings: orNull([...ignored, ...offered.warnings, ...warnings]) }, 201);
 }
 
 async function update(request: ApiRequest, backend: Backend): Promise<Answer> {
@@ -76,14 +80,14 @@ async function update(request: ApiRequest, backend: Backend): Promise<Answer> {
   // Scaling a service that goes by a name must replace no task.
   const isKept = imageText(asked.task.container) === imageText(stored.task.container);
   const spec = changedSpec({ stored, asked: isKept ? asked : await withOwnImagePinned(asked, request, backend) });
-  await shareLogin(spec, request, backend);
+  const offered = await offeredLogin(spec, request, backend);
   const isChanged = !isKept || !isDeepStrictEqual(spec.task.container.mounts, stored.task.container.mounts);
   const imageVolumes = await imageVolumesOf(spec, { request, backend, isChanged });
   const { warnings } = await control.updateService(
-    { id, version, spec, imageVolumes, imageResolved: true, knowsFiles: true },
+    { id, version, spec, imageVolumes, login: offered.logins[0], imageResolved: true, knowsFiles: true },
     request,
   );
-  return json({ Warnings: orNull([...ignored, ...warnings]) });
+  return json({ Warnings: orNull([...ignored, ...offered.warnings, ...warnings]) });
 }
 
 async function rollBack(request: ApiRequest, backend: Backend): Promise<Answer> {
@@ -115,11 +119,11 @@ async function withNetworkIds(
   return { ...spec, task: { ...spec.task, networks } };
 }
 
-/** `--with-registry-auth`: the managers keep the login for the nodes. */
-async function shareLogin(spec: WholeServiceSpec, request: ApiRequest, { control }: Backend): Promise<void> {
+/** `--with-registry-auth`: the managers keep the login for the service. */
+function offeredLogin(spec: WholeServiceSpec, request: ApiRequest, { control }: Backend): Promise<OfferedLogins> {
   const registry = registryOfImage(spec.task.container.image);
   const login = registry === undefined ? undefined : loginFor(registry, request);
-  if (login !== undefined) await control.setRegistryLogin({ login }, request);
+  return offerLogins(control, login === undefined ? [] : [login], request);
 }
 
 function orNull(warnings: readonly string[]): Json {

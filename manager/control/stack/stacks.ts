@@ -20,6 +20,7 @@ import { receiveStack } from "../../../proto/rpc/stack-messages.ts";
 import { isNotTaken } from "../../store/not-taken.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { authorOf } from "../author.ts";
+import { checkedLogins } from "../service-logins.ts";
 import type { ServiceDeps } from "../services.ts";
 import { checkName } from "../validate-names.ts";
 import { checkNumber, checkText } from "../validate.ts";
@@ -50,6 +51,7 @@ export async function* deployStack(
   const real = deps.store.view();
   checkName({ path: "stack name", value: stack.name });
   checkNumber({ path: "timeout_ms", value: options.timeoutMs }, { min: 0, max: TIMEOUT_MAX_MS });
+  const logins = checkedLogins(options.logins?.logins ?? [], deps.random);
   const facts = factsOf(deps, options, context);
   const deployment = nextDeployment(real, { ...facts, noRollback });
   const draft = new Draft({ real, deployment, clock: deps.clock, signal: context.signal });
@@ -60,6 +62,7 @@ export async function* deployStack(
     const timeoutMs = options.timeoutMs || defaultTimeoutMs(draft);
     await submit(deps.store, (tx) => {
       checkIdle(tx, stack.name);
+      for (const login of logins) tx.registryCredentials.create({ ...login, deploymentId: deployment.id });
       return { deployment: { ...deployment, timeoutMs }, steps: draft.steps };
     }).catch(leaveToCaller);
   }

@@ -19,25 +19,25 @@ test("the login of a registry is the one that was given last, until it is taken 
   const logins = new ClusterLogins(new ManualClock());
   logins.take({ complete: true, updated: [credential("a", "1"), credential("b", "1")], removed: [] });
   logins.take({ complete: false, updated: [credential("a", "2")], removed: [] });
-  assert.equal((await logins.loginFor("a.example", signal))?.password, "2");
-  assert.equal((await logins.loginFor("A.example", signal))?.registry, "A.example", "as the image has it");
+  assert.equal((await logins.loginsFor("a.example", signal))[0]?.password, "2");
+  assert.equal((await logins.loginsFor("A.example", signal))[0]?.registry, "A.example", "as the image has it");
   logins.take({ complete: false, updated: [], removed: ["a"] });
-  assert.equal(await logins.loginFor("a.example", signal), undefined);
+  assert.deepEqual(await logins.loginsFor("a.example", signal), []);
   logins.take({ complete: true, updated: [], removed: [] });
-  assert.equal(await logins.loginFor("b.example", signal), undefined);
+  assert.deepEqual(await logins.loginsFor("b.example", signal), []);
 });
 
 test("a task of before a restart waits for what a manager says, but not for ever", async () => {
   const clock = new ManualClock();
   const logins = new ClusterLogins(clock);
-  const early = logins.loginFor("a.example", signal);
+  const early = logins.loginsFor("a.example", signal);
   await clock.advance(5_000);
   logins.take({ complete: true, updated: [credential("a", "1")], removed: [] });
-  assert.equal((await early)?.password, "1");
+  assert.equal((await early)[0]?.password, "1");
   const alone = new ClusterLogins(clock);
-  const never = alone.loginFor("a.example", signal);
+  const never = alone.loginsFor("a.example", signal);
   await clock.advance(10_000);
-  assert.equal(await never, undefined);
-  assert.equal(await alone.loginFor("a.example", signal), undefined, "later ones do not wait again");
+  assert.deepEqual(await never, []);
+  assert.deepEqual(await alone.loginsFor("a.example", signal), [], "later ones do not wait again");
   assert.equal(clock.pending, 0);
 });

@@ -147,7 +147,7 @@ test("the list of what the cluster keeps has registries and names", async () => 
   const control: Stage["control"] = {
     listRegistryLogins: async function* () {
       await Promise.resolve();
-      yield { credentials: [{ id: "r1", meta, spec }] };
+      yield { credentials: [{ id: "r1", meta, spec, serviceId: "", deploymentId: "", state: 0 }] };
     },
   };
   assert.equal(

@@ -25,7 +25,7 @@ function deploy(
     local: { resolveImage: () => Promise.resolve({ digest, platforms: [], warning: "" }) },
     control: {
       listServices: (request) => control.listServices(request, LOCAL),
-      setRegistryLogin: (request) => control.setRegistryLogin(request, LOCAL),
+      listNodes: (request) => control.listNodes(request, LOCAL),
       deployStack: (requests) => control.deployStack(requests, LOCAL),
       watchDeployment: (request) => {
         cluster.finish();

@@ -1,0 +1,39 @@
+// Stores the logins that come with a service or a stack (`--with-registry-auth`), in the transaction that accepts the change. They never
+// touch the cluster's login. What becomes of them afterwards is in manager/stacks/login-pass.ts.
+
+import type { Random } from "../../proto/base/random.ts";
+import { RegistryCredential } from "../../proto/gen/objects.ts";
+import type { RegistryLogin } from "../../proto/gen/specs.ts";
+import { newId } from "../../proto/model/ids.ts";
+import { registryOfImage } from "../../proto/model/image-reference.ts";
+import { LoginState, hasSucceeded } from "../../proto/model/logins.ts";
+import { type WholeRegistryCredential, type WholeService, wholeRegistryCredential } from "../../proto/model/objects.ts";
+import type { WriteTx } from "../store/tx.ts";
+import { REGISTRIES_MAX, checkLogin } from "./registry-logins.ts";
+import { refused } from "./validate.ts";
+
+/** The logins of a request as objects that have no owner yet. Throws InvalidArgument. */
+export function checkedLogins(logins: readonly RegistryLogin[], random: Random): readonly WholeRegistryCredential[] {
+  if (logins.length > REGISTRIES_MAX)
+    throw refused("logins", `a request has logins for at most ${REGISTRIES_MAX} registries`);
+  logins.forEach(checkLogin);
+  if (new Set(logins.map(({ registry }) => registry)).size < logins.length)
+    throw refused("logins", "a request has at most one login for each registry");
+  return logins.map((spec) =>
+    wholeRegistryCredential({ ...RegistryCredential.create({ id: newId(random), state: LoginState.PENDING }), spec }),
+  );
+}
+
+/** Stores the login for the registry of the service's image, if there is one. The login of its last successful deploy stays behind it. */
+export function addServiceLogin(tx: WriteTx, service: WholeService, logins: readonly WholeRegistryCredential[]): void {
+  const registry = registryOfImage(service.spec.task.container.image);
+  const login = logins.find(({ spec }) => spec.registry === registry);
+  if (login === undefined) return;
+  const specs = [service.spec, service.previousSpec, ...tx.revisions.byService(service.id).map(({ spec }) => spec)];
+  const registries = new Set(specs.map((spec) => spec && registryOfImage(spec.task.container.image)));
+  for (const other of tx.registryCredentials.byService(service.id)) {
+    const isKept = other.spec.registry === registry ? hasSucceeded(other) : registries.has(other.spec.registry);
+    if (!isKept) tx.registryCredentials.remove(other.id);
+  }
+  tx.registryCredentials.create({ ...login, serviceId: service.id });
+}

@@ -1,0 +1,49 @@
+// Which of the stored registry logins apply to a pull, and in which order. Managers and nodes go by the same rule.
+
+import { RegistryCredential_State } from "../gen/objects.ts";
+import type { RegistryLogin } from "../gen/specs.ts";
+import type { WholeRegistryCredential } from "./objects.ts";
+
+export const LoginState: typeof RegistryCredential_State = RegistryCredential_State;
+
+/** Given by `login --cluster`, as opposed to `--with-registry-auth`. */
+export function isClusterLogin({ deploymentId, serviceId }: WholeRegistryCredential): boolean {
+  return serviceId === "" && deploymentId === "";
+}
+
+export function hasSucceeded({ state }: WholeRegistryCredential): boolean {
+  return state === LoginState.SUCCEEDED || state === LoginState.WITHDRAWN;
+}
+
+/** Among the logins for one registry: that of the latest successful deploy. */
+export function fallbackAmong(credentials: readonly WholeRegistryCredential[]): WholeRegistryCredential | undefined {
+  let latest: WholeRegistryCredential | undefined;
+  for (const each of credentials)
+    if (each.state === LoginState.SUCCEEDED && (latest === undefined || isLater(each, latest))) latest = each;
+  return latest;
+}
+
+/** The service's own logins, the newer first; then the cluster's; then the registry's fallback. */
+export function loginsInOrder(
+  credentials: Iterable<WholeRegistryCredential>,
+  { registry, serviceId = "" }: { readonly registry: string; readonly serviceId?: string | undefined },
+): readonly RegistryLogin[] {
+  const name = registry.toLowerCase();
+  const all = [...credentials].filter(({ spec }) => spec.registry === name);
+  const own = all
+    .filter((each) => serviceId !== "" && each.serviceId === serviceId)
+    .sort((a, b) => Number(hasSucceeded(a)) - Number(hasSucceeded(b)));
+  const logins = [...own, all.find(isClusterLogin), fallbackAmong(all)].flatMap((each) => each?.spec ?? []);
+  return logins
+    .filter((login, at) => logins.findIndex((other) => isSameLogin(login, other)) === at)
+    .map((login) => ({ ...login, registry }));
+}
+
+/** Registries lock accounts after repeated failures, so a login is tried once. */
+export function isSameLogin(a: RegistryLogin, b: RegistryLogin): boolean {
+  return (["username", "password", "identityToken", "registryToken"] as const).every((key) => a[key] === b[key]);
+}
+
+function isLater(a: WholeRegistryCredential, b: WholeRegistryCredential): boolean {
+  return a.meta.createdAtMs === b.meta.createdAtMs ? a.id > b.id : a.meta.createdAtMs > b.meta.createdAtMs;
+}

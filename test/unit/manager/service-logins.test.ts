@@ -1,0 +1,223 @@
+// Logins that come with a service or a stack: whom they serve, in which order, which nodes get them, and when they go.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { LoginSet } from "../../../manager/dispatcher/login-set.ts";
+import { eventsOf } from "../../../manager/events/events-of.ts";
+import { compared } from "../../../manager/past/compared.ts";
+import { UpdateServiceRequest } from "../../../proto/gen/control.ts";
+import { NodeRole, RegistryLogin, UpdateConfig, UpdateConfig_FailureAction } from "../../../proto/gen/specs.ts";
+import { StackService, StackSpec } from "../../../proto/gen/stacks.ts";
+import { loginsInOrder } from "../../../proto/model/logins.ts";
+import type { WholeServiceSpec } from "../../../proto/model/objects.ts";
+import { DeploymentState } from "../../../proto/model/stack.ts";
+import { TaskState, wantsToRun } from "../../../proto/model/task-state.ts";
+import { gather } from "../../../proto/rpc/pages.ts";
+import { offerLogins } from "../../../proto/rpc/service-logins.ts";
+import { webSpec } from "../../support/cluster-state.ts";
+import { LOCAL } from "../../support/network-control.ts";
+import { StackCluster } from "../../support/stack-cluster.ts";
+
+const registry = "registry.example";
+const loginOf = (username: string): RegistryLogin => RegistryLogin.create({ registry, username, password: "hush" });
+
+/** One task on `node`. Nodes reject the tag "bad". */
+function specOf(name: string, { node = "n1", tag = "1" } = {}): WholeServiceSpec {
+  const spec = webSpec({ image: `${registry}/${name}:${tag}` });
+  return {
+    ...spec,
+    name,
+    mode: { $case: "replicated", value: { replicas: 1 } },
+    update: UpdateConfig.create({ failureAction: UpdateConfig_FailureAction.ROLLBACK }),
+    task: { ...spec.task, placement: { ...spec.task.placement, constraints: [`node.id==${node}`] } },
+  };
+}
+
+class Logins extends StackCluster {
+  constructor() {
+    super();
+    this.fake.fate = ({ desiredState, spec, status }) =>
+      wantsToRun(desiredState) && status.state === TaskState.PREPARING && spec.container.image.endsWith(":bad")
+        ? TaskState.REJECTED
+        : undefined;
+  }
+
+  async create(spec: WholeServiceSpec, user?: string): Promise<void> {
+    await this.control.createService({ spec, login: user === undefined ? undefined : loginOf(user) }, LOCAL);
+  }
+
+  async update(spec: WholeServiceSpec, user: string): Promise<void> {
+    const { id, meta } = this.service(spec.name);
+    const request = UpdateServiceRequest.create({ id, version: meta.version });
+    await this.control.updateService({ ...request, spec, login: loginOf(user) }, LOCAL);
+  }
+
+  async deployWith(user: string, specs: readonly WholeServiceSpec[]): Promise<DeploymentState> {
+    const services = specs.map((spec) => ({ ...StackService.create(), spec }));
+    const stack = { ...StackSpec.create({ name: "shop" }), services };
+    return (await this.deploy(stack, { logins: { logins: [loginOf(user)] } })).state;
+  }
+
+  /** Lets two minutes pass. */
+  wait(): void {
+    const endMs = this.fake.nowMs + 120_000;
+    this.until(() => this.fake.nowMs >= endMs);
+  }
+
+  /** The users that a pull tries, for a service or for any other. */
+  order(name?: string): readonly string[] {
+    const serviceId = name === undefined ? "" : this.service(name).id;
+    return loginsInOrder(this.fake.view.registryCredentials.all(), { registry, serviceId }).map((one) => one.username);
+  }
+
+  sentTo(nodeId: string): readonly string[] {
+    const changes = new LoginSet(nodeId).changes(this.fake.view);
+    return changes.flatMap(({ item }) =>
+      item?.$case === "registryCredential" ? (item.value.spec?.username ?? "") : [],
+    );
+  }
+
+  async listed(): Promise<readonly string[]> {
+    const { credentials } = await gather(this.control.listRegistryLogins({ filters: [] }, LOCAL));
+    return credentials.map(({ spec }) => spec?.username ?? "");
+  }
+
+  async logIn(user: string): Promise<void> {
+    await this.control.setRegistryLogin({ login: loginOf(user) }, LOCAL);
+  }
+
+  downgrade(nodeId: string, role: NodeRole): void {
+    this.fake.changeNode(nodeId, (node) => ({
+      ...node,
+      role,
+      description: { ...node.description, engineVersion: "0.2.0" },
+    }));
+  }
+}
+
+test("a service's login serves that service first, and others behind the cluster's once its tasks run", async () => {
+  const cluster = new Logins();
+  await cluster.logIn("admin");
+  await cluster.create(specOf("web"), "job1");
+  assert.deepEqual([cluster.order("web"), cluster.order()], [["job1", "admin"], ["admin"]]);
+  cluster.fake.run();
+  cluster.fake.newLeader();
+  cluster.wait();
+  assert.deepEqual(cluster.order(), ["admin", "job1"]);
+  await cluster.update(specOf("web", { tag: "2" }), "job2");
+  cluster.fake.run();
+  assert.deepEqual(cluster.order("web"), ["job2", "job1", "admin"]);
+  assert.deepEqual(cluster.order(), ["admin", "job1"]);
+  cluster.wait();
+  assert.deepEqual(cluster.order("web"), ["job2", "admin"]);
+  assert.deepEqual(await cluster.listed(), ["admin"]);
+});
+
+test("a refused or failed change replaces no login, and failed ones do not pile up", async () => {
+  const cluster = new Logins();
+  await cluster.create(specOf("web"), "good");
+  cluster.wait();
+  await assert.rejects(cluster.create(specOf("web"), "twice"), { code: "AlreadyExists" });
+  await assert.rejects(cluster.create(specOf("api"), ""), { code: "InvalidArgument" });
+  await cluster.create(specOf("db", { tag: "bad" }), "never");
+  for (const user of ["bad1", "bad2"]) {
+    await cluster.update(specOf("web", { tag: "bad" }), user);
+    cluster.wait();
+    assert.match(cluster.service("web").spec.task.container.image, /:1$/);
+    assert.deepEqual([cluster.order("web"), cluster.order()], [[user, "good"], ["good"]]);
+  }
+});
+
+test("a stack's login reaches its services before their tasks, and is the fallback only if the whole deploy succeeds", async () => {
+  const cluster = new Logins();
+  cluster.fake.afterRun = (view) => {
+    for (const { serviceId } of view.tasks.all())
+      if (view.services.get(serviceId)?.pendingDelete === false)
+        assert.notEqual(view.registryCredentials.byService(serviceId).length, 0);
+  };
+  const [web, api] = [specOf("shop_web"), specOf("shop_api")];
+  assert.equal(await cluster.deployWith("job1", [web, api]), DeploymentState.COMPLETE);
+  cluster.wait();
+  assert.deepEqual(cluster.order(), ["job1"]);
+  const broken = [specOf("shop_web", { tag: "2" }), api, specOf("shop_db", { tag: "bad" })];
+  assert.equal(await cluster.deployWith("job2", broken), DeploymentState.ROLLED_BACK);
+  cluster.wait();
+  assert.deepEqual([cluster.order("shop_web"), cluster.order()], [["job2", "job1"], ["job1"]]);
+  await cluster.deployWith("job3", [web, api]);
+  cluster.wait();
+  assert.deepEqual([cluster.order("shop_web"), cluster.order("shop_api")], [["job3"], ["job3"]]);
+  assert.equal(cluster.fake.view.registryCredentials.count(), 2);
+  await cluster.remove();
+  assert.equal(cluster.fake.view.registryCredentials.count(), 0);
+});
+
+test("the fallback is listed, passes on when its service is removed, and ends with a logout", async () => {
+  const cluster = new Logins();
+  for (const name of ["web", "api"]) {
+    await cluster.create(specOf(name), name);
+    cluster.wait();
+  }
+  assert.deepEqual(await cluster.listed(), ["api"]);
+  await cluster.control.removeService({ ref: "api" }, LOCAL);
+  cluster.fake.run();
+  assert.deepEqual(await cluster.listed(), ["web"]);
+  await cluster.control.removeRegistryLogin({ ref: registry }, LOCAL);
+  assert.deepEqual([await cluster.listed(), cluster.order(), cluster.order("web")], [[], [], ["web"]]);
+});
+
+test("a node gets the logins of its own services and the fallback, and none without a task of that registry", async () => {
+  const cluster = new Logins();
+  await cluster.create(specOf("web"), "web");
+  cluster.wait();
+  await cluster.create(specOf("api", { node: "n2" }), "api");
+  cluster.wait();
+  assert.deepEqual(
+    ["n1", "n2", "n3"].map((id) => cluster.sentTo(id)),
+    [["web", "api"], ["api"], []],
+  );
+});
+
+test("an older node gets one login: the service's while it pulls, and the cluster's after that has failed", async () => {
+  const cluster = new Logins();
+  cluster.downgrade("n1", NodeRole.WORKER);
+  await cluster.logIn("admin");
+  await cluster.create(specOf("web", { tag: "bad" }), "job");
+  const tasks = (): readonly TaskState[] => cluster.fake.view.tasks.byNode("n1").map(({ status }) => status.state);
+  cluster.until(() => tasks().includes(TaskState.ASSIGNED));
+  assert.deepEqual(cluster.sentTo("n1"), ["job"]);
+  cluster.until(() => tasks().includes(TaskState.REJECTED) && tasks().includes(TaskState.ASSIGNED));
+  assert.deepEqual(cluster.sentTo("n1"), ["admin"]);
+});
+
+test("with an older manager a login is stored only for a registry that has none", async () => {
+  const cluster = new Logins();
+  cluster.downgrade("n1", NodeRole.WORKER);
+  assert.equal((await offerLogins(cluster.control, [loginOf("job")], LOCAL)).logins.length, 1);
+  cluster.downgrade("n1", NodeRole.MANAGER);
+  assert.deepEqual(await offerLogins(cluster.control, [loginOf("first")], LOCAL), { logins: [], warnings: [] });
+  const { logins, warnings } = await offerLogins(cluster.control, [loginOf("second")], LOCAL);
+  assert.deepEqual([logins, await cluster.listed()], [[], ["first"]]);
+  assert.match(warnings.join(), /was not stored.*tsswarm login --cluster registry\.example/);
+});
+
+test("services, events, history and watches show nothing of these logins", async () => {
+  const cluster = new Logins();
+  const said: unknown[] = [];
+  cluster.fake.store.subscribe((commit) => {
+    const events = eventsOf({ ...commit, view: cluster.fake.view });
+    assert.ok(events.every(({ type }) => type !== "login"));
+    said.push(
+      events,
+      commit.events.map(({ kind, object }) => compared(kind, object)),
+    );
+  });
+  await cluster.deployWith("private-user", [specOf("shop_web")]);
+  cluster.wait();
+  for await (const message of cluster.control.watch({ kinds: [], serviceId: "", includePresent: true }, LOCAL)) {
+    if (message.changes.length === 0) break;
+    said.push(message);
+  }
+  assert.deepEqual(cluster.order(), ["private-user"]);
+  assert.match(JSON.stringify(said), /shop_web/);
+  assert.doesNotMatch(JSON.stringify(said), /private-user|hush/);
+});
