@@ -34,6 +34,7 @@ export { retryAfter } from "./image/registry/fault.ts";
 export { type RegistrySettings, checkInsecure, checkMirror } from "./image/registry/settings.ts";
 export { registryOrigin } from "./image/registry-access.ts";
 export { ImageProvider, type ImageProviderOptions } from "./image/provide.ts";
+export { ImageLookup } from "./image/lookup.ts";
 export { Transfers } from "./image/transfers.ts";
 export { createVolumeDoor, volumeMessage } from "./volume/volume-door.ts";
 export { VolumeReporter } from "./volume/reporter.ts";

@@ -19,6 +19,7 @@ import type { History } from "./history/types.ts";
 import type { ManagerNetwork } from "./network.ts";
 import type { Past } from "./past/past.ts";
 import type { ClusterControl } from "./control/cluster-control.ts";
+import type { LookupFacts } from "./image-lookup.ts";
 
 export interface GroupManagerOptions {
   /** The daemon's state folder; the manager has `manager/` in it. */
@@ -103,6 +104,8 @@ export interface GroupManager extends EventSource {
   status(): ManagerState;
   /** Asks no other manager. */
   metrics(signal: AbortSignal): Promise<readonly MetricFamily[]>;
+  /** From this manager's copy of the state; needs no leader. */
+  lookupFacts(): LookupFacts;
   /** Which of the images services need. Undefined unless this is the only manager and has applied its log; needs no leader. */
   neededImages(images: readonly HeldImage[]): readonly NeededImage[] | undefined;
   /** Calls the listener when `status` may have changed. The answer ends it. */

@@ -13,3 +13,4 @@ export type { PostWebhook } from "./alerts/sender.ts";
 export type { Bootstrap, Bootstrapped } from "./bootstrap.ts";
 export type { ClusterControl } from "./control/cluster-control.ts";
 export { Manager } from "./manager.ts";
+export type { LookupFacts } from "./image-lookup.ts";

@@ -35,6 +35,7 @@ import { HistoryKeeper } from "./history/keeper.ts";
 import type { History } from "./history/types.ts";
 import { lead } from "./lead.ts";
 import { leaderDoor } from "./leader-door.ts";
+import { type LookupFacts, lookupFacts } from "./image-lookup.ts";
 import { Leadership } from "./leadership.ts";
 import { Levels } from "./levels.ts";
 import { CONTROL_READS } from "./linear.ts";
@@ -295,6 +296,10 @@ export class Manager implements GroupManager {
   neededImages(images: readonly HeldImage[]): readonly NeededImage[] | undefined {
     const isCurrent = this.#log.members().length === 1 && this.#log.appliedIndex >= this.#lastIndexAtStart;
     return isCurrent && !this.#log.isRemoved ? neededAmong(this.#store.view(), images) : undefined;
+  }
+
+  lookupFacts(): LookupFacts {
+    return lookupFacts(this.#store.view());
   }
 
   events(): EventReader {

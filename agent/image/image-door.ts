@@ -6,6 +6,7 @@ import { type Labels, compileFilters } from "../../proto/model/filters.ts";
 import { labelFilters } from "../../proto/model/prune-filters.ts";
 import type { Handlers } from "../../proto/rpc/methods.ts";
 import type { ImageStore } from "./image-store.ts";
+import type { ImageLookup } from "./lookup.ts";
 import type { RegistryClient } from "./registry/registries.ts";
 import type { Transfers } from "./transfers.ts";
 
@@ -29,6 +30,7 @@ export type ImageHandlers = Pick<
 
 export interface ImageDoorParts {
   readonly images: ImageStore;
+  readonly lookup: Pick<ImageLookup, "resolve">;
   readonly transfers: Transfers;
   readonly registries: Pick<RegistryClient, "logIn" | "search">;
 }
@@ -39,7 +41,7 @@ const REFS_MAX = 1_000;
 const TERM_LENGTH_MAX = 1_000;
 const PRUNE_FILTERS = labelFilters<Labels>((labels) => labels);
 
-export function createImageDoor({ images, registries, transfers }: ImageDoorParts): ImageHandlers {
+export function createImageDoor({ images, lookup, registries, transfers }: ImageDoorParts): ImageHandlers {
   return {
     loadImage: async function* (requests, { signal }) {
       const upload = await openUpload(requests);
@@ -56,8 +58,7 @@ export function createImageDoor({ images, registries, transfers }: ImageDoorPart
       return {};
     },
     removeImage: ({ ref, force }, { signal }) => images.remove(ref, { force }, signal),
-    resolveImage: ({ login, reference, withVolumes }, { signal }) =>
-      transfers.resolve(reference, login, signal, { withVolumes }),
+    resolveImage: (request, { signal }) => lookup.resolve(request, signal),
     pullImage: (request, { signal }) => transfers.pull(request, signal),
     pushImage: (request, { signal }) => transfers.push(request, signal),
     saveImages: async function* ({ refs }, { signal }) {

@@ -6,6 +6,7 @@ import type { ImageVolumes, Platform } from "../../proto/gen/specs.ts";
 import { declaredVolumes } from "../../proto/model/image-volumes.ts";
 import type { Descriptor, Origin } from "./content.ts";
 import { DOCUMENT_BYTES_MAX, parseJson, record, sha256 } from "./image-config.ts";
+import type { ImageCalls } from "./store-calls.ts";
 
 type Document = Readonly<Record<string, unknown>>;
 
@@ -97,4 +98,32 @@ function platformOf({ architecture, os }: Readonly<Record<string, unknown>>): Pl
 function distinct(all: readonly (Platform | undefined)[]): readonly Platform[] {
   const known = all.filter((platform) => platform !== undefined);
   return [...new Map(known.map((each) => [`${each.os}/${each.architecture}`, each])).values()];
+}
+
+/** Of an image on this node. An archive may have brought it for several, and other nodes can fetch each of them from here. */
+export async function heldPlatforms(
+  images: Pick<ImageCalls, "manifest" | "blob"> & { inspect(ref: string): Promise<Platform> },
+  { digest, ref }: { readonly ref: string; readonly digest: string },
+  signal: AbortSignal,
+): Promise<readonly Platform[]> {
+  const { architecture, os } = await images.inspect(ref);
+  const own = { architecture, os };
+  if (digest === "") return [own];
+  const origin: Pick<Origin, "manifest" | "blob"> = {
+    manifest: (wanted) => images.manifest(wanted),
+    blob: (blob, range, until) => images.blob(blob.digest, range, until),
+  };
+  const has = (manifest: string): Promise<boolean> =>
+    images.manifest(manifest).then(
+      () => true,
+      () => false,
+    );
+  try {
+    const all = await platformsOf({ digest }, origin, signal, has);
+    return all.length === 0 ? [own] : all;
+  } catch {
+    // Its manifests are gone: it runs on machines like this one at least.
+    signal.throwIfAborted();
+    return [own];
+  }
 }

@@ -1,16 +1,10 @@
-// Images between this node and registries: what a name stands for, pull and push. It joins the store, which knows no registry, with the
+// Images between this node and registries: pull and push. It joins the store, which knows no registry, with the
 // registries, which know no store.
 
-import { childOf, withDeadline } from "../../proto/base/abort.ts";
-import type { Clock } from "../../proto/base/clock.ts";
-import { SwarmError, errorText } from "../../proto/base/errors.ts";
-import {
-  ImageProgress,
-  type PullImageRequest,
-  type PushImageRequest,
-  type ResolveImageResponse,
-} from "../../proto/gen/local.ts";
-import type { Platform, RegistryLogin } from "../../proto/gen/specs.ts";
+import { childOf } from "../../proto/base/abort.ts";
+import { SwarmError } from "../../proto/base/errors.ts";
+import { ImageProgress, type PullImageRequest, type PushImageRequest } from "../../proto/gen/local.ts";
+import type { RegistryLogin } from "../../proto/gen/specs.ts";
 import { architectureOf } from "../../proto/model/architecture.ts";
 import {
   type ImageReference,
@@ -18,60 +12,22 @@ import {
   familiarRepository,
   parseImageReference,
 } from "../../proto/model/image-reference.ts";
-import { demoHint } from "../../proto/model/no-such-image.ts";
-import type { BlobProgress, Descriptor, Origin, Registries } from "./content.ts";
+import type { BlobProgress, Registries } from "./content.ts";
 import type { ImageStore } from "./image-store.ts";
 import { parsePlatform } from "./platform.ts";
-import { platformsOf, volumesOf } from "./platforms.ts";
 import { ProgressFeed } from "./progress-feed.ts";
 import type { ImageCalls } from "./store-calls.ts";
 
 export interface TransfersOptions {
-  readonly images: Pick<ImageCalls, "find" | "pull" | "outgoing" | "manifest" | "blob"> &
-    Pick<ImageStore, "inspect" | "list" | "pushed">;
+  readonly images: Pick<ImageCalls, "find" | "pull" | "outgoing"> & Pick<ImageStore, "inspect" | "list" | "pushed">;
   readonly registries: Registries;
-  readonly clock: Clock;
 }
-
-/** Somebody waits for his service; it is made without an answer as well. For the digest, and for the platforms once more. */
-const RESOLVE_MS = 2_000;
 
 export class Transfers {
   readonly #options: TransfersOptions;
 
   constructor(options: TransfersOptions) {
     this.#options = options;
-  }
-
-  /**
-   * What a name stands for now: what was given that name here, else what its registry says. Where nobody can say, the answer has a warning,
-   * and no digest but that of an earlier pull. Throws InvalidArgument for what is no name.
-   */
-  async resolve(
-    text: string,
-    login: RegistryLogin | undefined,
-    signal: AbortSignal,
-    { withVolumes = false }: { readonly withVolumes?: boolean | undefined } = {},
-  ): Promise<ResolveImageResponse> {
-    const { images } = this.#options;
-    const reference = parseImageReference(text);
-    const held = await images.find(text);
-    // One image may be called by several digests: who names one means that.
-    const digest = reference.digest ?? held?.digest ?? "";
-    if (held?.from === "here") {
-      const warning = digest === "" ? withoutDigest(text) : "";
-      return { digest, platforms: await this.#platformsHere(text, digest, signal), warning };
-    }
-    try {
-      const needsVolumes = (found: string): boolean => withVolumes && found !== held?.digest;
-      return { ...(await this.#ask(reference, { login, needsVolumes }, signal)), warning: "" };
-    } catch (error) {
-      signal.throwIfAborted();
-      const why = errorText(error);
-      if (held === undefined || digest === "") return { digest: "", platforms: [], warning: unknown(text, why) };
-      const warning = `${why}\n${text} is taken for what this node has by that name (${digest}).`;
-      return { digest, platforms: [], warning };
-    }
   }
 
   /** Fetches an image, or every tag of a repository, and says what came of it in Docker's lines. */
@@ -154,79 +110,12 @@ export class Transfers {
     const names = images.flatMap(({ tags }) => tags);
     return names.filter((name) => familiarRepository(parseImageReference(name)) === repository).sort();
   }
-
-  /** An archive may have brought the image for several, and other nodes can have each of them from here. */
-  async #platformsHere(ref: string, digest: string, signal: AbortSignal): Promise<readonly Platform[]> {
-    const { images } = this.#options;
-    const { architecture, os } = await images.inspect(ref);
-    const own = { architecture, os };
-    if (digest === "") return [own];
-    const origin: Pick<Origin, "manifest" | "blob"> = {
-      manifest: (wanted) => images.manifest(wanted),
-      blob: (blob, range, until) => images.blob(blob.digest, range, until),
-    };
-    const has = (manifest: string): Promise<boolean> =>
-      images.manifest(manifest).then(
-        () => true,
-        () => false,
-      );
-    try {
-      const all = await platformsOf({ digest }, origin, signal, has);
-      return all.length === 0 ? [own] : all;
-    } catch {
-      // What it came as is not here any more: it runs on machines like this one at least.
-      signal.throwIfAborted();
-      return [own];
-    }
-  }
-
-  async #ask(
-    reference: ImageReference,
-    {
-      login,
-      needsVolumes,
-    }: { readonly login: RegistryLogin | undefined; readonly needsVolumes: (digest: string) => boolean },
-    parent: AbortSignal,
-  ): Promise<Omit<ResolveImageResponse, "warning">> {
-    const { clock, registries } = this.#options;
-    const own = loginFor(reference, login);
-    const patience = { clock, ms: RESOLVE_MS, what: `the answer of ${reference.domain}`, parent };
-    const { digest, ...root } = await withDeadline(patience, (signal) => registries.resolve(reference, own, signal));
-    // Neither is needed to run it: each node finds out for itself whether the image is for it.
-    const read = <T>(
-      reader: (root: Descriptor, origin: Origin, signal: AbortSignal) => Promise<T>,
-    ): Promise<T | undefined> =>
-      withDeadline(patience, async (signal) =>
-        reader({ ...root, digest }, registries.origin(reference, own), signal),
-      ).catch(() => undefined);
-    const [platforms = [], volumes] = await Promise.all([
-      read(platformsOf),
-      needsVolumes(digest) ? read(volumesOf) : undefined,
-    ]);
-    parent.throwIfAborted();
-    return { digest, platforms, ...(volumes === undefined ? {} : { volumes }) };
-  }
 }
 
 /** A password goes to the registry that it is for. Throws InvalidArgument when it is another's. */
-function loginFor({ domain }: ImageReference, login: RegistryLogin | undefined): RegistryLogin | undefined {
+export function loginFor({ domain }: ImageReference, login: RegistryLogin | undefined): RegistryLogin | undefined {
   if (login === undefined || login.registry === domain) return login;
   throw new SwarmError("InvalidArgument", `the login is for ${login.registry}, and the image is on ${domain}`);
-}
-
-/** Docker's words, with the reason before them. */
-function unknown(name: string, why: string): string {
-  const hint = demoHint(name);
-  return `${why}${hint === undefined ? "" : `\n${hint}`}
-image ${name} could not be accessed on a registry to record
-its digest. Each node will access ${name} independently,
-possibly leading to different nodes running different
-versions of the image.`;
-}
-
-function withoutDigest(name: string): string {
-  return `${name} was loaded here by an older tsswarm, which kept no digest of it.
-Nodes that lack it look for that name in a registry; load it again to have them run this image.`;
 }
 
 function line(status: string): ImageProgress {

@@ -18,6 +18,7 @@ import {
   EndedRuns,
   EventBus,
   EventFiles,
+  ImageLookup,
   ImagePeers,
   ImageProvider,
   ImageStore,
@@ -47,6 +48,7 @@ import {
   registryOrigin,
   samplePorts,
 } from "../../agent/index.ts";
+import type { LookupFacts } from "../../manager/index.ts";
 import { parseImageReference } from "../../proto/model/image-reference.ts";
 import { openContainerRuntime } from "../../native/index.ts";
 import type { Clock } from "../../proto/base/clock.ts";
@@ -77,6 +79,7 @@ export interface Surroundings {
 
 export interface Machine {
   readonly images: ImageStore;
+  readonly lookup: ImageLookup;
   readonly transfers: Transfers;
   readonly registries: RegistryClient;
   /** How images go from node to node. */
@@ -103,7 +106,11 @@ export interface Machine {
 }
 
 export async function openMachine(
-  surroundings: Surroundings & Required<Pick<ClusterNeedsOptions, "askSoleManager">>,
+  surroundings: Surroundings &
+    Required<Pick<ClusterNeedsOptions, "askSoleManager">> & {
+      /** Undefined on a node that is not a manager. */
+      readonly lookupFacts: () => LookupFacts | undefined;
+    },
   signal: AbortSignal,
 ): Promise<Machine> {
   const { options, clock, random, logger } = surroundings;
@@ -207,7 +214,15 @@ export async function openMachine(
     const own = await ownLogins(registry, registryLogger, until);
     return [...shared, ...own];
   };
-  const transfers = new Transfers({ images, registries, clock });
+  const lookup = new ImageLookup({
+    ...{ images, registries, clock, hostname: nodeHostname },
+    pinnedAs: (tag) => surroundings.lookupFacts()?.pinnedAs(tag) ?? [],
+    loginsFor: async (registry, serviceId, until) => [
+      ...(surroundings.lookupFacts()?.loginsFor(registry, serviceId) ?? []),
+      ...(await ownLogins(registry, registryLogger, until)),
+    ],
+  });
+  const transfers = new Transfers({ images, registries });
   const events = await EventBus.open(clock, new EventFiles({ dir: join(stateDir, "events"), logger }));
   events.copyTo((event) => offerEvent(archive, event, nodeHostname));
   const volumes = new LocalVolumes({
@@ -291,6 +306,7 @@ export async function openMachine(
     logins,
     archive,
     peers,
+    lookup,
     transfers,
     registries,
     volumes,

@@ -53,6 +53,7 @@ async function serve(options: DaemonOptions): Promise<void> {
     {
       ...surroundings,
       askSoleManager: (images) => (node.role() === "manager" ? node.manager().neededImages(images) : undefined),
+      lookupFacts: () => (node.role() === "manager" ? node.manager().lookupFacts() : undefined),
     },
     stopping.signal,
   );

@@ -16,6 +16,11 @@ export function withKeptDigest(
   const { image, imageDigest } = asked.task.container;
   const isSame = before !== undefined && before.task.container.image === image;
   if (imageDigest === undefined) return withDigest(asked, isSame ? before : undefined);
+  // Pushing the image, or deploying from another manager, must not replace tasks that run the same digest.
+  if (isSame && imageDigest === before.task.container.imageDigest) {
+    const container = { ...asked.task.container, localImage: before.task.container.localImage };
+    return { ...asked, task: { ...asked.task, container } };
+  }
   const isStale = !isSame && !isResolved && before?.task.container.imageDigest === imageDigest;
   return imageDigest === "" || isStale ? withDigest(asked, undefined) : asked;
 }
@@ -42,13 +47,13 @@ export function checkRollbackImage(
 
 function withDigest(spec: WholeServiceSpec, of: WholeServiceSpec | undefined): WholeServiceSpec {
   const { task } = spec;
-  const { imageDigest } = of?.task.container ?? {};
+  const { imageDigest, localImage } = of?.task.container ?? {};
   const imagePlatforms = imageDigest === undefined ? [] : (of?.task.placement.imagePlatforms ?? []);
   return {
     ...spec,
     task: {
       ...task,
-      container: { ...task.container, imageDigest },
+      container: { ...task.container, imageDigest, localImage },
       placement: { ...task.placement, imagePlatforms },
     },
   };

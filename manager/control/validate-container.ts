@@ -38,6 +38,7 @@ export function checkContainer({ path, value: spec }: Field<ContainerSpec>): voi
   });
   checkImage(at("image", "image"));
   checkDigest(at("imageDigest", "image_digest"), spec);
+  checkText({ path: `${at("localImage", "local_image").path}.node`, value: spec.localImage?.node ?? "" }, 255);
   checkArguments(at("command", "command"));
   checkArguments(at("args", "args"));
   if (isTemplate(spec.hostname)) checkFilledIn(at("hostname", "hostname"));

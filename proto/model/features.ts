@@ -139,6 +139,17 @@ export const RESTORE_HOLD: Feature = {
   otherwise: "store",
 };
 
+const LOCAL_IMAGE: Feature = {
+  level: 3,
+  what: "the node that an image was built on",
+  fields: [
+    "TaskSpec.container.localImage?",
+    "DeploymentStep.service.task.container.localImage?",
+    "DeploymentStep.specBefore.task.container.localImage?",
+  ],
+  otherwise: "leave out at first",
+};
+
 /** One that is asked for by name (`tx.allows`, `tx.require`) is a constant of its own, and stands here too. */
 export const FEATURES: readonly Feature[] = [
   IMAGE_DIGEST,
@@ -156,6 +167,7 @@ export const FEATURES: readonly Feature[] = [
   VOLUME_HOMES,
   VOLUME_POLICY,
   HOST_ANSWERS,
+  LOCAL_IMAGE,
 ];
 
 /** Where specs are in the stored objects, by kind. */

@@ -1,7 +1,10 @@
 // The image of a service in two parts: the name that people gave, and the digest that the name stood for then. Here is what the two come to
 // and how they are shown, as docker does it.
 
-import type { ContainerSpec } from "../gen/specs.ts";
+import type { PinnedImage, ResolveImageResponse } from "../gen/local.ts";
+import type { ContainerSpec, ServiceSpec } from "../gen/specs.ts";
+import { tagOfImage } from "./image-reference.ts";
+import { type WholeService, type WholeServiceSpec, wholeServiceSpec } from "./objects.ts";
 
 type ServiceImage = Pick<ContainerSpec, "image" | "imageDigest">;
 
@@ -21,6 +24,44 @@ export function imageText(spec: ServiceImage): string {
 export function imageTitle({ image }: ServiceImage): string {
   const name = image.slice(0, nameLength(image));
   return hasTag(name) ? name : tagged(image);
+}
+
+/** "web" and "docker.io/library/web:latest" are the same tag. An id and a name with a digest are no tag. */
+export function isSameTag(a: string, b: string): boolean {
+  return tagOfImage(a) !== undefined && tagOfImage(a) === tagOfImage(b);
+}
+
+export function pinnedImageOf({ id, spec: { task } }: Pick<WholeService, "id" | "spec">): PinnedImage {
+  const { container, placement } = task;
+  const digest = imageDigestOf(container) ?? "";
+  const { image, localImage: local } = container;
+  return { image, digest, platforms: placement.imagePlatforms, local, serviceId: id };
+}
+
+/** The spec with the answer of a lookup. */
+export function withPinned(
+  spec: ServiceSpec,
+  { digest, local, platforms }: Pick<ResolveImageResponse, "digest" | "platforms" | "local">,
+): WholeServiceSpec {
+  const whole = wholeServiceSpec(spec);
+  const { container, placement } = whole.task;
+  const task = {
+    ...whole.task,
+    container: { ...container, imageDigest: digest, localImage: local },
+    placement: { ...placement, imagePlatforms: digest === "" ? [] : platforms },
+  };
+  return { ...whole, task };
+}
+
+/** The warning for a service whose name stops meaning a local image; empty for any other change. `next` is not a local image. */
+export function leavesLocalImage(
+  current: PinnedImage | undefined,
+  next: Pick<PinnedImage, "image" | "digest">,
+): string {
+  if (current?.local === undefined || next.digest === current.digest || !isSameTag(current.image, next.image))
+    return "";
+  const source = next.digest === "" ? "whatever each node finds under that name" : next.digest;
+  return `image ${next.image} now comes from its registry: the service moves from the local image of ${current.local.node} to ${source}.`;
 }
 
 /** With the tag that it means; what may be the beginning of an id has none. */

@@ -72,7 +72,7 @@ function plain(spec: ServiceSpec, nameOf: typeof imageText): Readonly<Record<str
   const whole = wholeServiceSpec(spec);
   const { container, placement } = whole.task;
   const files = { secrets: referenceTexts(container, "secret"), configs: referenceTexts(container, "config") };
-  const image = { ...container, ...files, image: nameOf(container), imageDigest: "" };
+  const image = { ...container, ...files, image: nameOf(container), imageDigest: "", localImage: undefined };
   const task = { ...whole.task, container: image, placement: { ...placement, imagePlatforms: [] } };
   return { ...whole, task, mode: modeOf(whole), [whole.mode.$case]: whole.mode.value };
 }

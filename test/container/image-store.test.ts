@@ -6,7 +6,7 @@ import { readFileSync, readdirSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { gzipSync, zstdCompressSync } from "node:zlib";
-import { RegistryClient, Transfers, createImageDoor } from "../../agent/index.ts";
+import { RegistryClient, ImageLookup, Transfers, createImageDoor } from "../../agent/index.ts";
 import { buildDemoImage } from "../../deploy/demo-image/build.ts";
 import { writeTar } from "../../deploy/demo-image/tar-writer.ts";
 import { systemClock } from "../../proto/base/clock.ts";
@@ -197,8 +197,10 @@ test("the door takes uploads as the Local service brings them", async () => {
     random: seededRandom(1),
     logger: silentLogger,
   });
-  const transfers = new Transfers({ images: store, registries, clock: systemClock });
-  const door = createImageDoor({ images: store, transfers, registries });
+  const transfers = new Transfers({ images: store, registries });
+  const alone = { hostname: "m1", pinnedAs: () => [], loginsFor: () => Promise.resolve([]) };
+  const lookup = new ImageLookup({ ...alone, images: store, registries, clock: systemClock });
+  const door = createImageDoor({ images: store, lookup, transfers, registries });
   const context = { signal, caller: { kind: "local" } } as const;
   const header = { reference: "door:1", changes: [], message: "" };
   async function* upload(bytes: Uint8Array, first = true): AsyncGenerator<ImageUpload> {

@@ -1,42 +1,62 @@
-// What the image of a service stands for when the service is told to use it: the daemon of this machine says its digest, which all tasks
-// then run, and the platforms that it is for. The service is made without an answer too.
+// Asks the daemon of this machine which image a name refers to (agent/image/lookup.ts decides), and prints what it has to say.
 
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
+import type { ResolveImageRequest, ResolveImageResponse } from "../../../proto/gen/local.ts";
 import type { ImageVolumes, ServiceSpec } from "../../../proto/gen/specs.ts";
-import { parseImageReference } from "../../../proto/model/image-reference.ts";
-import { type WholeServiceSpec, wholeServiceSpec } from "../../../proto/model/objects.ts";
+import { parseImageReference, tagOfImage } from "../../../proto/model/image-reference.ts";
+import type { WholeService } from "../../../proto/model/objects.ts";
+import { pinnedImageOf } from "../../../proto/model/service-image.ts";
 import { VOLUMES_LOOKUP_MS, type VolumesLookup, lookUpImageVolumes } from "../../../proto/rpc/image-volumes.ts";
 import { type Context, warn } from "../context.ts";
 import { storedLogin } from "../registry/stored-login.ts";
 import type { Given } from "./flags.ts";
 
-/** What is said of an image beside its name. An empty digest: the name decides on each node. */
-export interface Pinned {
-  readonly imageDigest: string;
-  readonly imagePlatforms: WholeServiceSpec["task"]["placement"]["imagePlatforms"];
-  /** What its registry said; absent for an image that is on this node. */
-  readonly volumes?: ImageVolumes | undefined;
-}
+/** An empty digest: the name decides on each node. */
+export type Pinned = Omit<ResolveImageResponse, "warning">;
 
-const UNPINNED: Pinned = { imageDigest: "", imagePlatforms: [] };
+const UNPINNED: Pinned = { digest: "", platforms: [] };
 
-/** Warns where nobody can say, as docker does. Throws InvalidArgument for what is no name of an image. */
-export async function pinnedImage(context: Context, image: string, given: Given): Promise<Pinned> {
-  if (given["resolveImage"] === false || image === "") return UNPINNED;
-  const { domain } = parseImageReference(image);
-  const [local, login] = await Promise.all([context.local(), storedLogin(context, domain)]);
+/** Sets exit status 1 when a service has to keep its digest because its tag could not be looked up. The command goes on. */
+export async function lookUpImage(context: Context, request: ResolveImageRequest): Promise<Pinned> {
+  const local = await context.local();
   try {
-    const { digest, platforms, volumes, warning } = await local.resolveImage(
-      { reference: image, login, withVolumes: true },
-      { signal: context.signal },
-    );
-    if (warning !== "") warn(context, warning);
-    return digest === "" ? UNPINNED : { imageDigest: digest, imagePlatforms: platforms, volumes };
+    const found = await local.resolveImage({ ...request, withVolumes: true }, { signal: context.signal });
+    if (found.warning !== "") warn(context, found.warning);
+    if (found.kept === true) context.exit(1);
+    return found;
   } catch (error) {
     // An older daemon knows no digests.
-    if (isSwarmError(error, "FailedPrecondition")) return UNPINNED;
+    if (isSwarmError(error, "FailedPrecondition") && error.details["field"] === undefined) return UNPINNED;
     throw error;
   }
+}
+
+/** `service` is the one to be updated. Throws InvalidArgument for an invalid name. */
+export async function pinnedImage(
+  context: Context,
+  { image, given, service }: { readonly image: string; readonly given: Given; readonly service?: WholeService },
+): Promise<Pinned> {
+  if (given["resolveImage"] === false || image === "") return UNPINNED;
+  const login = await storedLogin(context, parseImageReference(image).domain);
+  return lookUpImage(context, { reference: image, login, current: service && pinnedImageOf(service) });
+}
+
+/** The image that an update moves the service to; undefined: it keeps the one that it has. */
+export async function newlyPinned(context: Context, service: WholeService, given: Given): Promise<Pinned | undefined> {
+  const { image } = given;
+  if (image === "") throw new SwarmError("InvalidArgument", "--image must not be empty");
+  if (typeof image === "string") return pinnedImage(context, { image, given, service });
+  const current = pinnedImageOf(service);
+  const mayBeRebuilt = current.digest !== "" && tagOfImage(current.image) !== undefined;
+  if (given["force"] !== true || given["resolveImage"] === false || !mayBeRebuilt) return undefined;
+  const found = await lookUpImage(context, {
+    reference: current.image,
+    login: undefined,
+    current,
+    onlyIfRebuilt: true,
+  });
+  // An older daemon ignores the request's condition and answers with a registry's digest.
+  return found.local === undefined ? undefined : found;
 }
 
 /** The VOLUME paths of the spec's image, from the answer that pinned it or from the images on this node. */
@@ -50,26 +70,4 @@ export async function imageVolumesOf(
 
 export async function askForVolumes(context: Context, lookup: VolumesLookup): Promise<ImageVolumes | undefined> {
   return lookUpImageVolumes(await context.local(), lookup, { signal: context.signal, timeoutMs: VOLUMES_LOOKUP_MS });
-}
-
-/** Without `pinned`, the spec as it is. */
-export function withPinned(spec: ServiceSpec, pinned: Pinned | undefined): ServiceSpec {
-  if (pinned === undefined) return spec;
-  const { imageDigest, imagePlatforms } = pinned;
-  const whole = wholeServiceSpec(spec);
-  const { container, placement } = whole.task;
-  const task = {
-    ...whole.task,
-    container: { ...container, imageDigest },
-    placement: { ...placement, imagePlatforms },
-  };
-  return { ...whole, task };
-}
-
-/** `update --no-resolve-image` alone says nothing. */
-export async function newlyPinned(context: Context, given: Given): Promise<Pinned | undefined> {
-  const { image } = given;
-  if (typeof image !== "string") return undefined;
-  if (image === "") throw new SwarmError("InvalidArgument", "--image must not be empty");
-  return pinnedImage(context, image, given);
 }

@@ -4,7 +4,8 @@ import { SwarmError } from "../../../proto/base/errors.ts";
 import type { PlanServiceRequest } from "../../../proto/gen/control.ts";
 import type { ServiceSpec } from "../../../proto/gen/specs.ts";
 import { registryOfImage } from "../../../proto/model/image-reference.ts";
-import { type WholeServiceSpec, wholeService } from "../../../proto/model/objects.ts";
+import { type WholeService, type WholeServiceSpec, wholeService } from "../../../proto/model/objects.ts";
+import { imageText, withPinned } from "../../../proto/model/service-image.ts";
 import { type Context, print, warn } from "../context.ts";
 import { wholeNumber } from "../options.ts";
 import { loginsToSend } from "../registry/cluster-logins.ts";
@@ -14,7 +15,7 @@ import { changeService } from "./change.ts";
 import { withNetworkIds } from "./flags-network.ts";
 import { type Given, applyFlags, inContainer, splitWords } from "./flags.ts";
 import { applyListFlags, missingRemovals } from "./list-flags.ts";
-import { type Pinned, askForVolumes, imageVolumesOf, newlyPinned, withPinned } from "./pinned-image.ts";
+import { type Pinned, askForVolumes, imageVolumesOf, newlyPinned } from "./pinned-image.ts";
 import { showPlan } from "./plan.ts";
 import { converge } from "./progress.ts";
 import { rollbackService, waitFor } from "./rollback.ts";
@@ -42,10 +43,11 @@ export async function updateService(context: Context, ref: string, asked: Given)
   const canary = canaryOf(given);
   const [login] =
     given["withRegistryAuth"] === true ? await loginsToSend(context, [await imageAfter(context, ref, given)]) : [];
-  const pinned = await newlyPinned(context, given);
+  const lookup = await lookUp(context, ref, given);
   let missing: readonly string[] = [];
   const { service, warnings } = await changeService(context, ref, async ({ spec }) => {
     missing = missingRemovals(spec, given);
+    const pinned = lookup(spec);
     return { ...(await requestFor(context, spec, { given, pinned })), imageResolved: true, login, ...canary };
   });
   for (const warning of [...missing, ...warnings]) warn(context, warning);
@@ -54,12 +56,36 @@ export async function updateService(context: Context, ref: string, asked: Given)
   await converge(context, { ...waitFor(service), quiet: given["quiet"] === true });
 }
 
+/** Looks the image up once. The result says what to pin the service to, as it is when the update is written. */
+async function lookUp(
+  context: Context,
+  ref: string,
+  given: Given,
+): Promise<(spec: WholeServiceSpec) => Pinned | undefined> {
+  if (given["image"] === undefined && given["force"] !== true) return () => undefined;
+  const seen = await serviceNow(context, ref);
+  const pinned = await newlyPinned(context, seen, given);
+  const followsService = given["image"] === undefined || pinned?.failure !== undefined;
+  return ({ task }) => {
+    if (!followsService || imageText(task.container) === imageText(seen.spec.task.container)) return pinned;
+    // Another update changed the image during the lookup, and the answer was based on the earlier one.
+    if (given["image"] === undefined) return undefined;
+    throw new SwarmError("FailedPrecondition", `the image of service ${ref} was changed during the lookup: try again`);
+  };
+}
+
+async function serviceNow(context: Context, ref: string): Promise<WholeService> {
+  const control = await context.control();
+  return wholeService(await control.getService({ ref }, { signal: context.signal }));
+}
+
 async function requestFor(
   context: Context,
   before: WholeServiceSpec,
   { given, pinned }: { readonly given: Given; readonly pinned: Pinned | undefined },
 ): Promise<Pick<PlanServiceRequest, "spec" | "imageVolumes">> {
-  const spec = withPinned(updatedSpec(before, given, context.env), pinned);
+  const updated = updatedSpec(before, given, context.env);
+  const spec = pinned === undefined ? updated : withPinned(updated, pinned);
   const { container } = before.task;
   const domain = registryOfImage(container.image);
   // Removing a mount can uncover a VOLUME, so it is worth asking the registry about an image that stays.
@@ -76,9 +102,8 @@ async function imageAfter(context: Context, ref: string, { image }: Given): Prom
 }
 
 async function planUpdate(context: Context, ref: string, given: Given): Promise<void> {
-  const control = await context.control();
-  const pinned = await newlyPinned(context, given);
-  const service = wholeService(await control.getService({ ref }, { signal: context.signal }));
+  const service = await serviceNow(context, ref);
+  const pinned = await newlyPinned(context, service, given);
   await showPlan(context, { id: service.id, ...(await requestFor(context, service.spec, { given, pinned })) });
 }
 

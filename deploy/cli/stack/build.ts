@@ -19,7 +19,8 @@ export async function buildImages(
   const { signal } = context;
   const mode = progressMode(context, { quiet });
   const local = await context.local();
-  if (!(await local.info({}, { signal })).isManager)
+  const info = await local.info({}, { signal });
+  if (!info.isManager)
     throw new SwarmError(
       "FailedPrecondition",
       'This node is not a swarm manager: deploy on one, or run "tsswarm swarm init"',
@@ -39,8 +40,13 @@ export async function buildImages(
       digest = "",
       architecture = "",
       os = "",
+      createdAtMs = 0,
     } = (await local.inspectImage({ ref: imageId }, { signal })).image ?? {};
-    built.set(name, { imageDigest: digest, imagePlatforms: [{ architecture, os }] });
+    built.set(name, {
+      digest,
+      platforms: [{ architecture, os }],
+      local: { node: info.description?.hostname ?? "", createdAtMs },
+    });
   }
   // A node that does not take one now fails no deploy: it asks the others when a task needs it.
   const lenient = { ...context, exit: () => undefined };

@@ -13,19 +13,19 @@ import { checkVolumePolicyKnown } from "../volume-policy.ts";
 import type { Flags } from "./deploy-flags.ts";
 import { readStack } from "./files.ts";
 import { followDeployment } from "./follow.ts";
-import { withDigests } from "./images.ts";
+import { type PinnedStack, withDigests } from "./images.ts";
 import { persisting } from "./persist.ts";
 import { planLines, planSummary } from "./report.ts";
 
 export async function deploy(context: Context, name: string, flags: Flags): Promise<void> {
   if (flags.plan === true) return showPlan(context, name, flags);
-  const stack = await prepare(context, name, flags);
+  const { stack, unchecked } = await prepare(context, name, flags);
   const { prune = false, timeout: timeoutMs = 0 } = flags;
   const requestId = newId(systemRandom);
   const images = stack.services.map(({ spec }) => spec?.task?.container?.image ?? "");
   const logins = flags.withRegistryAuth === true ? { logins: await loginsToSend(context, images) } : undefined;
   await send(context, stack, { requestId, prune, timeoutMs, logins, noRollback: flags.rollback === false });
-  await followDeployment(context, { stack: name, requestId }, flags);
+  await followDeployment(context, { stack: name, requestId }, { ...flags, unchecked });
 }
 
 async function showPlan(context: Context, name: string, flags: Flags): Promise<void> {
@@ -40,13 +40,11 @@ export async function showDifferences(context: Context, name: string, flags: Fla
 }
 
 async function plan(context: Context, name: string, flags: Flags): Promise<readonly PlannedStep[]> {
-  return send(context, await prepare(context, name, { ...flags, plan: true }), {
-    prune: flags.prune === true,
-    dryRun: true,
-  });
+  const { stack } = await prepare(context, name, { ...flags, plan: true });
+  return send(context, stack, { prune: flags.prune === true, dryRun: true });
 }
 
-async function prepare(context: Context, name: string, flags: Flags): Promise<StackSpec> {
+async function prepare(context: Context, name: string, flags: Flags): Promise<PinnedStack> {
   const { spec, builds } = await readStack(context, name, flags);
   await checkVolumePolicyKnown(
     context,

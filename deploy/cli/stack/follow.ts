@@ -2,6 +2,7 @@
 
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import { plainText } from "../../../proto/base/plain-text.ts";
+import { shortList } from "../../../proto/base/short-list.ts";
 import type { Deployment, DeploymentStep, StackRequest } from "../../../proto/gen/stacks.ts";
 import { Action, DeploymentState, hasEnded } from "../../../proto/model/stack.ts";
 import { type Context, print, warn } from "../context.ts";
@@ -9,21 +10,29 @@ import { persisting } from "./persist.ts";
 import { actionLines, failureText, stepLines } from "./report.ts";
 
 const OUTPUT_LINES = 10;
+const NAMES_MAX = 5;
 
 export interface FollowOptions {
   readonly quiet?: boolean;
   /** Says what will be done, and does not wait for it. */
   readonly detach?: boolean;
+  /** Images that could not be looked up: the stack may not be up to date. */
+  readonly unchecked?: readonly string[];
 }
 
 /** Until its end. Sets the exit status, and says why, where that is no success. */
 export async function followDeployment(context: Context, request: StackRequest, options: FollowOptions): Promise<void> {
   const { deployment, isChange } = await showSteps(context, request, options);
   if (options.detach === true) return;
+  const { unchecked = [] } = options;
   if (deployment.state !== DeploymentState.COMPLETE) {
     await showOutput(context, deployment.failedTaskId);
     warn(context, failureText(deployment));
     context.exit(1);
+  } else if (unchecked.length > 0) {
+    const outcome = `Stack ${deployment.stack} is ${isChange ? "deployed" : "unchanged"}`;
+    const fix = "Deploy again when the registry answers, or use --resolve-image changed to skip the lookup";
+    warn(context, `${outcome}, but ${shortList(unchecked, NAMES_MAX)} could not be looked up. ${fix}.`);
   } else if (!deployment.isRemoval && options.quiet !== true)
     print(context, `Stack ${deployment.stack} is ${isChange ? "deployed" : "up to date"}`);
 }

@@ -1,40 +1,79 @@
 // The images of a stack before it is sent: their digests, as --resolve-image says.
 
-import type { ImageVolumes } from "../../../proto/gen/specs.ts";
+import type { ImageVolumes, RegistryLogin } from "../../../proto/gen/specs.ts";
 import type { StackService, StackSpec } from "../../../proto/gen/stacks.ts";
+import { parseImageReference } from "../../../proto/model/image-reference.ts";
+import { wholeService } from "../../../proto/model/objects.ts";
+import { pinnedImageOf, withPinned } from "../../../proto/model/service-image.ts";
 import type { Context } from "../context.ts";
-import { type Pinned, imageVolumesOf, pinnedImage, withPinned } from "../service/pinned-image.ts";
+import { storedLogin } from "../registry/stored-login.ts";
+import { type Pinned, imageVolumesOf, lookUpImage } from "../service/pinned-image.ts";
 import { servicesOf } from "./lists.ts";
 
-const LOOKUPS_AT_ONCE = 8;
+/** High enough that a registry which does not answer costs a stack one wait. */
+const LOOKUPS_AT_ONCE = 64;
 
-/** A service whose image is not looked up, or not found, keeps the digest that it has for that name: a registry that is down restarts nothing. */
+export interface PinnedStack {
+  readonly stack: StackSpec;
+  /** Names whose registry could not say what they refer to. */
+  readonly unchecked: readonly string[];
+}
+
+/** A service whose image is not looked up keeps the digest that it has for that name. */
 export async function withDigests(
   context: Context,
   stack: StackSpec,
   mode: string,
   built: ReadonlyMap<string, Pinned> = new Map(),
-): Promise<StackSpec> {
-  const deployed = mode === "changed" ? await servicesOf(context, stack.name) : [];
-  const before = new Map(deployed.map(({ service }) => [service?.spec?.name, imageOf({ spec: service?.spec })]));
-  const isAsked = (service: StackService): boolean =>
-    mode !== "never" && !built.has(imageOf(service)) && before.get(service.spec?.name) !== imageOf(service);
-  const images = new Set(stack.services.filter(isAsked).map(imageOf)).values();
-  const found = new Map<string, Pinned>();
-  const lookUp = async (): Promise<void> => {
-    for (const image of images) found.set(image, await pinnedImage(context, image, {}));
-  };
-  await Promise.all(Array.from({ length: LOOKUPS_AT_ONCE }, lookUp));
+): Promise<PinnedStack> {
+  const found = mode === "never" ? new Map<StackService, Pinned>() : await lookUp(context, stack, { mode, built });
   const services: StackService[] = [];
   const volumes = new Map<string, ImageVolumes | undefined>();
   for (const service of stack.services) {
     const image = imageOf(service);
-    const pinned = isAsked(service) ? found.get(image) : built.get(image);
-    const spec = service.spec && withPinned(service.spec, pinned?.imageDigest === "" ? undefined : pinned);
-    if (!volumes.has(image)) volumes.set(image, await imageVolumesOf(context, spec, found.get(image)));
+    const pinned = found.get(service) ?? built.get(image);
+    const spec =
+      service.spec && pinned !== undefined && pinned.digest !== "" ? withPinned(service.spec, pinned) : service.spec;
+    if (!volumes.has(image)) volumes.set(image, await imageVolumesOf(context, spec, pinned));
     services.push({ ...service, spec, imageVolumes: volumes.get(image) });
   }
-  return { ...stack, services };
+  const failed = [...found].filter(([, { failure }]) => failure !== undefined);
+  return { stack: { ...stack, services }, unchecked: [...new Set(failed.map(([service]) => imageOf(service)))].sort() };
+}
+
+/** Services that go from the same image to the same name share one lookup, and so one digest. */
+async function lookUp(
+  context: Context,
+  stack: StackSpec,
+  { built, mode }: { readonly mode: string; readonly built: ReadonlyMap<string, Pinned> },
+): Promise<ReadonlyMap<StackService, Pinned>> {
+  const deployed = (await servicesOf(context, stack.name)).flatMap(({ service }) =>
+    service === undefined ? [] : [wholeService(service)],
+  );
+  const running = new Map(deployed.map((service) => [service.spec.name, pinnedImageOf(service)]));
+  const questions = stack.services
+    .map((service) => ({ service, reference: imageOf(service), current: running.get(service.spec?.name ?? "") }))
+    .filter(({ reference }) => reference !== "" && !built.has(reference))
+    .filter(({ current, reference }) => mode !== "changed" || current?.image !== reference);
+  const logins = new Map<string, RegistryLogin | undefined>();
+  for (const domain of new Set(questions.map(({ reference }) => parseImageReference(reference).domain)))
+    logins.set(domain, await storedLogin(context, domain));
+  const groups = Map.groupBy(questions, ({ current, reference }) =>
+    [reference, current?.image, current?.digest].join(" "),
+  ).values();
+  const found = new Map<StackService, Pinned>();
+  const work = async (): Promise<void> => {
+    for (const group of groups) {
+      const { reference = "", current } = group[0] ?? {};
+      const login = logins.get(parseImageReference(reference).domain);
+      const pinned = await lookUpImage(context, { reference, login, current });
+      // Given no digest, the managers keep the one that the service has then, which another deploy may have changed meanwhile.
+      const digest = pinned.kept === true && current?.image === reference ? "" : pinned.digest;
+      for (const { service } of group) found.set(service, { ...pinned, digest });
+    }
+  };
+  await Promise.all(Array.from({ length: LOOKUPS_AT_ONCE }, work));
+  return found;
 }
 
 function imageOf({ spec }: Pick<StackService, "spec">): string {

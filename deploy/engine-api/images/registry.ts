@@ -1,7 +1,6 @@
 // The routes that speak to registries, and import, which shares its path with pull.
 
 import { bytesAt } from "../../../agent/index.ts";
-import { withDeadline } from "../../../proto/base/abort.ts";
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import type { ImageProgress, PushImageRequest } from "../../../proto/gen/local.ts";
 import { compileFilters } from "../../../proto/model/filters.ts";
@@ -19,7 +18,8 @@ import { findImage, loginFor, platformOf, readLogin, repositoryOf, withTag } fro
 
 /** 503 would say that this daemon is not there. */
 const REGISTRY_FAILED = { Unavailable: 500, DeadlineExceeded: 500, FailedPrecondition: 500 };
-const DESCRIBE_MS = 5_000;
+/** Of a local image that only other nodes have, just the digest is known. */
+const UNSEEN_MANIFEST = { mediaType: "application/vnd.oci.image.manifest.v1+json", sizeBytes: 0 };
 const SEARCH_LIMIT_MAX = 100;
 
 export const REGISTRY_ROUTES: Routes = {
@@ -92,20 +92,22 @@ async function search(request: ApiRequest, { local }: Backend): Promise<Answer> 
   );
 }
 
-/** What a name stands for. One that was loaded or tagged here has a digest too, by which other nodes fetch it from this one. */
-async function describe(request: ApiRequest, { clock, local, machine }: Backend): Promise<Answer> {
-  const reference = parseImageReference(request.ref);
-  const login = loginFor(reference.domain, request);
-  const { digest, platforms, warning } = await local.resolveImage({ reference: request.ref, login }, request);
-  if (digest === "") throw new HttpError(500, warning.split("\n", 1).join(""));
-  const { mediaType, sizeBytes } = await machine.images.manifest(digest).then(
-    (held) => ({ mediaType: held.mediaType, sizeBytes: held.bytes.length }),
+/** What a name refers to. A local image has a digest too, by which other nodes fetch it. A failed lookup is an error, as in Docker. */
+async function describe(request: ApiRequest, { machine }: Backend): Promise<Answer> {
+  const login = loginFor(parseImageReference(request.ref).domain, request);
+  const found = await machine.lookup.resolve({ reference: request.ref, login }, request.signal);
+  const { digest, failure, local, platforms, warning } = found;
+  const held = await machine.images.manifest(digest).then(
+    ({ bytes, mediaType }) => ({ mediaType, sizeBytes: bytes.length }),
     (error: unknown) => {
-      if (!isSwarmError(error, "NotFound")) throw error;
-      const patience = { clock, ms: DESCRIBE_MS, what: `the answer of ${reference.domain}`, parent: request.signal };
-      return withDeadline(patience, (signal) => machine.registries.resolve({ ...reference, digest }, login, signal));
+      if (!isSwarmError(error, "NotFound", "InvalidArgument")) throw error;
+      return undefined;
     },
   );
+  const root = found.root ?? held ?? (local && UNSEEN_MANIFEST);
+  if (root === undefined || (failure !== undefined && local === undefined))
+    throw new HttpError(500, warning.split("\n", 1).join(""));
+  const { mediaType, sizeBytes } = root;
   return json({
     Descriptor: { mediaType, digest, size: sizeBytes },
     Platforms: platforms.map(({ architecture, os }) => ({ architecture, os })),

@@ -37,11 +37,11 @@ export function changedSpec({ asked, stored }: Omit<Versions<WholeServiceSpec>, 
   const spec = merged({ stored, shown, asked }, "") as WholeServiceSpec;
   const tasks = { stored: stored.task, shown: shown.task, asked: asked.task };
   const isSameImage = fullImage(asked.task.container) === fullImage(stored.task.container);
-  const { image, imageDigest } = (isSameImage ? stored : asked).task.container;
+  const { image, imageDigest, localImage } = (isSameImage ? stored : asked).task.container;
   const { container, limits, placement } = spec.task;
   const task = {
     ...spec.task,
-    container: { ...container, image, imageDigest },
+    container: { ...container, image, imageDigest, localImage },
     limits: withMemoryLimit({ ...limits, memoryBytes: stored.task.limits.memoryBytes }, limits.memoryBytes),
     placement: { ...placement, ...changedPlatforms(tasks, isSameImage) },
     networks: changedNetworks(tasks),

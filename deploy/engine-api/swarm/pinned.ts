@@ -1,33 +1,79 @@
-// Pins the image of a service for clients that never ask what a name stands for, where it was loaded, built or tagged on this node: other
-// nodes can have it by its digest alone. A registry's names stay as they are, as with Docker. It also finds the volumes that the
-// image declares.
+// Which image a service of Docker's API runs. Clients send a digest that they got from /distribution, or a bare name; the daemon's lookup
+// decides what each means. It also finds the volumes that the image declares.
 
 import { withDeadline } from "../../../proto/base/abort.ts";
+import type { PinnedImage, ResolveImageResponse } from "../../../proto/gen/local.ts";
 import type { ImageVolumes } from "../../../proto/gen/specs.ts";
-import type { WholeServiceSpec } from "../../../proto/model/objects.ts";
-import { registryOfImage } from "../../../proto/model/image-reference.ts";
-import { imageDigestOf } from "../../../proto/model/service-image.ts";
+import { registryOfImage, tagOfImage } from "../../../proto/model/image-reference.ts";
+import type { WholeService, WholeServiceSpec } from "../../../proto/model/objects.ts";
+import {
+  imageDigestOf,
+  isSameTag,
+  leavesLocalImage,
+  pinnedImageOf,
+  withPinned,
+} from "../../../proto/model/service-image.ts";
 import { VOLUMES_LOOKUP_MS, lookUpImageVolumes } from "../../../proto/rpc/image-volumes.ts";
 import type { ApiRequest } from "../http/request.ts";
 import { loginFor } from "../images/asked.ts";
 import type { Backend } from "../route.ts";
 
-export async function withOwnImagePinned(
+interface Call {
+  readonly request: ApiRequest;
+  readonly backend: Backend;
+  /** Absent for a new service. */
+  readonly before?: WholeService;
+}
+
+export async function withImagePinned(
   spec: WholeServiceSpec,
-  request: ApiRequest,
-  { local, machine }: Backend,
-): Promise<WholeServiceSpec> {
-  const { container, placement } = spec.task;
-  // Docker's command does ask, unless it is told not to.
-  if (container.imageDigest !== "" || isDockerCommand(request)) return spec;
-  if (registryOfImage(container.image) === undefined) return spec;
-  if ((await machine.images.find(container.image))?.from !== "here") return spec;
-  const { digest, platforms } = await local.resolveImage({ reference: container.image, login: undefined }, request);
-  const pinned = {
-    container: { ...container, imageDigest: digest },
-    placement: { ...placement, imagePlatforms: platforms },
-  };
-  return { ...spec, task: { ...spec.task, ...pinned } };
+  call: Call,
+): Promise<{ readonly spec: WholeServiceSpec; readonly warnings: readonly string[] }> {
+  const current = call.before && pinnedImageOf(call.before);
+  const { container } = spec.task;
+  const found = await lookUp(spec, current, call);
+  // Clients spell a name in their own way, which alone must replace no task.
+  const isSame = current !== undefined && found?.digest === current.digest && isSameTag(current.image, container.image);
+  const named = isSame ? { ...spec, task: { ...spec.task, container: { ...container, image: current.image } } } : spec;
+  const pinned = found === undefined || found.digest === "" ? spec : withPinned(named, found);
+  const { image, imageDigest: digest = "", localImage } = pinned.task.container;
+  const leaves = localImage === undefined || digest === "" ? leavesLocalImage(current, { image, digest }) : "";
+  // Docker's command has already said that a name stays without a digest.
+  const isSaid = found?.failure !== undefined && found.digest === "" && isDockerCommand(call.request);
+  return { spec: pinned, warnings: [(isSaid ? "" : found?.warning) || leaves].filter((text) => text !== "") };
+}
+
+/** Undefined: the image stays as the client sent it. */
+async function lookUp(
+  spec: WholeServiceSpec,
+  current: PinnedImage | undefined,
+  { backend, before, request }: Call,
+): Promise<ResolveImageResponse | undefined> {
+  const { lookup } = backend.machine;
+  const { image, imageDigest: digest = "" } = spec.task.container;
+  const domain = registryOfImage(image);
+  if (domain === undefined) return undefined;
+  const question = { reference: image, login: loginFor(domain, request), current };
+  // Scaling a service must replace no task.
+  if (image === current?.image && digest === current.digest) {
+    const isForced = spec.task.forceUpdate !== before?.spec.task.forceUpdate && tagOfImage(image) !== undefined;
+    return isForced ? lookup.resolve({ ...question, onlyIfRebuilt: true }, request.signal) : undefined;
+  }
+  if (tagOfImage(image) === undefined) return undefined;
+  if (digest !== "") {
+    const local = await lookup.localImageOf(image, digest);
+    return { digest, platforms: spec.task.placement.imagePlatforms, warning: "", local };
+  }
+  // Docker's command sends a bare name when its own lookup failed, or when it was told to make none.
+  if (isDockerCommand(request)) {
+    const found = await lookup.resolve({ ...question, isOffline: true }, request.signal);
+    return found.failure === undefined ? undefined : found;
+  }
+  // Other clients may never ask. A registry's name then stays unpinned, as with Docker, unless that would give up a digest which
+  // the nodes cannot replace from the registry. Local images are pinned, because other nodes fetch them by digest.
+  const givesUpDigest = current !== undefined && current.digest !== "" && isSameTag(current.image, image);
+  const found = await lookup.resolve({ ...question, isOffline: !givesUpDigest }, request.signal);
+  return found.local === undefined && found.failure === undefined ? undefined : found;
 }
 
 /** `isChanged`: the image or the mounts are new, which is worth a question to the registry. */

@@ -23,7 +23,7 @@ import type { Backend, Routes } from "../route.ts";
 import { changing, versionOf } from "./asked.ts";
 import { changedSpec } from "./changed-spec.ts";
 import { networksById } from "./networks-by-id.ts";
-import { imageVolumesOf, withOwnImagePinned } from "./pinned.ts";
+import { imageVolumesOf, withImagePinned } from "./pinned.ts";
 import { settledService, withoutPastUpdate } from "./progress.ts";
 
 export const SERVICE_ROUTES: Routes = {
@@ -58,8 +58,8 @@ function listedJson(counted: ServiceWithCounts, { query }: ApiRequest): Json {
 
 async function create(request: ApiRequest, backend: Backend): Promise<Answer> {
   const body = await request.json();
-  const asked = await withOwnImagePinned(readServiceSpec(body), request, backend);
-  const ignored = serviceWarnings(body);
+  const { spec: asked, warnings: ofImage } = await withImagePinned(readServiceSpec(body), { request, backend });
+  const ignored = [...serviceWarnings(body), ...ofImage];
   const offered = await offeredLogin(asked, request, backend);
   const spec = { ...asked, name: asked.name || randomName(systemRandom) };
   const imageVolumes = await imageVolumesOf(spec, { request, backend, isChanged: true });
@@ -76,10 +76,14 @@ async function update(request: ApiRequest, backend: Backend): Promise<Answer> {
   const body = await request.json();
   const ignored = serviceWarnings(body);
   const asked = await withNetworkIds(readServiceSpec(body), request, backend);
-  const { id, spec: stored } = wholeService(await control.getService({ ref: request.ref }, request));
-  // Scaling a service that goes by a name must replace no task.
-  const isKept = imageText(asked.task.container) === imageText(stored.task.container);
-  const spec = changedSpec({ stored, asked: isKept ? asked : await withOwnImagePinned(asked, request, backend) });
+  const before = wholeService(await control.getService({ ref: request.ref }, request));
+  const { id, spec: stored } = before;
+  const { spec, warnings: ofImage } = await withImagePinned(changedSpec({ stored, asked }), {
+    request,
+    backend,
+    before,
+  });
+  const isKept = imageText(spec.task.container) === imageText(stored.task.container);
   const offered = await offeredLogin(spec, request, backend);
   const isChanged = !isKept || !isDeepStrictEqual(spec.task.container.mounts, stored.task.container.mounts);
   const imageVolumes = await imageVolumesOf(spec, { request, backend, isChanged });
@@ -87,7 +91,7 @@ async function update(request: ApiRequest, backend: Backend): Promise<Answer> {
     { id, version, spec, imageVolumes, login: offered.logins[0], imageResolved: true, knowsFiles: true },
     request,
   );
-  return json({ Warnings: orNull([...ignored, ...offered.warnings, ...warnings]) });
+  return json({ Warnings: orNull([...ignored, ...ofImage, ...offered.warnings, ...warnings]) });
 }
 
 async function rollBack(request: ApiRequest, backend: Backend): Promise<Answer> {

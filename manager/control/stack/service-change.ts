@@ -54,10 +54,10 @@ export function changeOf(draft: Draft, asked: Ordered): ServiceChange {
 function withSameImage(spec: WholeServiceSpec, { spec: { task: had } }: WholeService): WholeServiceSpec {
   const { container, placement } = spec.task;
   if (imageText(container) !== imageText(had.container)) return spec;
-  const { image, imageDigest } = had.container;
+  const { image, imageDigest, localImage } = had.container;
   const task = {
     ...spec.task,
-    container: { ...container, image, imageDigest },
+    container: { ...container, image, imageDigest, localImage },
     placement: { ...placement, imagePlatforms: had.placement.imagePlatforms },
   };
   return { ...spec, task };

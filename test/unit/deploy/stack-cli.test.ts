@@ -49,6 +49,32 @@ test("a tag that has moved is followed by --resolve-image always alone, and a si
   assert.equal(await after("always", digestOf("2")), digestOf("2"));
 });
 
+test("the images of a large stack are looked up together", async () => {
+  const cluster = new StackCluster();
+  const { control } = cluster;
+  const names = Array.from({ length: 30 }, (_, index) => `s${index}`);
+  const everyone: PromiseWithResolvers<void> = Promise.withResolvers();
+  let asked = 0;
+  const services = Object.fromEntries(names.map((name) => [name, { image: `registry.example/${name}` }]));
+  const ran = await runCommand(["stack", "deploy", "-c", "-", "--plan", "shop"], {
+    stdin: Readable.from([Buffer.from(JSON.stringify({ services }))]),
+    env: { DOCKER_CONFIG: "/nonexistent" },
+    local: {
+      resolveImage: async () => {
+        asked += 1;
+        if (asked === names.length) everyone.resolve();
+        await everyone.promise;
+        return { digest: digestOf("1"), platforms: [], warning: "" };
+      },
+    },
+    control: {
+      listServices: (request) => control.listServices(request, LOCAL),
+      deployStack: (requests) => control.deployStack(requests, LOCAL),
+    },
+  });
+  assert.deepEqual([ran.code, asked], [0, names.length], ran.err);
+});
+
 test("logins go to the cluster with --with-registry-auth, and not for a plan", async (t) => {
   const cluster = new StackCluster();
   const env = { DOCKER_CONFIG: await mkdtemp(`${tmpdir()}/stack-`) };

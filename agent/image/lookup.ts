@@ -1,0 +1,157 @@
+// Decides which image a service runs when it is given a name. The command, stacks and Docker's API all ask here.
+//
+// A name that was built, loaded or tagged on a node means that image until it is pushed or pulled. Any other name means what its registry
+// says. When the registry cannot say, a service never moves to a copy that may be older than what it runs.
+
+import { SwarmError, errorText } from "../../proto/base/errors.ts";
+import type { PinnedImage, ResolveImageResponse } from "../../proto/gen/local.ts";
+import type { LocalImage } from "../../proto/gen/specs.ts";
+import { parseImageReference, tagOfImage } from "../../proto/model/image-reference.ts";
+import { isSameTag, leavesLocalImage } from "../../proto/model/service-image.ts";
+import type { Descriptor } from "./content.ts";
+import type { ImageStore } from "./image-store.ts";
+import * as say from "./lookup-messages.ts";
+import { heldPlatforms } from "./platforms.ts";
+import { type LookupRequest, type RegistryLookupOptions, RegistryLookup } from "./registry-lookup.ts";
+import type { FoundImage, ImageCalls } from "./store-calls.ts";
+
+export interface ImageLookupOptions extends RegistryLookupOptions {
+  readonly images: Pick<ImageCalls, "find" | "manifest" | "blob"> & Pick<ImageStore, "inspect">;
+  readonly hostname: string;
+  /** What the cluster's services run under a tag, the most recently updated first. Empty on a node that is not a manager. */
+  readonly pinnedAs: (tag: string) => readonly PinnedImage[];
+}
+
+export interface LookupAnswer extends ResolveImageResponse {
+  /** The index or manifest, when a registry has just described it. */
+  readonly root?: Descriptor;
+}
+
+const UNPINNED: ResolveImageResponse = { digest: "", platforms: [], warning: "" };
+
+export class ImageLookup {
+  readonly #options: ImageLookupOptions;
+  readonly #registry: RegistryLookup;
+
+  constructor(options: ImageLookupOptions) {
+    this.#options = options;
+    this.#registry = new RegistryLookup(options);
+  }
+
+  /** Throws InvalidArgument for an invalid name, and FailedPrecondition when the only image at hand may be older than the service's. */
+  async resolve(request: LookupRequest, signal: AbortSignal): Promise<LookupAnswer> {
+    const { reference: name, current } = request;
+    const { digest: named } = parseImageReference(name);
+    const held = await this.#options.images.find(name);
+    if (request.onlyIfRebuilt === true) return this.#rebuilt(request, held, signal);
+    // One image may have several digests: the one in the name counts.
+    if (held?.from === "here") {
+      const found = await this.#local(name, named ?? held.digest, signal);
+      const isBack = current !== undefined && isSameTag(current.image, name) && mayBeEarlierBuild(found, current);
+      return isBack ? { ...found, warning: say.leavesOtherBuild(current) } : found;
+    }
+    const elsewhere = held === undefined ? this.#localElsewhere(request) : undefined;
+    if (elsewhere !== undefined) {
+      const { isPublished, failure } = await this.#registry.check(request, elsewhere.digest, signal);
+      if (!isPublished) return { ...answerWith(elsewhere), warning: say.localElsewhere(elsewhere), failure };
+    }
+    try {
+      const found = await this.#registry.ask(request, { heldDigest: held?.digest }, signal);
+      if (found === undefined) return UNPINNED;
+      return {
+        ...found,
+        warning: elsewhere === undefined ? leavesLocalImage(current, { image: name, digest: found.digest }) : "",
+      };
+    } catch (error) {
+      signal.throwIfAborted();
+      const failure = errorText(error);
+      if (named !== undefined) return { ...UNPINNED, digest: named, warning: failure };
+      return { ...(await this.#withoutRegistry(request, { held, failure })), failure };
+    }
+  }
+
+  /** For a digest that a client looked up earlier: where it was made, if the name is a local one. */
+  async localImageOf(name: string, digest: string): Promise<LocalImage | undefined> {
+    const held = await this.#options.images.find(name);
+    if (held?.from === "here" && held.digest === digest) return this.#madeHere(name);
+    return this.#pinnedAs(name).find((other) => other.digest === digest && other.local !== undefined)?.local;
+  }
+
+  async #local(name: string, digest: string, signal: AbortSignal): Promise<ResolveImageResponse> {
+    const platforms = await heldPlatforms(this.#options.images, { ref: name, digest }, signal);
+    if (digest === "") return { digest, platforms, warning: say.withoutDigest(name) };
+    return { digest, platforms, warning: "", local: await this.#madeHere(name) };
+  }
+
+  /** `update --force` follows a local name to its new image. A digest that came from a registry stays. */
+  async #rebuilt(
+    { current, reference: name }: LookupRequest,
+    held: FoundImage | undefined,
+    signal: AbortSignal,
+  ): Promise<ResolveImageResponse> {
+    if (current === undefined || current.digest === "" || !isSameTag(current.image, name)) return UNPINNED;
+    if (held?.from !== "here" || held.digest === "" || held.digest === current.digest) return UNPINNED;
+    // Services that an older release pinned do not record where their image came from.
+    if (current.local === undefined && (await this.#options.images.find(current.digest))?.from !== "here")
+      return UNPINNED;
+    const found = await this.#local(name, held.digest, signal);
+    if (mayBeEarlierBuild(found, current)) return { ...UNPINNED, warning: say.notNewerHere(current) };
+    return { ...found, warning: say.followsRebuild(name, held.digest) };
+  }
+
+  /** The image that another node gave this name, as a service records it. A service that has the name from a registry keeps to that. */
+  #localElsewhere({ current, reference: name }: LookupRequest): PinnedImage | undefined {
+    const isOwn = current !== undefined && current.digest !== "" && isSameTag(current.image, name);
+    return (isOwn ? [current] : this.#pinnedAs(name)).find(({ local }) => local !== undefined);
+  }
+
+  async #withoutRegistry(
+    { current, reference: name }: LookupRequest,
+    { failure, held }: { readonly held: FoundImage | undefined; readonly failure: string },
+  ): Promise<ResolveImageResponse> {
+    const unpinned = { ...UNPINNED, warning: say.unpinned(name, failure) };
+    if (current !== undefined && isSameTag(current.image, name)) {
+      if (current.digest === "") return unpinned;
+      return { ...answerWith(current), warning: say.kept(current, failure), kept: true };
+    }
+    if (held === undefined || held.digest === "") return unpinned;
+    if (current === undefined) {
+      // Older commands do not say what a service runs, and this node's copy must not replace that.
+      const used = this.#pinnedAs(name).find(({ digest }) => digest !== held.digest);
+      if (used !== undefined) return { ...answerWith(used), warning: say.usedInCluster(used, failure) };
+    } else if (!(await this.#isNoStepBack(held, current)))
+      throw new SwarmError("FailedPrecondition", say.mayBeOlder(name, { digest: held.digest, failure }), {
+        details: { field: "image" },
+      });
+    return { ...UNPINNED, digest: held.digest, warning: say.pulledEarlier(name, { digest: held.digest, failure }) };
+  }
+
+  async #isNoStepBack(copy: FoundImage, current: PinnedImage): Promise<boolean> {
+    const { images } = this.#options;
+    const running = await images.find(current.digest || current.image);
+    if (running === undefined) return false;
+    if (running.id === copy.id) return true;
+    return (await images.inspect(copy.id)).createdAtMs > (await images.inspect(running.id)).createdAtMs;
+  }
+
+  async #madeHere(name: string): Promise<LocalImage> {
+    const { hostname, images } = this.#options;
+    return { node: hostname, createdAtMs: (await images.inspect(name)).createdAtMs };
+  }
+
+  #pinnedAs(name: string): readonly PinnedImage[] {
+    const tag = tagOfImage(name);
+    return tag === undefined ? [] : this.#options.pinnedAs(tag);
+  }
+}
+
+/** Another manager may still have an earlier build under the name. */
+function mayBeEarlierBuild({ digest, local: now }: ResolveImageResponse, current: PinnedImage): boolean {
+  const { local: before } = current;
+  if (now === undefined || before === undefined || digest === current.digest) return false;
+  return now.node !== before.node && now.createdAtMs <= before.createdAtMs;
+}
+
+function answerWith({ digest, local, platforms }: PinnedImage): ResolveImageResponse {
+  return { digest, platforms, warning: "", ...(local === undefined ? {} : { local }) };
+}

@@ -1,0 +1,117 @@
+// Asks a registry what a name refers to, with every login that may serve, within one time limit.
+
+import { withDeadline } from "../../proto/base/abort.ts";
+import type { Clock } from "../../proto/base/clock.ts";
+import { SwarmError, errorText, isSwarmError } from "../../proto/base/errors.ts";
+import type { ResolveImageRequest, ResolveImageResponse } from "../../proto/gen/local.ts";
+import type { RegistryLogin } from "../../proto/gen/specs.ts";
+import { type ImageReference, fullReference, parseImageReference } from "../../proto/model/image-reference.ts";
+import { isSameLogin } from "../../proto/model/logins.ts";
+import type { Descriptor, Registries } from "./content.ts";
+import { platformsOf, volumesOf } from "./platforms.ts";
+import { RegistryAccess } from "./registry-access.ts";
+import { loginFor } from "./transfers.ts";
+
+export interface RegistryLookupOptions {
+  readonly registries: Pick<Registries, "resolve" | "origin">;
+  readonly clock: Clock;
+  /** The logins to try after the caller's own, the best first. `serviceId` is empty for a new service. */
+  readonly loginsFor: (registry: string, serviceId: string, signal: AbortSignal) => Promise<readonly RegistryLogin[]>;
+}
+
+export interface LookupRequest extends ResolveImageRequest {
+  /** Sends no request to a registry. The answer has no digest then, unless the name is local or its lookup has just failed. */
+  readonly isOffline?: boolean;
+}
+
+/** As in Docker. A refused connection, an unknown host and a registry's refusal end a lookup at once. */
+const LOOKUP_MS = 20_000;
+/** Docker's command looks a name up in one request and updates the service in the next, which must know of the failure. */
+const FAILURE_MS = 60_000;
+const FAILURES_MAX = 1_000;
+
+export class RegistryLookup {
+  readonly #options: RegistryLookupOptions;
+  /** The latest lookup of each name, if it failed; the oldest first. */
+  readonly #failures = new Map<string, { readonly error: unknown; readonly untilMs: number }>();
+
+  constructor(options: RegistryLookupOptions) {
+    this.#options = options;
+  }
+
+  /** Rejects in the registry's words. An offline question repeats a recent failure, and otherwise has no answer. */
+  async ask(
+    question: LookupRequest,
+    { heldDigest }: { readonly heldDigest: string | undefined },
+    parent: AbortSignal,
+  ): Promise<(Omit<ResolveImageResponse, "warning"> & { readonly root: Descriptor }) | undefined> {
+    const reference = parseImageReference(question.reference);
+    const key = fullReference(reference);
+    if (question.isOffline === true) {
+      const failure = this.#failures.get(key);
+      if (failure !== undefined && failure.untilMs > this.#options.clock.monotonicMs()) throw failure.error;
+      return undefined;
+    }
+    try {
+      const found = await this.#within(question, { reference, parent }, async (registry, signal) => {
+        const root = await registry.resolve(signal);
+        // Neither is needed to run the image: each node checks the platform itself.
+        const [platforms = [], volumes] = await Promise.all([
+          platformsOf(root, registry, signal).catch(() => undefined),
+          question.withVolumes === true && root.digest !== heldDigest
+            ? volumesOf(root, registry, signal).catch(() => undefined)
+            : undefined,
+        ]);
+        return { digest: root.digest, root, platforms, ...(volumes === undefined ? {} : { volumes }) };
+      });
+      parent.throwIfAborted();
+      this.#failures.delete(key);
+      return found;
+    } catch (error) {
+      if (!parent.aborted) this.#remember(key, error);
+      throw error;
+    }
+  }
+
+  /** Whether the image with this digest has been pushed to the name's repository. `failure`: the registry could not be reached. */
+  async check(
+    question: LookupRequest,
+    digest: string,
+    parent: AbortSignal,
+  ): Promise<{ readonly isPublished: boolean; readonly failure?: string }> {
+    if (question.isOffline === true) return { isPublished: false };
+    const reference = { ...parseImageReference(question.reference), tag: undefined, digest };
+    try {
+      // The manifest is read and verified: a registry's word that it has the digest is not enough.
+      await this.#within(question, { reference, parent }, (registry, signal) => registry.manifest(digest, signal));
+      return { isPublished: true };
+    } catch (error) {
+      parent.throwIfAborted();
+      if (!(error instanceof SwarmError)) throw error;
+      const isUnreachable = isSwarmError(error, "Unavailable", "DeadlineExceeded");
+      return isUnreachable ? { isPublished: false, failure: errorText(error) } : { isPublished: false };
+    }
+  }
+
+  #within<T>(
+    { current, login }: LookupRequest,
+    { parent, reference }: { readonly reference: ImageReference; readonly parent: AbortSignal },
+    action: (registry: RegistryAccess, signal: AbortSignal) => Promise<T>,
+  ): Promise<T> {
+    const { clock, loginsFor, registries } = this.#options;
+    const limit = { clock, ms: LOOKUP_MS, what: `the answer of ${reference.domain}`, parent };
+    return withDeadline(limit, async (signal) => {
+      const own = loginFor(reference, login);
+      const others = await loginsFor(reference.domain, current?.serviceId ?? "", signal);
+      const logins = own === undefined ? others : [own, ...others.filter((other) => !isSameLogin(other, own))];
+      return action(new RegistryAccess({ registries, reference, logins }), signal);
+    });
+  }
+
+  #remember(key: string, error: unknown): void {
+    this.#failures.delete(key);
+    this.#failures.set(key, { error, untilMs: this.#options.clock.monotonicMs() + FAILURE_MS });
+    for (const oldest of this.#failures.keys().take(Math.max(0, this.#failures.size - FAILURES_MAX)))
+      this.#failures.delete(oldest);
+  }
+}

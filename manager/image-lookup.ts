@@ -1,0 +1,28 @@
+// What the cluster's state contributes when this manager's daemon looks up an image name: what services run under it, and logins.
+
+import type { PinnedImage } from "../proto/gen/local.ts";
+import type { RegistryLogin } from "../proto/gen/specs.ts";
+import { tagOfImage } from "../proto/model/image-reference.ts";
+import { loginsInOrder } from "../proto/model/logins.ts";
+import { pinnedImageOf } from "../proto/model/service-image.ts";
+import type { ReadTx } from "./store/tx.ts";
+
+export interface LookupFacts {
+  /** The images that services are pinned to under a tag ("web:latest"), the most recently updated service first. */
+  pinnedAs(tag: string): readonly PinnedImage[];
+  /** The best first. `serviceId` is empty for a new service. */
+  loginsFor(registry: string, serviceId: string): readonly RegistryLogin[];
+}
+
+export function lookupFacts(view: ReadTx): LookupFacts {
+  return {
+    pinnedAs: (tag) =>
+      [...view.services.all()]
+        .filter(({ pendingDelete, spec }) => !pendingDelete && tagOfImage(spec.task.container.image) === tag)
+        .sort((a, b) => b.meta.version - a.meta.version)
+        .map(pinnedImageOf)
+        .filter(({ digest }) => digest !== ""),
+    loginsFor: (registry, serviceId) =>
+      loginsInOrder(view.registryCredentials.byRegistry(registry.toLowerCase()), { registry, serviceId }),
+  };
+}
