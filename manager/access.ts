@@ -108,6 +108,7 @@ export const ACCESS: AccessTable = {
     find: NODES,
     mayRead: NODES,
     needed: NODES,
+    findTag: NODES,
   },
   nodeCa: {
     getRootCaCertificate: ANYONE,

@@ -83,6 +83,7 @@ export function imageSourcesDoor({
     tell: (request, context) => Promise.try(() => leader(context).tell(request, context)),
     find: (request, context) => Promise.try(() => leader(context).find(request, context)),
     mayRead: (request, context) => Promise.try(() => leader(context).mayRead(request, context)),
+    findTag: (request, context) => Promise.try(() => leader(context).findTag(request, context)),
     needed: (request, context) => Promise.try(() => leader(context).needed(request, context)),
   };
 }

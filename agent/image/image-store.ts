@@ -10,7 +10,7 @@ import { removeTree } from "../../native/index.ts";
 import type { Clock } from "../../proto/base/clock.ts";
 import type { Logger } from "../../proto/base/log.ts";
 import type { Random } from "../../proto/base/random.ts";
-import type { InventoryImage } from "../../proto/gen/blobs.ts";
+import type { InventoryImage, InventoryTag } from "../../proto/gen/blobs.ts";
 import { Image, type ImageProgress } from "../../proto/gen/local.ts";
 import { familiarRepository, type ImageReference, parseImageReference } from "../../proto/model/image-reference.ts";
 import { BuildStore } from "./build-store.ts";
@@ -21,6 +21,7 @@ import type { ManifestBytes, Origin, Outgoing } from "./content.ts";
 import { type Derivation, deriveImage } from "./derive.ts";
 import { DOCUMENT_BYTES_MAX, type ImageDocument } from "./image-config.ts";
 import { digestOf, inventoryOf } from "./image-facts.ts";
+import { inventoryTagsOf } from "./inventory-tags.ts";
 import type { StoredImage } from "./image-index.ts";
 import { ImageParts, type ImagePartsOptions } from "./image-parts.ts";
 import { ImageIntake, type ImportOptions } from "./intake.ts";
@@ -187,6 +188,10 @@ export class ImageStore implements ImageCalls {
   /** For the leader: every image, and whether it came from a registry. */
   inventory(): readonly InventoryImage[] {
     return [...this.#parts.images.values()].flatMap(inventoryOf);
+  }
+
+  inventoryTags(): readonly InventoryTag[] {
+    return [...this.#parts.images.values()].flatMap(inventoryTagsOf);
   }
 
   /** Rejects with NotFound. `ref` is a name, an id or the start of one. */

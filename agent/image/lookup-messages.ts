@@ -55,6 +55,10 @@ export function leavesOtherBuild({ image, local }: PinnedImage): string {
   return `the service moves from the image ${image} of ${local?.node ?? ""} to this node's image of that name, which is not newer.`;
 }
 
+export function leavesRegistry({ image }: PinnedImage): string {
+  return `the service moves to the image ${image} that was built, loaded or tagged on this node. To use the registry's, run "tsswarm pull ${image}" first.`;
+}
+
 export function withoutDigest(name: string): string {
   return `${name} was loaded here by an older tsswarm, which kept no digest of it.
 Nodes that lack it look for that name in a registry; load it again to have them run this image.`;

@@ -10,16 +10,15 @@ import { parseImageReference, tagOfImage } from "../../proto/model/image-referen
 import { isSameTag, leavesLocalImage } from "../../proto/model/service-image.ts";
 import type { Descriptor } from "./content.ts";
 import type { ImageStore } from "./image-store.ts";
+import { type ClusterNames, localElsewhere } from "./local-names.ts";
 import * as say from "./lookup-messages.ts";
 import { heldPlatforms } from "./platforms.ts";
 import { type LookupRequest, type RegistryLookupOptions, RegistryLookup } from "./registry-lookup.ts";
 import type { FoundImage, ImageCalls } from "./store-calls.ts";
 
-export interface ImageLookupOptions extends RegistryLookupOptions {
+export interface ImageLookupOptions extends RegistryLookupOptions, ClusterNames {
   readonly images: Pick<ImageCalls, "find" | "manifest" | "blob"> & Pick<ImageStore, "inspect">;
   readonly hostname: string;
-  /** What the cluster's services run under a tag, the most recently updated first. Empty on a node that is not a manager. */
-  readonly pinnedAs: (tag: string) => readonly PinnedImage[];
 }
 
 export interface LookupAnswer extends ResolveImageResponse {
@@ -47,10 +46,9 @@ export class ImageLookup {
     // One image may have several digests: the one in the name counts.
     if (held?.from === "here") {
       const found = await this.#local(name, named ?? held.digest, signal);
-      const isBack = current !== undefined && isSameTag(current.image, name) && mayBeEarlierBuild(found, current);
-      return isBack ? { ...found, warning: say.leavesOtherBuild(current) } : found;
+      return { ...found, warning: found.warning || (await this.#surpriseOf(found, request)) };
     }
-    const elsewhere = held === undefined ? this.#localElsewhere(request) : undefined;
+    const [elsewhere] = held === undefined ? await localElsewhere(this.#options, { name, current }, signal) : [];
     if (elsewhere !== undefined) {
       const { isPublished, failure } = await this.#registry.check(request, elsewhere.digest, signal);
       if (!isPublished) return { ...answerWith(elsewhere), warning: say.localElsewhere(elsewhere), failure };
@@ -71,10 +69,10 @@ export class ImageLookup {
   }
 
   /** For a digest that a client looked up earlier: where it was made, if the name is a local one. */
-  async localImageOf(name: string, digest: string): Promise<LocalImage | undefined> {
+  async localImageOf(name: string, digest: string, signal: AbortSignal): Promise<LocalImage | undefined> {
     const held = await this.#options.images.find(name);
     if (held?.from === "here" && held.digest === digest) return this.#madeHere(name);
-    return this.#pinnedAs(name).find((other) => other.digest === digest && other.local !== undefined)?.local;
+    return (await localElsewhere(this.#options, { name }, signal)).find((other) => other.digest === digest)?.local;
   }
 
   async #local(name: string, digest: string, signal: AbortSignal): Promise<ResolveImageResponse> {
@@ -91,18 +89,23 @@ export class ImageLookup {
   ): Promise<ResolveImageResponse> {
     if (current === undefined || current.digest === "" || !isSameTag(current.image, name)) return UNPINNED;
     if (held?.from !== "here" || held.digest === "" || held.digest === current.digest) return UNPINNED;
-    // Services that an older release pinned do not record where their image came from.
-    if (current.local === undefined && (await this.#options.images.find(current.digest))?.from !== "here")
-      return UNPINNED;
+    if (!(await this.#isLocal(current))) return UNPINNED;
     const found = await this.#local(name, held.digest, signal);
     if (mayBeEarlierBuild(found, current)) return { ...UNPINNED, warning: say.notNewerHere(current) };
     return { ...found, warning: say.followsRebuild(name, held.digest) };
   }
 
-  /** The image that another node gave this name, as a service records it. A service that has the name from a registry keeps to that. */
-  #localElsewhere({ current, reference: name }: LookupRequest): PinnedImage | undefined {
-    const isOwn = current !== undefined && current.digest !== "" && isSameTag(current.image, name);
-    return (isOwn ? [current] : this.#pinnedAs(name)).find(({ local }) => local !== undefined);
+  /** The warning for a service that keeps its name and moves to a local image which may be a leftover on this manager. */
+  async #surpriseOf(found: ResolveImageResponse, { current, reference: name }: LookupRequest): Promise<string> {
+    if (current === undefined || !isSameTag(current.image, name) || ["", found.digest].includes(current.digest))
+      return "";
+    if (mayBeEarlierBuild(found, current)) return say.leavesOtherBuild(current);
+    return (await this.#isLocal(current)) ? "" : say.leavesRegistry(current);
+  }
+
+  async #isLocal({ digest, local }: PinnedImage): Promise<boolean> {
+    // Services that an older release pinned do not record where their image came from.
+    return local !== undefined || (await this.#options.images.find(digest))?.from === "here";
   }
 
   async #withoutRegistry(
@@ -117,12 +120,10 @@ export class ImageLookup {
     if (held === undefined || held.digest === "") return unpinned;
     if (current === undefined) {
       // Older commands do not say what a service runs, and this node's copy must not replace that.
-      const used = this.#pinnedAs(name).find(({ digest }) => digest !== held.digest);
+      const used = this.#options.pinnedAs(tagOfImage(name) ?? "").find(({ digest }) => digest !== held.digest);
       if (used !== undefined) return { ...answerWith(used), warning: say.usedInCluster(used, failure) };
     } else if (!(await this.#isNoStepBack(held, current)))
-      throw new SwarmError("FailedPrecondition", say.mayBeOlder(name, { digest: held.digest, failure }), {
-        details: { field: "image" },
-      });
+      throw new SwarmError("FailedPrecondition", say.mayBeOlder(name, { digest: held.digest, failure }));
     return { ...UNPINNED, digest: held.digest, warning: say.pulledEarlier(name, { digest: held.digest, failure }) };
   }
 
@@ -137,11 +138,6 @@ export class ImageLookup {
   async #madeHere(name: string): Promise<LocalImage> {
     const { hostname, images } = this.#options;
     return { node: hostname, createdAtMs: (await images.inspect(name)).createdAtMs };
-  }
-
-  #pinnedAs(name: string): readonly PinnedImage[] {
-    const tag = tagOfImage(name);
-    return tag === undefined ? [] : this.#options.pinnedAs(tag);
   }
 }
 

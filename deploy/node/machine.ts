@@ -194,6 +194,7 @@ export async function openMachine(
     held: images,
     images: () => images.digests(),
     inventory: () => images.inventory(),
+    tags: () => images.inventoryTags(),
     clock,
     logger: logger.child("images"),
   });
@@ -216,6 +217,7 @@ export async function openMachine(
   };
   const lookup = new ImageLookup({
     ...{ images, registries, clock, hostname: nodeHostname },
+    findTag: (tag, until) => peers.news.findTag(tag, until),
     pinnedAs: (tag) => surroundings.lookupFacts()?.pinnedAs(tag) ?? [],
     loginsFor: async (registry, serviceId, until) => [
       ...(surroundings.lookupFacts()?.loginsFor(registry, serviceId) ?? []),

@@ -2,7 +2,7 @@
 // last copy is gone. Knows ids only, neither nodes nor the store.
 
 import { SwarmError } from "../../proto/base/errors.ts";
-import type { ImageInventory } from "../../proto/gen/blobs.ts";
+import type { ImageInventory, InventoryTag } from "../../proto/gen/blobs.ts";
 import { IMAGES_OF_NODE_MAX } from "./image-directory.ts";
 
 export interface Provenance {
@@ -12,14 +12,21 @@ export interface Provenance {
   readonly isLocal: boolean;
 }
 
+interface NodeImages {
+  readonly digests: ReadonlySet<string>;
+  readonly tags: ReadonlyMap<string, InventoryTag>;
+  readonly isComplete: boolean;
+}
+
+const TAG_LENGTH_MAX = 512;
+const PLATFORM_LENGTH_MAX = 64;
 const PUBLISHED_IN_MAX = 10;
 const REPOSITORY_LENGTH_MAX = 255;
 /** Beyond this, the images that were reported longest ago are forgotten. */
 const REMEMBERED_MAX = 50_000;
 
 export class ImageInventories {
-  /** Digests, by node. */
-  readonly #ofNode = new Map<string, { readonly digests: ReadonlySet<string>; readonly isComplete: boolean }>();
+  readonly #ofNode = new Map<string, NodeImages>();
   /** By digest, the oldest report first. */
   readonly #provenance = new Map<string, Provenance>();
 
@@ -27,9 +34,13 @@ export class ImageInventories {
     return this.#provenance.size === 0;
   }
 
-  replace(nodeId: string, { images }: ImageInventory): void {
+  replace(nodeId: string, { images, tags }: ImageInventory): void {
     const digests = new Set(images.map(({ digest }) => digest));
-    this.#ofNode.set(nodeId, { digests, isComplete: images.length < IMAGES_OF_NODE_MAX });
+    this.#ofNode.set(nodeId, {
+      digests,
+      tags: new Map(tags.map((each) => [each.tag, each])),
+      isComplete: images.length < IMAGES_OF_NODE_MAX,
+    });
     for (const { digest, isLocal, publishedIn } of images) {
       const known = this.#provenance.get(digest);
       this.#provenance.delete(digest);
@@ -55,6 +66,10 @@ export class ImageInventories {
     return inventory?.isComplete === true ? false : undefined;
   }
 
+  tag(nodeId: string, tag: string): InventoryTag | undefined {
+    return this.#ofNode.get(nodeId)?.tags.get(tag);
+  }
+
   /** Undefined: no node has reported the image to this leader. */
   provenance(digest: string): Provenance | undefined {
     return this.#provenance.get(digest);
@@ -62,9 +77,16 @@ export class ImageInventories {
 }
 
 /** Throws InvalidArgument for an inventory that exceeds its bounds. */
-export function checkInventory({ images }: ImageInventory): void {
+export function checkInventory({ images, tags }: ImageInventory): void {
   if (images.length > IMAGES_OF_NODE_MAX)
     throw new SwarmError("InvalidArgument", `an inventory lists at most ${IMAGES_OF_NODE_MAX} images`);
+  const isLong = ({ architecture, os, tag }: InventoryTag): boolean =>
+    tag.length > TAG_LENGTH_MAX || Math.max(architecture.length, os.length) > PLATFORM_LENGTH_MAX;
+  if (tags.length > IMAGES_OF_NODE_MAX || tags.some(isLong))
+    throw new SwarmError(
+      "InvalidArgument",
+      `an inventory lists at most ${IMAGES_OF_NODE_MAX} tags of ${TAG_LENGTH_MAX} characters`,
+    );
   for (const { publishedIn } of images) {
     if (publishedIn.length <= PUBLISHED_IN_MAX && publishedIn.every(({ length }) => length <= REPOSITORY_LENGTH_MAX))
       continue;

@@ -1,7 +1,9 @@
 // What the leader can conclude from the nodes' reports about an image that may be in no registry: who has it, and why it is out of reach.
 
 import { shortList } from "../../proto/base/short-list.ts";
+import type { TagOnNode } from "../../proto/gen/blobs.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
+import { NodeRole } from "../../proto/gen/specs.ts";
 import type { ImageNeed } from "../../proto/model/image-needs.ts";
 import { repositoryOfImage } from "../../proto/model/image-reference.ts";
 import type { WholeNode } from "../../proto/model/objects.ts";
@@ -39,6 +41,16 @@ export class ImageLocations {
     if (provenance === undefined) return false;
     const { publishedIn } = provenance;
     return publishedIn.length === 0 || !publishedIn.includes(repositoryOfImage(container.image) ?? "");
+  }
+
+  /** What the tag refers to on the other managers. A worker neither learns this nor has a say in what services run. */
+  tagOnManagers(tag: string, asker: WholeNode): readonly TagOnNode[] {
+    const { inventories, store } = this.#options;
+    if (asker.role !== NodeRole.MANAGER) return [];
+    return [...store.view().nodes.all()]
+      .filter(({ id, role }) => role === NodeRole.MANAGER && id !== asker.id)
+      .map(({ description: { hostname }, id }) => ({ hostname, tag: inventories.tag(id, tag) }))
+      .filter((found) => found.tag !== undefined);
   }
 
   /** Ready nodes that can send all of the image, or that are fetching it. */

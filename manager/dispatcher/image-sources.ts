@@ -60,6 +60,8 @@ export class ImageSources {
           this.#node(caller);
           return { allowed: this.#mayHave(nodeId, digest) };
         }),
+      findTag: ({ tag }, { caller }) =>
+        Promise.try(() => ({ found: this.locations.tagOnManagers(tag, this.#node(caller)) })),
       needed: ({ images }, { caller }) =>
         Promise.try(() => {
           this.#node(caller);
@@ -108,7 +110,7 @@ export class ImageSources {
       throw new SwarmError("InvalidArgument", `a node tells of ${IMAGES_OF_NODE_MAX} images at a time`);
     lists.flat().forEach(checkDigest);
     if (inventory !== undefined) checkInventory(inventory);
-    for (const { digest } of inventory?.images ?? []) checkDigest(digest);
+    for (const { digest } of [...(inventory?.images ?? []), ...(inventory?.tags ?? [])]) checkDigest(digest);
     if (port > PORT_MAX) throw new SwarmError("InvalidArgument", `port ${port} is over ${PORT_MAX}`);
     if (complete) this.#forgetRemoved();
     this.#gates.set(id, { port, problem: plainLine(problem.slice(0, PROBLEM_LENGTH_MAX)) });

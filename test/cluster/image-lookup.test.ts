@@ -109,11 +109,12 @@ test("a built name is not a stranger's image on another manager, and --force fol
   const name = `${registry.host}/acme/app:1`;
   registry.mock.content.add("acme/app", "1", one);
   const first = await build("m1", name, "1");
+  await ok("m3", ["service", "create", "-d", "--name", "second", "--replicas", "0", name]);
+  const calls = registry.mock.calls(/acme/).length;
   await ok("m1", deploying("own", name));
-  assert.deepEqual(registry.mock.calls(/acme/), []);
+  assert.equal(registry.mock.calls(/acme/).length, calls, "the manager that built it asks no registry");
   assert.match((await ok("m2", deploying("own", name))).stderr, /was built, loaded or tagged on m1/);
   await dockerUpdate("m2", "own_web", name);
-  await ok("m3", ["service", "create", "-d", "--name", "second", "--replicas", "0", name]);
   assert.deepEqual([await digestOf("own_web"), await digestOf("second")], [first, first]);
 
   const second = await build("m1", name, "2");
@@ -126,9 +127,13 @@ test("a built name is not a stranger's image on another manager, and --force fol
   const env = { DOCKER_CONFIG: `${lab.scratch}/elsewhere` };
   assert.equal((await lab.tsswarm("m1", ["push", name], { env })).code, 0);
   registry.mock.content.add("acme/app", "1", two);
-  await ok("m1", deploying("own", name));
+  await ok("m2", deploying("own", name));
   assert.equal(await digestOf("own_web"), two.root.digest, "once it is pushed, the registry decides");
   await build("m1", name, "3");
   await ok("m1", ["service", "update", "-d", "--force", "own_web"]);
   assert.equal(await digestOf("own_web"), two.root.digest, "a registry's digest stays pinned");
+  assert.match(
+    (await ok("m1", deploying("own", name))).stderr,
+    /moves to the image \S+ that was built, loaded or tagged/,
+  );
 });

@@ -198,7 +198,12 @@ test("the door takes uploads as the Local service brings them", async () => {
     logger: silentLogger,
   });
   const transfers = new Transfers({ images: store, registries });
-  const alone = { hostname: "m1", pinnedAs: () => [], loginsFor: () => Promise.resolve([]) };
+  const alone = {
+    hostname: "m1",
+    findTag: () => Promise.resolve([]),
+    pinnedAs: () => [],
+    loginsFor: () => Promise.resolve([]),
+  };
   const lookup = new ImageLookup({ ...alone, images: store, registries, clock: systemClock });
   const door = createImageDoor({ images: store, lookup, transfers, registries });
   const context = { signal, caller: { kind: "local" } } as const;

@@ -24,7 +24,12 @@ async function person(): Promise<{
   const { store } = await openStore();
   const { client } = testClient();
   const transfers = new Transfers({ images: store, registries: client });
-  const alone = { hostname: "m1", pinnedAs: () => [], loginsFor: () => Promise.resolve([]) };
+  const alone = {
+    hostname: "m1",
+    findTag: () => Promise.resolve([]),
+    pinnedAs: () => [],
+    loginsFor: () => Promise.resolve([]),
+  };
   const lookup = new ImageLookup({ ...alone, images: store, registries: client, clock: systemClock });
   const door: ImageHandlers = createImageDoor({ images: store, lookup, registries: client, transfers });
   const context = { signal, caller: { kind: "local" } };

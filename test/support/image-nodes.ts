@@ -290,7 +290,7 @@ export async function imageCluster(count: number, image: TestImage): Promise<Ima
   const known = new Set<string>();
   const leaderFor = (nodeId: string): Client<typeof ImageSourcesService> => {
     const caller = { kind: "node", role: "worker", clusterId: ca.clusterId, addr: "127.0.0.1:1", nodeId } as const;
-    const { find, mayRead, needed, tell } = sources.handlers;
+    const { find, findTag, mayRead, needed, tell } = sources.handlers;
     return {
       tell: async (request, { signal }) => {
         await tell(request, { caller, signal });
@@ -299,6 +299,7 @@ export async function imageCluster(count: number, image: TestImage): Promise<Ima
       },
       find: (request, { signal }) => find(request, { caller, signal }),
       mayRead: (request, { signal }) => mayRead(request, { caller, signal }),
+      findTag: (request, { signal }) => findTag(request, { caller, signal }),
       needed: (request, { signal }) => needed(request, { caller, signal }),
     };
   };

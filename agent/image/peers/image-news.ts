@@ -11,7 +11,9 @@ import type {
   ImageSource,
   ImageSourcesService,
   InventoryImage,
+  InventoryTag,
   NeededImage,
+  TagOnNode,
 } from "../../../proto/gen/blobs.ts";
 import type { Client } from "../../../proto/rpc/methods.ts";
 
@@ -20,6 +22,7 @@ export interface ImageNewsOptions {
   readonly images: () => readonly string[];
   /** All images here, in a stable order; absent: none are reported. */
   readonly inventory?: () => readonly InventoryImage[];
+  readonly tags?: () => readonly InventoryTag[];
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -146,6 +149,17 @@ export class ImageNews {
     return allowed;
   }
 
+  /** What the tag refers to on the other managers. Empty when there is no leader to ask, or it is too old to know. */
+  async findTag(tag: string, signal: AbortSignal): Promise<readonly TagOnNode[]> {
+    try {
+      return (await this.#leader().findTag({ tag }, { signal, timeoutMs: ANSWER_MS })).found;
+    } catch (error) {
+      signal.throwIfAborted();
+      if (!isSwarmError(error)) throw error;
+      return [];
+    }
+  }
+
   /** Which of the images services need. Waits briefly for a session; rejects with FailedPrecondition if the leader is too old. */
   async needed(images: readonly HeldImage[], signal: AbortSignal): Promise<readonly NeededImage[]> {
     const wait = { clock: this.#options.clock, ms: ANSWER_MS, what: "connecting to a manager", parent: signal };
@@ -173,9 +187,10 @@ export class ImageNews {
     const fetching = fresh.filter(([, kind]) => kind === "fetching").map(([digest]) => digest);
     const gone = [...(before?.keys() ?? [])].filter((digest) => !now.has(digest));
     const images = this.#options.inventory?.().slice(0, IMAGES_MAX);
-    const json = JSON.stringify(images ?? []);
+    const tags = this.#options.tags?.().slice(0, IMAGES_MAX) ?? [];
+    const json = JSON.stringify([images, tags]);
     const inventory =
-      images !== undefined && (before === undefined || json !== this.#toldInventory) ? { images } : undefined;
+      images !== undefined && (before === undefined || json !== this.#toldInventory) ? { images, tags } : undefined;
     if (before !== undefined && fresh.length + gone.length === 0 && inventory === undefined) return;
     // Those that are found from now on count as told.
     const told = before ?? new Map<string, "whole" | "fetching">();

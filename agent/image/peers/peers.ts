@@ -16,7 +16,7 @@ import { Rights } from "./rights.ts";
 /** How long nobody is asked after none of several nodes answered. */
 const ALONE_MS = 60_000;
 
-export interface ImagePeersOptions extends Pick<ImageNewsOptions, "inventory"> {
+export interface ImagePeersOptions extends Pick<ImageNewsOptions, "inventory" | "tags"> {
   readonly held: HeldParts;
   /** Digests of images that are whole here. */
   readonly images: () => readonly string[];

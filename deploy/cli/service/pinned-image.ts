@@ -26,7 +26,7 @@ export async function lookUpImage(context: Context, request: ResolveImageRequest
     return found;
   } catch (error) {
     // An older daemon knows no digests.
-    if (isSwarmError(error, "FailedPrecondition") && error.details["field"] === undefined) return UNPINNED;
+    if (isSwarmError(error, "FailedPrecondition") && error.message.includes("does not know this call")) return UNPINNED;
     throw error;
   }
 }

@@ -61,7 +61,7 @@ async function lookUp(
   }
   if (tagOfImage(image) === undefined) return undefined;
   if (digest !== "") {
-    const local = await lookup.localImageOf(image, digest);
+    const local = await lookup.localImageOf(image, digest, request.signal);
     return { digest, platforms: spec.task.placement.imagePlatforms, warning: "", local };
   }
   // Docker's command sends a bare name when its own lookup failed, or when it was told to make none.

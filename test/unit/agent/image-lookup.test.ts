@@ -7,6 +7,7 @@ import { sha256 } from "../../../agent/image/image-config.ts";
 import { ImageLookup, type ImageLookupOptions, type LookupAnswer } from "../../../agent/image/lookup.ts";
 import type { FoundImage } from "../../../agent/image/store-calls.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
+import type { TagOnNode } from "../../../proto/gen/blobs.ts";
 import type { PinnedImage } from "../../../proto/gen/local.ts";
 import { RegistryLogin } from "../../../proto/gen/specs.ts";
 import { parseImageReference } from "../../../proto/model/image-reference.ts";
@@ -19,7 +20,12 @@ const WEB = { reference: "web:1", login: undefined };
 /** On node m1, which has `held` as web:1. */
 function lookup(registries: Registries, held?: FoundImage, more: Partial<ImageLookupOptions> = {}): ImageLookup {
   const images = storeOf(held === undefined ? {} : { "web:1": held });
-  const alone = { hostname: "m1", pinnedAs: () => [], loginsFor: () => Promise.resolve([]) };
+  const alone = {
+    hostname: "m1",
+    findTag: () => Promise.resolve([]),
+    pinnedAs: () => [],
+    loginsFor: () => Promise.resolve([]),
+  };
   return new ImageLookup({ ...alone, images, registries, clock: new ManualClock(), ...more });
 }
 
@@ -248,6 +254,24 @@ test("a name that another node built means that image until it is pushed, or pul
     signal,
   );
   assert.equal(unrelated.digest, PUBLISHED, "a service that has the name from the registry keeps to the registry");
+});
+
+test("other managers' tags say whether a name is local, rebuilt or pushed", async () => {
+  const stranger = { ...registryOf(INDEX), origin: failing(new SwarmError("NotFound", "none")).origin.bind(undefined) };
+  const on = (hostname: string, isLocal: boolean, createdAtMs = 0): TagOnNode => ({
+    hostname,
+    tag: { ...AMD64, tag: "web:1", digest: sha256(hostname), isLocal, createdAtMs },
+  });
+  const means = async (current: PinnedImage | undefined, ...found: readonly TagOnNode[]): Promise<string> =>
+    (await lookup(stranger, undefined, { findTag: () => Promise.resolve(found) }).resolve({ ...WEB, current }, signal))
+      .digest;
+  const built = running({ local: { node: "m2", createdAtMs: 5 } });
+  assert.equal(await means(undefined, on("m2", true), on("m3", true, 1)), sha256("m3"), "the newest build");
+  assert.equal(await means(undefined, on("m2", false), on("m3", true)), PUBLISHED);
+  assert.equal(await means(built, on("m2", true), on("m3", true, 1)), sha256("m2"), "rebuilt where it came from");
+  assert.equal(await means(built, on("m2", false), on("m3", true)), PUBLISHED, "pushed from where it was built");
+  assert.equal(await means(built, on("m3", false)), RUNNING, "another manager's pull does not count");
+  assert.equal(await means(running(), on("m2", true)), PUBLISHED);
 });
 
 test("naming an image on a manager that has an earlier build of it comes with a warning", async () => {

@@ -316,6 +316,7 @@ test("a leader hears all that is here at first, then what changed, and of a fetc
       return Promise.resolve({});
     },
     find: () => Promise.resolve({ sources: [source("n2")], unavailable: "" }),
+    findTag: () => Promise.resolve({ found: [] }),
     needed: () => Promise.resolve({ needs: [] }),
     mayRead: () => Promise.resolve({ allowed: true }),
   };

@@ -26,6 +26,7 @@ test("a port that is taken costs the node nothing but the giving of images, and 
       return Promise.resolve({});
     },
     find: () => Promise.resolve({ sources: [], unavailable: "" }),
+    findTag: () => Promise.resolve({ found: [] }),
     needed: () => Promise.resolve({ needs: [] }),
     mayRead: () => Promise.resolve({ allowed: false }),
   };

@@ -86,3 +86,11 @@ test("an update of the image asks anew, and any other leaves the digest and the 
   const other = await said(update({ env: ["A=1"], resolveImage: false }), found);
   assert.deepEqual([pinnedBy(other), other.asked], [["web:1", OLD, [AMD], [ARM]], []]);
 });
+
+test("an update that the daemon refuses is not sent without a digest", async () => {
+  const refusing = (): never => {
+    throw new SwarmError("FailedPrecondition", "this node's copy may be older");
+  };
+  const update = (context: Context): Promise<void> => updateService(context, "web", { image: "web:2", detach: true });
+  await assert.rejects(said(update, refusing), /may be older/);
+});

@@ -71,7 +71,11 @@ class Leader {
 
   async report(nodeId: string, ...images: readonly InventoryImage[]): Promise<void> {
     const has = images.map(({ digest }) => digest);
-    const request = { ...TellImagesRequest.create({ complete: true, port: 7_946 }), has, inventory: { images } };
+    const request = {
+      ...TellImagesRequest.create({ complete: true, port: 7_946 }),
+      has,
+      inventory: { images, tags: [] },
+    };
     await this.sources.handlers.tell(request, as(nodeId));
   }
 
@@ -258,4 +262,21 @@ test("inventories and questions are bounded", async (t) => {
   const images = Array.from({ length: 1_001 }, () => ({ id: OLD, digests: [], tags: [] }));
   await assert.rejects(leader.sources.handlers.needed({ images }, as("w1")), refused);
   await assert.rejects(leader.sources.handlers.needed({ images: [] }, as("stranger")), { code: "PermissionDenied" });
+});
+
+test("managers learn each other's tags, and workers have no part in it", async (t) => {
+  const leader = new Leader(t);
+  await leader.add("m1", "m2", "w1");
+  const { findTag, tell } = leader.sources.handlers;
+  const tag = { tag: "web:1", digest: OLD, isLocal: true, createdAtMs: 0, os: "linux", architecture: "amd64" };
+  const report = (nodeId: string, tags: readonly (typeof tag)[]): Promise<unknown> =>
+    tell({ ...TellImagesRequest.create({ complete: true }), inventory: { images: [], tags } }, as(nodeId));
+  const digests = async (asker: string): Promise<readonly unknown[]> =>
+    (await findTag({ tag: "web:1" }, as(asker))).found.map((each) => each.tag?.digest);
+  await report("m1", [tag]);
+  await report("w1", [{ ...tag, digest: NEW }]);
+  assert.deepEqual([await digests("m2"), await digests("m1"), await digests("w1")], [[OLD], [], []]);
+  await report("m1", []);
+  assert.deepEqual(await digests("m2"), []);
+  await assert.rejects(report("m1", [{ ...tag, tag: "x".repeat(513) }]), { code: "InvalidArgument" });
 });

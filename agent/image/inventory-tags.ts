@@ -1,0 +1,22 @@
+// The tags that a node reports to the leader, so that other managers know which names were given to local images.
+
+import type { InventoryTag } from "../../proto/gen/blobs.ts";
+import { digestOf } from "./image-facts.ts";
+import type { StoredImage } from "./image-index.ts";
+
+/** The leader refuses longer ones. */
+const PLATFORM_LENGTH_MAX = 64;
+
+export function inventoryTagsOf(image: StoredImage): readonly InventoryTag[] {
+  const { document, pulledTags, roots, tags } = image;
+  const digest = digestOf(image);
+  if (digest === "") return [];
+  const isIndex = (roots[0]?.manifests.length ?? 0) > 1;
+  const facts = {
+    digest,
+    createdAtMs: Date.parse(document.created) || 0,
+    os: isIndex ? "" : document.os.slice(0, PLATFORM_LENGTH_MAX),
+    architecture: isIndex ? "" : document.architecture.slice(0, PLATFORM_LENGTH_MAX),
+  };
+  return tags.map((tag) => ({ ...facts, tag, isLocal: !pulledTags.includes(tag) }));
+}

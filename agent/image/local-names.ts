@@ -1,0 +1,48 @@
+// Whether a name that this node does not have was built, loaded or tagged on another manager. Services record that of their own image,
+// which holds while that manager is down; the managers' current tags say the rest.
+
+import type { TagOnNode } from "../../proto/gen/blobs.ts";
+import type { PinnedImage } from "../../proto/gen/local.ts";
+import { tagOfImage } from "../../proto/model/image-reference.ts";
+import { isSameTag } from "../../proto/model/service-image.ts";
+
+export interface ClusterNames {
+  /** What the cluster's services run under a tag, the most recently updated first. Empty on a node that is not a manager. */
+  readonly pinnedAs: (tag: string) => readonly PinnedImage[];
+  /** What the tag refers to on the other managers, as far as the leader knows. */
+  readonly findTag: (tag: string, signal: AbortSignal) => Promise<readonly TagOnNode[]>;
+}
+
+/** The local images that the name may mean, the best first; none: its registry decides. `current` is what the service runs. */
+export async function localElsewhere(
+  cluster: ClusterNames,
+  { current, name }: { readonly name: string; readonly current?: PinnedImage | undefined },
+  signal: AbortSignal,
+): Promise<readonly PinnedImage[]> {
+  const tag = tagOfImage(name);
+  if (tag === undefined) return [];
+  const isOwn = current !== undefined && current.digest !== "" && isSameTag(current.image, name);
+  // A service that has the name from a registry keeps to that.
+  if (isOwn && current.local === undefined) return [];
+  const found = await cluster.findTag(tag, signal);
+  const published = new Set(found.filter((each) => each.tag?.isLocal === false).map(({ hostname }) => hostname));
+  const pinned = isOwn ? [current] : cluster.pinnedAs(tag);
+  const recorded = pinned.filter(({ local }) => local !== undefined);
+  const held = found.flatMap((each) => localImageAt(name, each));
+  if (recorded.length > 0)
+    return recorded
+      .filter(({ local }) => !published.has(local?.node ?? ""))
+      .map(
+        (image) =>
+          held.find(({ digest, local }) => local?.node === image.local?.node && digest !== image.digest) ?? image,
+      );
+  if (published.size > 0 || pinned.length > 0) return [];
+  return held.sort((a, b) => (b.local?.createdAtMs ?? 0) - (a.local?.createdAtMs ?? 0));
+}
+
+function localImageAt(image: string, { hostname: node, tag }: TagOnNode): readonly PinnedImage[] {
+  if (tag?.isLocal !== true) return [];
+  const { architecture, createdAtMs, digest, os } = tag;
+  const platforms = architecture === "" ? [] : [{ architecture, os }];
+  return [{ image, digest, platforms, local: { node, createdAtMs }, serviceId: "" }];
+}
