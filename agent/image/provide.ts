@@ -107,9 +107,10 @@ export class ImageProvider {
     say: (message: string) => void,
     signal: AbortSignal,
   ): Promise<void> {
-    const { images, logger } = this.#options;
+    const { clock, images, logger } = this.#options;
     const { domain } = pull.reference;
     if (this.#outages.isDown(domain)) return;
+    const startMs = clock.monotonicMs();
     try {
       const root = await this.#lookUp(pull, signal);
       const known = await images.find(root.digest);
@@ -118,7 +119,7 @@ export class ImageProvider {
     } catch (error) {
       signal.throwIfAborted();
       if (!isSwarmError(error)) throw error;
-      this.#outages.failed(domain, error);
+      this.#outages.failed(domain, { error, startMs });
       const image = familiarReference(pull.reference);
       logger.warn("cannot pull the image; the task uses the local copy", { image, error: errorText(error) });
     }

@@ -3,6 +3,8 @@
 import type { Clock } from "../../proto/base/clock.ts";
 import { isSwarmError } from "../../proto/base/errors.ts";
 
+/** A quicker failure delays no task, so the next one may as well see whether the registry is back. */
+const DELAY_MS_MIN = 500;
 const FIRST_PAUSE_MS = 30_000;
 const PAUSE_MS_MAX = 300_000;
 /** Beyond this, the oldest entry is dropped. */
@@ -24,10 +26,10 @@ export class RegistryOutages {
     this.#outages.delete(registry);
   }
 
-  /** A refusal is no outage: it costs no time, concerns one repository, and a new login must take effect at once. */
-  failed(registry: string, error: unknown): void {
+  /** A refusal is no outage: it concerns one repository, and a new login must take effect at once. */
+  failed(registry: string, { error, startMs }: { readonly error: unknown; readonly startMs: number }): void {
     if (isSwarmError(error, "Unauthenticated", "PermissionDenied", "NotFound", "InvalidArgument")) return;
-    if (this.isDown(registry)) return;
+    if (this.isDown(registry) || this.#clock.monotonicMs() - startMs < DELAY_MS_MIN) return;
     const before = this.#outages.get(registry);
     const pauseMs = before === undefined ? FIRST_PAUSE_MS : Math.min(PAUSE_MS_MAX, 2 * before.pauseMs);
     this.#outages.set(registry, { untilMs: this.#clock.monotonicMs() + pauseMs, pauseMs });

@@ -111,7 +111,11 @@ test("a login goes to its own registry, and with a service to the managers; what
     { TaskTemplate: { ContainerSpec: { Image: name } }, Mode: { Replicated: { Replicas: 0 } } },
     own,
   );
-  const { credentials } = await gather(lab.control.listRegistryLogins({ filters: [] }, { signal: bound() }));
+  // It is listed once the leader has seen that the deploy succeeded.
+  const signal = bound();
+  let credentials: readonly unknown[] = [];
+  while (credentials.length === 0)
+    ({ credentials } = await gather(lab.control.listRegistryLogins({ filters: [] }, { signal })));
   assert.partialDeepStrictEqual(credentials, [{ spec: { registry: registry.host, username: "ann" } }]);
 });
 

@@ -35,8 +35,8 @@ class Ground {
   /** What the registry says that the tag means. */
   tagged = ONE;
   delayMs = 0;
-  /** How the registry fails; "silent": it never answers. */
-  down: SwarmError | "silent" | undefined;
+  /** The registry never answers. */
+  isSilent = false;
   readonly clock = new ManualClock();
   readonly provider: ImageProvider;
 
@@ -72,8 +72,7 @@ class Ground {
     const caller = login?.username ?? "";
     this.callers.push(caller);
     if (this.delayMs > 0) await this.clock.sleep(this.delayMs, signal);
-    if (this.down === "silent") await abortable(new Promise(nothing), signal);
-    else if (this.down !== undefined) throw this.down;
+    if (this.isSilent) await abortable(new Promise(nothing), signal);
     if (this.refused.includes(caller)) throw new SwarmError("Unauthenticated", `no such user ${caller}`);
     return { digest: this.tagged, mediaType: "index", sizeBytes: 7 };
   }
@@ -234,7 +233,7 @@ test("local names, digests and ids are never looked up", async () => {
 
 test("a silent registry delays one task, and later ones use the local copy at once for a growing time", async () => {
   const ground = withOldCopy();
-  ground.down = "silent";
+  ground.isSilent = true;
   for (const [lookups, pauseMs] of [30_000, 60_000].entries()) {
     const delayed = ground.provide("web:1");
     await settled();
@@ -245,11 +244,11 @@ test("a silent registry delays one task, and later ones use the local copy at on
     assert.equal(ground.callers.length, lookups + 1);
     await ground.clock.advance(1);
   }
-  ground.down = undefined;
+  ground.isSilent = false;
   assert.equal(await ground.provide("web:1"), ID);
 });
 
-test("a refusal or a failed download falls back to the local copy, and a refusal is not remembered", async () => {
+test("a refusal or a failed download falls back to the local copy, and a quick failure is not remembered", async () => {
   const refused = withOldCopy();
   refused.refused = [""];
   assert.equal(await refused.provide("web:1"), "old");
@@ -258,15 +257,18 @@ test("a refusal or a failed download falls back to the local copy, and a refusal
   const broken = withOldCopy();
   broken.gate = Promise.reject(new SwarmError("Unavailable", "connection reset"));
   assert.equal(await broken.provide("web:1"), "old");
-  assert.equal(await broken.provide("web:1"), "old");
-  assert.equal(broken.pulls.length, 1);
+  broken.gate = Promise.resolve();
+  assert.equal(await broken.provide("web:1"), ID);
 });
 
 test("an outage does not keep a task without a local copy from trying the registry", async () => {
   const ground = withOldCopy();
-  ground.down = new SwarmError("Unavailable", "connection refused");
-  assert.equal(await ground.provide("web:1"), "old");
-  ground.down = undefined;
+  ground.isSilent = true;
+  const delayed = ground.provide("web:1");
+  await settled();
+  await ground.clock.advance(10_000);
+  assert.equal(await delayed, "old");
+  ground.isSilent = false;
   assert.equal(await ground.provide("other:1"), ID);
 });
 
