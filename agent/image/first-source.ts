@@ -13,6 +13,8 @@ export interface SourceSearch {
   readonly resolve: (signal: AbortSignal) => Promise<Descriptor>;
   /** Asks the leader for the nodes that have the image or are fetching it. */
   readonly peers: (signal: AbortSignal) => Promise<readonly Origin[]>;
+  /** It was built or loaded on a node: the registry in its name is asked only after the other nodes have failed. */
+  readonly isLocal: boolean;
   readonly clock: Clock;
 }
 
@@ -38,7 +40,7 @@ export async function firstSource(search: SourceSearch, parent: AbortSignal): Pr
   const fromRegistry = async (): Promise<ImageSource> => {
     const waitForPeers = async (ms: number): Promise<ImageSource | undefined> =>
       Promise.race([fromPeers, clock.sleep(ms, signal).then(() => undefined)]);
-    const early = await waitForPeers(HEAD_START_MS);
+    const early = await (search.isLocal ? fromPeers : waitForPeers(HEAD_START_MS));
     if (early !== undefined) return early;
     const startMs = clock.monotonicMs();
     let root: Descriptor;

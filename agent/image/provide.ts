@@ -28,7 +28,7 @@ import { SharedWork, type Work } from "./shared-work.ts";
 import type { FoundImage, ImageCalls } from "./store-calls.ts";
 
 /** As a service has it. */
-export type WantedImage = Pick<ContainerSpec, "image" | "imageDigest"> & {
+export type WantedImage = Pick<ContainerSpec, "image" | "imageDigest" | "localImage"> & {
   /** Whose logins apply. */
   readonly serviceId?: string;
 };
@@ -63,6 +63,7 @@ const LOOKUP_MS = 10_000;
 interface Pull {
   readonly reference: ImageReference;
   readonly serviceId: string | undefined;
+  readonly isLocal: boolean;
   /** What the tag means, if it was looked up already. */
   readonly root?: Descriptor;
 }
@@ -88,7 +89,8 @@ export class ImageProvider {
     const mayHaveMoved = digest === undefined && !ID.test(wanted.image) && here?.from === "registry";
     if (here !== undefined && !mayHaveMoved) return images.resolve(here.id);
     // A name that has its digest moves no tag.
-    const pull = { reference: { ...parseImageReference(wanted.image), digest }, serviceId: wanted.serviceId };
+    const reference = { ...parseImageReference(wanted.image), digest };
+    const pull = { reference, serviceId: wanted.serviceId, isLocal: wanted.localImage !== undefined };
     try {
       await (here === undefined ? this.#pull(pull, say, signal) : this.#refresh({ ...pull, here }, say, signal));
     } catch (error) {
@@ -176,7 +178,7 @@ export class ImageProvider {
   /** Other nodes are asked first, the registry for what they have not got. */
   async #fetch(pull: Pull, tell: (bytes: Bytes) => void, signal: AbortSignal): Promise<void> {
     const { clock, images, peers } = this.#options;
-    const { reference } = pull;
+    const { isLocal, reference } = pull;
     const registry = await this.#registry(pull, signal);
     const named = pull.root ?? (reference.digest === undefined ? await registry.resolve(signal) : undefined);
     const digest = named?.digest ?? reference.digest ?? "";
@@ -184,7 +186,7 @@ export class ImageProvider {
     try {
       const resolve = async (until: AbortSignal): Promise<Descriptor> => named ?? registry.resolve(until);
       const source = await firstSource(
-        { clock, digest, registry, resolve, peers: (until) => peers.origins(digest, until) },
+        { clock, digest, isLocal, registry, resolve, peers: (until) => peers.origins(digest, until) },
         signal,
       );
       const progress = new PullProgress();

@@ -286,3 +286,16 @@ test("a slow registry extends the head start of the node that is fetching from i
   assert.equal(await provided, ID);
   assert.equal(ground.pulls[0]?.origins[0]?.name, "node w1");
 });
+
+test("a slow node does not send the name of a locally built image to a registry", async () => {
+  const ground = new Ground();
+  const manifest = (): Promise<ManifestBytes> =>
+    ground.clock.sleep(20_000, live).then(() => ({ mediaType: "index", bytes: new Uint8Array(7) }));
+  ground.near = [{ name: "node m1", repository: undefined, manifest, blob: () => assert.fail("the store is a list") }];
+  const wanted = { image: "web:1", imageDigest: ONE, localImage: { node: "m1", createdAtMs: 0 } };
+  const provided = ground.provider.provide(wanted, nothing, live);
+  await settled();
+  await ground.clock.advance(20_000);
+  assert.equal((await provided).id, ID);
+  assert.deepEqual(ground.callers, []);
+});
