@@ -14,7 +14,6 @@ import { Resources } from "../../proto/gen/specs.ts";
 import { VERSION } from "../../proto/model/levels.ts";
 import { TaskState, isEnded, wantsToRun } from "../../proto/model/task-state.ts";
 import type { CallContext } from "../../proto/rpc/caller.ts";
-import type { Hosts } from "./hosts.ts";
 import type { Running } from "./machine.ts";
 
 const STEPS: readonly TaskState[] = [
@@ -30,6 +29,15 @@ const BEAT_EVERY_MS = 2_500;
 /** After a session that was refused. */
 const AGAIN_MS = 1_500;
 
+/** What really happens on the workers, whatever the managers believe. */
+export interface HostRecord {
+  /** How far the task really is, which its agent may not have reported yet. */
+  stateOf(taskId: string): TaskState;
+  step(nodeId: string, task: Task, state: TaskState): void;
+  /** An agent removes the containers of tasks that it is no longer assigned. */
+  keepOnly(nodeId: string, isAssigned: (taskId: string) => boolean): void;
+}
+
 export interface AgentOptions {
   readonly nodeId: string;
   readonly clusterId: string;
@@ -41,7 +49,7 @@ export interface AgentOptions {
   /** Whether tasks may fail by themselves at present. */
   readonly mayFail: () => boolean;
   /** Told of each step as it is taken, which is before a manager knows of it. */
-  readonly hosts: Hosts | undefined;
+  readonly hosts: HostRecord | undefined;
 }
 
 interface Session {
@@ -73,6 +81,7 @@ export class SimAgent {
   /** Nothing is heard of it until then. */
   #awayUntilMs = 0;
   #hostAnswers = false;
+  #isDiskFull = false;
 
   constructor(options: AgentOptions) {
     this.#options = options;
@@ -86,6 +95,12 @@ export class SimAgent {
 
   comeBack(): void {
     this.#awayUntilMs = 0;
+  }
+
+  /** A node with a full disk rejects new tasks. Like a real agent, it registers again to report the change. */
+  setDiskFull(isFull: boolean): void {
+    if (isFull !== this.#isDiskFull && this.#session !== undefined) this.#session.isOver = true;
+    this.#isDiskFull = isFull;
   }
 
   get nodeId(): string {
@@ -127,7 +142,7 @@ export class SimAgent {
     };
     this.#session = session;
     this.#ask(session, async () => {
-      const request = { sessionId: "", description: describe(nodeId) };
+      const request = { sessionId: "", description: { ...describe(nodeId), diskNearlyFull: this.#isDiskFull } };
       for await (const { sessionId } of dispatcher.handlers.session(request, this.#context(session))) {
         if (session.id !== "") continue;
         session.id = sessionId;
@@ -199,8 +214,9 @@ export class SimAgent {
       return kind === "crash" && random.float() < 0.3 ? TaskState.FAILED : undefined;
     }
     if (state === TaskState.READY && desiredState === TaskState.READY) return undefined;
-    if (state === TaskState.PREPARING && kind === "bad") return TaskState.REJECTED;
+    if (state === TaskState.PREPARING && (kind === "bad" || this.#isDiskFull)) return TaskState.REJECTED;
     if (state === TaskState.PREPARING && kind === "stuck") return undefined;
+    if (state === TaskState.STARTING && kind === "unhealthy") return undefined;
     return STEPS[STEPS.indexOf(state) + 1];
   }
 

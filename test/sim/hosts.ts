@@ -3,6 +3,7 @@
 
 import type { Task } from "../../proto/gen/objects.ts";
 import { TaskState, isEnded } from "../../proto/model/task-state.ts";
+import type { HostRecord } from "./agent.ts";
 
 interface Container {
   readonly nodeId: string;
@@ -16,7 +17,7 @@ interface Data {
   readonly isShared: boolean;
 }
 
-export class Hosts {
+export class Hosts implements HostRecord {
   /** Starts on data that an earlier task wrote; a run without any has shown nothing. */
   returns = 0;
   /** By task id. */
@@ -30,7 +31,6 @@ export class Hosts {
     this.#fail = fail;
   }
 
-  /** How far the task really is, which its agent may not have reported yet. */
   stateOf(taskId: string): TaskState {
     return this.#states.get(taskId) ?? TaskState.NEW;
   }
@@ -42,7 +42,6 @@ export class Hosts {
     else if (state === TaskState.STARTING) this.#start({ nodeId, task, isExempt: false });
   }
 
-  /** An agent removes the containers of tasks that it is no longer assigned. */
   keepOnly(nodeId: string, isAssigned: (taskId: string) => boolean): void {
     for (const { task } of this.#on(nodeId)) if (!isAssigned(task.id)) this.step(nodeId, task, TaskState.SHUTDOWN);
   }

@@ -1,7 +1,8 @@
 // `npm run sim -- SEED` replays one simulation and prints what happens in it. `npm run sim -- --seeds 1000 [--from 1]` runs many, on
 // every processor, and prints the first that fails; `--twice 5` runs every fifth one again and compares, `--regressions` begins
 // with those that once failed. `--scale` measures placing among thousands of nodes. `--stacks` deploys stacks under the same
-// faults, `--volumes` runs services with data under them. What a run does depends on that and its seed alone.
+// faults, `--volumes` runs services with data under them, `--updates` interleaves updates with other operations. What a run does
+// depends on that and its seed alone.
 
 import { availableParallelism } from "node:os";
 import { fileURLToPath } from "node:url";
@@ -11,10 +12,11 @@ import { defined } from "../../proto/base/assert.ts";
 import { wholeNumber } from "../support/whole-number.ts";
 import { REGRESSIONS } from "./regressions.ts";
 import { runScale } from "./scale-run.ts";
-import { type Outcome, type SimulationOptions, simulate } from "./simulation.ts";
+import { type Outcome, simulate } from "./simulation.ts";
 import { onThreads } from "./threads.ts";
+import { WORKLOADS, type WorkloadName } from "./workload.ts";
 
-type Workload = Required<Pick<SimulationOptions, "stacks" | "volumes">>;
+type Workload = WorkloadName | undefined;
 
 interface Job {
   readonly seeds: readonly number[];
@@ -33,13 +35,15 @@ const LINES_SHOWN = 40;
 const PROGRESS_EVERY = 100;
 /** Of the entries, over all runs. Faults can take every copy of a few, but a history may not pass by calling everything a gap. */
 const GAPS_SHARE_MAX = 0.05;
+/** So many runs must meet every situation that their workload counts. */
+const RUNS_FOR_ALL_SITUATIONS = 24;
 /** What three semi-spaces of --max-semi-space-size=8, which deploy/bin/tsswarmd has, come to. */
 const YOUNG_MB = 24;
 
 async function runOne(seed: number, { twice, workload }: Job): Promise<Report> {
-  const outcome = await simulate({ seed, ...workload });
+  const outcome = await simulate({ seed, workload });
   if (twice === 0 || seed % twice !== 0 || outcome.violation !== undefined) return { seed, outcome };
-  const again = await simulate({ seed, ...workload });
+  const again = await simulate({ seed, workload });
   const isSame = again.hash === outcome.hash && again.events === outcome.events;
   return { seed, outcome: isSame ? outcome : { ...outcome, violation: "the same seed gives another run" } };
 }
@@ -60,9 +64,9 @@ async function many(job: Job): Promise<readonly Report[]> {
     elections: 0,
     unknownVerdicts: 0,
     gapShare: 0,
-    returns: 0,
   };
   const names = Object.keys(sum) as readonly (keyof typeof sum)[];
+  const situations = new Map<string, number>();
   let runs = 0;
   const startMs = performance.now();
   await onThreads<Report>({
@@ -72,6 +76,8 @@ async function many(job: Job): Promise<readonly Report[]> {
     take: ({ seed, outcome }) => {
       runs += 1;
       for (const name of names) sum[name] += outcome[name];
+      for (const [name, count] of Object.entries(outcome.situations))
+        situations.set(name, (situations.get(name) ?? 0) + count);
       if (outcome.violation !== undefined) failed.push({ seed, outcome });
       else if (outcome.gapShare > 0 && sum.gapShare > 1 + job.seeds.length * GAPS_SHARE_MAX)
         failed.push({
@@ -87,12 +93,15 @@ async function many(job: Job): Promise<readonly Report[]> {
     `${runs} runs in ${seconds} s: ${Math.round(sum.simulatedMs / 1_000)} simulated seconds, ${sum.events} events, ${sum.elections} elections, ` +
       `${sum.acknowledged} acknowledged writes, ${sum.ambiguous} ambiguous, ${sum.reads} reads, ${sum.unknownVerdicts} histories not judged, ${((100 * sum.gapShare) / runs).toFixed(1)} % of entries in gaps`,
   );
-  if (job.workload.volumes) console.log(`${sum.returns} tasks started on the data of an earlier one`);
+  for (const [name, count] of situations) console.log(`${String(count).padStart(8)} ${name}`);
+  const missing = [...situations].filter(([, count]) => count === 0).map(([name]) => name);
+  if (failed.length === 0 && runs >= RUNS_FOR_ALL_SITUATIONS && missing.length > 0)
+    throw new Error(`${runs} runs had no ${missing.join(", no ")}: the checks for that have shown nothing`);
   return failed.sort((a, b) => a.seed - b.seed);
 }
 
 async function replay(seed: number, workload: Workload): Promise<boolean> {
-  const outcome = await simulate({ seed, ...workload, onTrace: (line) => console.log(line) });
+  const outcome = await simulate({ seed, workload, onTrace: (line) => console.log(line) });
   const { violation, ...rest } = outcome;
   console.log(JSON.stringify(rest));
   console.log(violation === undefined ? `seed ${seed}: everything held` : `seed ${seed} FAILED: ${violation}`);
@@ -101,12 +110,10 @@ async function replay(seed: number, workload: Workload): Promise<boolean> {
 
 async function show({ seed, outcome }: Report, workload: Workload): Promise<void> {
   const lines: string[] = [];
-  await simulate({ seed, ...workload, onTrace: (line) => lines.push(line) });
+  await simulate({ seed, workload, onTrace: (line) => lines.push(line) });
   console.log(`seed ${seed} FAILED: ${outcome.violation ?? ""}`);
   console.log(lines.slice(-LINES_SHOWN).join("\n"));
-  console.log(
-    `all of it: npm run sim -- ${workload.stacks ? "--stacks " : ""}${workload.volumes ? "--volumes " : ""}${seed}`,
-  );
+  console.log(`all of it: npm run sim -- ${workload === undefined ? "" : `--${workload} `}${seed}`);
 }
 
 /** In a thread with the heap of a daemon. */
@@ -133,12 +140,13 @@ async function main(): Promise<boolean> {
       regressions: { type: "boolean", default: false },
       stacks: { type: "boolean", default: false },
       volumes: { type: "boolean", default: false },
+      updates: { type: "boolean", default: false },
       scale: { type: "boolean", default: false },
     },
   });
   if (values.scale) return scale();
-  const workload = { stacks: values.stacks, volumes: values.volumes };
-  if (workload.stacks && workload.volumes) throw new RangeError("a run has --stacks or --volumes, not both");
+  const [workload, other] = WORKLOADS.filter((name) => values[name]);
+  if (other !== undefined) throw new RangeError(`a run has --${workload} or --${other}, not both`);
   const [seed = "1", ...more] = positionals;
   if (more.length > 0 || (positionals.length > 0 && values.seeds !== undefined))
     throw new RangeError("one seed is replayed, or --seeds many are run");

@@ -16,10 +16,8 @@ import { SimAgent } from "./agent.ts";
 import { canonicalState } from "./canonical-state.ts";
 import { Checks } from "./checks.ts";
 import { CLIENT_PATIENCE_MS, startClient } from "./client.ts";
-import { Hosts } from "./hosts.ts";
 import { Machine, type Running } from "./machine.ts";
 import { CALM, Nemesis } from "./nemesis.ts";
-import { Operators } from "./operators.ts";
 import { People } from "./people.ts";
 import { Network, type NetworkState } from "./network.ts";
 import type { SimProcess } from "./process.ts";
@@ -28,6 +26,7 @@ import { Releases } from "./releases.ts";
 import { Scheduler } from "./scheduler.ts";
 import { ServiceChecks, restProblem } from "./service-checks.ts";
 import { WORKERS, createBallast, createWorkers } from "./work.ts";
+import { type Workload, type WorkloadName, createWorkload } from "./workload.ts";
 
 const CLUSTER = "the-cluster";
 const FORMING_MS = 60_000;
@@ -57,16 +56,14 @@ export interface Outcome {
   readonly applied: number;
   readonly unknownVerdicts: number;
   readonly gapShare: number;
-  /** Of `volumes`: tasks that started on data that an earlier task wrote. */
-  readonly returns: number;
+  /** How often each situation that the workload is about has occurred. */
+  readonly situations: Readonly<Record<string, number>>;
 }
 
 export interface SimulationOptions {
   readonly seed: number;
-  /** Stacks are deployed, in place of what people do otherwise. */
-  readonly stacks?: boolean;
-  /** Services with data are run, in place of what people do otherwise. */
-  readonly volumes?: boolean;
+  /** Absent: the default one. */
+  readonly workload?: WorkloadName | undefined;
   /** Each line of what happens, as it does. */
   readonly onTrace?: (line: string) => void;
 }
@@ -84,10 +81,7 @@ class Simulation {
   readonly #networkState: NetworkState = { ...CALM };
   readonly #registers: Registers;
   readonly #serviceChecks = new ServiceChecks();
-  readonly #people: People;
-  readonly #releases: Releases | undefined;
-  readonly #hosts: Hosts | undefined;
-  readonly #operators: Operators | undefined;
+  readonly #workload: Workload;
   readonly #agents: SimAgent[] = [];
   readonly #machines: Machine[] = [];
   readonly #admin: Admin;
@@ -102,7 +96,7 @@ class Simulation {
     this.#options = options;
     this.#random = seededRandom(options.seed);
     const trace = (line: string): void => this.#trace(line);
-    this.#ballast = this.#random.float() < 0.1 ? 8 : 0;
+    const hasBallast = this.#random.float() < 0.1;
     this.#checks = new Checks({ nowMs: () => this.#scheduler.nowMs });
     this.#network = new Network({
       scheduler: this.#scheduler,
@@ -115,12 +109,18 @@ class Simulation {
         if (running?.raftId === from.raftId) this.#checks.sent(running, message);
       },
     });
-    this.#people = new People(this.#fork());
-    this.#releases = options.stacks === true ? new Releases(this.#fork(), trace) : undefined;
-    if (options.volumes === true) {
-      this.#hosts = new Hosts((violation) => this.#checks.fail(violation));
-      this.#operators = new Operators({ random: this.#fork(), hosts: this.#hosts, trace });
-    }
+    this.#workload = createWorkload(options.workload, {
+      seed: options.seed,
+      clusterId: CLUSTER,
+      people: new People(this.#fork()),
+      scheduler: this.#scheduler,
+      machines: this.#machines,
+      elections: () => this.#checks.elections,
+      fork: () => this.#fork(),
+      trace,
+      fail: (violation) => this.#checks.fail(violation),
+    });
+    this.#ballast = hasBallast && this.#workload.managers === undefined ? 8 : 0;
     this.#registers = new Registers({ count: 3, random: this.#fork(), trace });
     this.#makeMachines();
     const after = (ms: number, action: () => void): (() => void) => this.#scheduler.after(ms, action);
@@ -150,14 +150,13 @@ class Simulation {
       applied: this.#checks.appliedCount,
       unknownVerdicts: this.#unknownVerdicts,
       gapShare: this.#checks.events.gapShare,
-      returns: this.#hosts?.returns ?? 0,
+      situations: this.#workload.situations?.() ?? {},
     };
   }
 
   async #play(): Promise<void> {
     await this.#form();
-    const releases = this.#releases;
-    const faultsMs = this.#operators === undefined ? releases && Releases.FAULTS_MS : Operators.FAULTS_MS;
+    const { faults, faultsMs, isOver } = this.#workload;
     const clients = faultsMs === undefined ? this.#random.int(1, 7) : 0;
     const pauseMs = 20 + this.#random.float() ** 2 * 300;
     const world = {
@@ -181,8 +180,7 @@ class Simulation {
       trace: (line) => this.#trace(line),
       after: (ms, action) => this.#scheduler.after(ms, action),
     });
-    // Managers that keep failing notice few faults of workers, so half of the runs with volumes spare them.
-    if (this.#operators === undefined || this.#options.seed % 2 === 0) nemesis.start();
+    if (faults.managers) nemesis.start();
     await this.#until(faultsMs ?? this.#random.int(5_000, 20_000), () => false);
     this.#trace("the faults stop");
     nemesis.end();
@@ -191,7 +189,7 @@ class Simulation {
     this.#checks.check(isLed, () => `no leader within ${LEADER_MS} ms after the faults stopped`);
     await this.#until(2_000, () => false);
     this.#isWorking = false;
-    const isDeployed = (): boolean => releases?.isOver(this.#admin.leader()?.store.view()) ?? true;
+    const isDeployed = (): boolean => isOver?.(this.#admin.leader()?.store.view()) ?? true;
     this.#checks.check(await this.#until(Releases.END_MS, isDeployed), () => "a deploy does not end");
     await this.#mend();
     await this.#rest();
@@ -261,8 +259,7 @@ class Simulation {
       const leader = this.#admin.leader();
       const attempt = { isOver: false };
       leader?.process.run(() => {
-        const restored = this.#operators?.restoreLabels(leader.store).then(() => this.#people.mend(leader.store));
-        (restored ?? this.#people.mend(leader.store)).then(
+        this.#workload.repair(leader.store).then(
           () => {
             mending.isOver = true;
           },
@@ -359,7 +356,9 @@ class Simulation {
 
   #makeMachines(): void {
     const random = this.#fork();
-    const count = [1, 2, 3, 3, 3, 4, 5][random.int(0, 7)] ?? 3;
+    const { managers } = this.#workload;
+    const snapshotEveryMin = managers === undefined ? (this.#ballast > 0 ? 60 : 5) : 400;
+    const count = managers ?? [1, 2, 3, 3, 3, 4, 5][random.int(0, 7)] ?? 3;
     const world = {
       scheduler: this.#scheduler,
       network: this.#network,
@@ -367,16 +366,15 @@ class Simulation {
       trace: (line: string) => this.#trace(line),
       logger: (name: string) => this.#logger(name),
       clusterId: CLUSTER,
-      snapshotEvery: (this.#ballast > 0 ? 60 : 5) + Math.round(random.float() ** 2 * 60),
+      snapshotEvery: snapshotEveryMin + Math.round(random.float() ** 2 * 60),
       keptEntries: random.int(0, 30),
       // A record takes half a segment at most: the largest change of these clusters is a few KiB.
-      segmentBytes:
-        1_024 * (this.#ballast > 0 || (this.#releases ?? this.#operators) !== undefined ? 256 : random.int(16, 64)),
+      segmentBytes: 1_024 * (this.#ballast > 0 || this.#options.workload !== undefined ? 256 : random.int(16, 64)),
       fill: async (store: Store) => {
         await this.#registers.create(store);
         await createMachines(store, this.#machines);
         await createWorkers(store);
-        if (this.#operators !== undefined) await Operators.createCluster(store, CLUSTER);
+        await this.#workload.fill?.(store);
         for (let place = 0; place < this.#ballast; place += 1) await createBallast(store, place);
       },
       onWrite: (store: Store) => this.#onWrite(store),
@@ -399,7 +397,7 @@ class Simulation {
   #onWrite(store: Store): void {
     try {
       checkAlways(store.view());
-      this.#releases?.look(store.view());
+      this.#workload.look?.(store.view());
       const problem = this.#serviceChecks.look(store.view());
       this.#checks.check(problem === undefined, () => problem ?? "");
     } catch (error) {
@@ -418,15 +416,15 @@ class Simulation {
       const agent = new SimAgent({
         nodeId,
         random,
-        hosts: this.#hosts,
+        hosts: this.#workload.hosts,
         clusterId: CLUSTER,
         nowMs: () => this.#scheduler.nowMs,
         leader: () => this.#admin.leader(),
-        mayFail: () => this.#isFaulty && this.#releases === undefined,
+        mayFail: () => this.#isFaulty && this.#workload.faults.tasks,
         slowness: random.float() < 0.5 ? 0 : random.float() * 0.8,
       });
       this.#agents.push(agent);
-      const isFlaky = random.float() < 0.3 && this.#operators === undefined;
+      const isFlaky = random.float() < 0.3 && this.#workload.faults.agents;
       const next = (): void => {
         this.#scheduler.after(100 + random.float() * 300, () => {
           if (isFlaky && this.#isFaulty && random.float() < 0.02) {
@@ -448,9 +446,8 @@ class Simulation {
       this.#scheduler.after(500 + random.float() * 2_500, () => {
         if (!this.#isFaulty) return;
         const leader = this.#admin.leader();
-        const people = this.#operators ?? this.#people;
-        this.#operators?.disturb(this.#agents);
-        leader?.process.run(() => void (this.#releases?.deploy(leader) ?? people.act(leader.store)));
+        this.#workload.disturb?.(this.#agents);
+        leader?.process.run(() => void this.#workload.act(leader));
         next();
       });
     };

@@ -1,0 +1,60 @@
+// Which releases of one service really ran. Between "certainly ran" and "certainly did not" lies a margin in which a manager may
+// decide either way: it learns of tasks late, and it may lose the lead before it has noted anything.
+
+import { UpdateStatus_State } from "../../../proto/gen/objects.ts";
+import type { WholeTaskSpec } from "../../../proto/model/objects.ts";
+import { replicasOf } from "../../../proto/model/service-mode.ts";
+import { TaskState } from "../../../proto/model/task-state.ts";
+import { isPaused } from "../../../proto/model/update-plan.ts";
+import { type Change, isHealthy, takesTasks, wanted } from "./change.ts";
+import type { Moment } from "./containers.ts";
+import { MONITOR_MS, releaseOf } from "./specs.ts";
+
+/** For a leader with a slow disk to note that the monitoring time is over. */
+const MARGIN_MS = 4_000;
+
+export class TrackRecord {
+  /** The last release that certainly ran: in every slot, through the monitoring time. */
+  proven: WholeTaskSpec | undefined;
+  /** That release, and the later ones that may count as having run. */
+  readonly acceptable: Map<string, WholeTaskSpec> = new Map();
+  /** Since when the service's release has run in every slot. */
+  #whole: { readonly spec: WholeTaskSpec; readonly since: Moment } | undefined;
+
+  /** Call before the checks: it takes in the time up to this commit. */
+  advance({ now }: Change): void {
+    if (this.#whole === undefined) return;
+    const { spec, since } = this.#whole;
+    if (since.elections !== now.elections) this.#whole = { spec, since: now };
+    else if (now.atMs - since.atMs >= MONITOR_MS + MARGIN_MS) this.#prove(spec);
+  }
+
+  /** Call after the checks: it takes in the commit. */
+  record(change: Change): void {
+    const { before, after, containers, now } = change;
+    const { spec, updateStatus: status } = after.service;
+    const release = releaseOf(spec.task);
+    const all = wanted(after);
+    const own = all.filter((task) => releaseOf(task.spec) === release);
+    const isCompleted = status?.state === UpdateStatus_State.COMPLETED;
+    const hasJustCompleted = isCompleted && before.service.updateStatus?.state !== status.state;
+    const isEverywhere = all.every(
+      (task) =>
+        own.includes(task) || task.status.state !== TaskState.RUNNING || !takesTasks(after.nodes.get(task.nodeId)),
+    );
+    const mayHaveRun = own.some((task) => isHealthy(change, task) || containers.mayHaveRunFor(task.id, MONITOR_MS / 2));
+    if (mayHaveRun && (isEverywhere || isCompleted)) this.acceptable.set(release, spec.task);
+    const isFull = all.length > 0 && own.length === all.length && all.length === (replicasOf(spec) ?? all.length);
+    const isHeld = isPaused(status) || (status?.canary ?? 0) > 0;
+    if (!isFull || isHeld || !own.every((task) => isHealthy(change, task))) this.#whole = undefined;
+    else if (hasJustCompleted) this.#prove(spec.task);
+    else if (this.#whole === undefined || releaseOf(this.#whole.spec) !== release)
+      this.#whole = { spec: spec.task, since: now };
+  }
+
+  #prove(spec: WholeTaskSpec): void {
+    this.proven = spec;
+    this.acceptable.clear();
+    this.acceptable.set(releaseOf(spec), spec);
+  }
+}

@@ -1,0 +1,93 @@
+// `--updates`: users update services with good and broken releases and send other commands meanwhile. Nodes are paused and drained,
+// disks fill up, tasks are killed, workers and leaders are lost. checks.ts judges every commit.
+
+import { deploymentOf } from "../../../manager/control/stack/deployments.ts";
+import type { Store } from "../../../manager/store/store.ts";
+import { NodeSpec_Availability } from "../../../proto/gen/specs.ts";
+import { hasEnded } from "../../../proto/model/stack.ts";
+import { TaskState } from "../../../proto/model/task-state.ts";
+import type { SimAgent } from "../agent.ts";
+import { tolerating } from "../people.ts";
+import { WORKERS } from "../work.ts";
+import type { Workload, WorkloadParts } from "../workload.ts";
+import { UpdateChecks } from "./checks.ts";
+import { Commands } from "./commands.ts";
+import { Containers, type Moment } from "./containers.ts";
+import { STACK, pick } from "./specs.ts";
+
+const FAULTS_MS = 180_000;
+/** Long enough for a node to be declared down. */
+const OUTAGE_MAX_MS = 30_000;
+const { ACTIVE, DRAIN, PAUSE } = NodeSpec_Availability;
+
+export function updatesWorkload(parts: WorkloadParts): Workload {
+  const { elections, fail, fork, machines, scheduler, seed, trace } = parts;
+  const now = (): Moment => ({ atMs: scheduler.nowMs, elections: elections() });
+  const containers = new Containers(now);
+  const checks = new UpdateChecks({ containers, now, trace, fail });
+  const commands = new Commands({ random: fork(), checks, trace });
+  const random = fork();
+  const disturbed = new Set<SimAgent>();
+
+  const disturb = (agents: readonly SimAgent[]): void => {
+    if (random.float() > 0.2) return;
+    const agent = pick(random, agents);
+    const { nodeId } = agent;
+    const ms = Math.round(random.float() * OUTAGE_MAX_MS);
+    const fault = pick(random, ["task", "task", "task", "disk", "disk", "network", "leader"] as const);
+    if (fault === "task") {
+      const running = containers.runningOn(nodeId);
+      if (running.length > 0) containers.step(nodeId, { id: pick(random, running) }, TaskState.FAILED);
+    } else if (fault === "leader") {
+      const machine = machines.find(({ running }) => running?.leads !== undefined);
+      machine?.kill("keep");
+      scheduler.after(ms / 10, () => machine?.boot());
+    } else if (fault === "disk") {
+      trace(`${nodeId} has a full disk for ${ms} ms`);
+      agent.setDiskFull(true);
+      disturbed.add(agent);
+      scheduler.after(ms, () => agent.setDiskFull(false));
+    } else {
+      trace(`${nodeId} is away for ${ms} ms`);
+      agent.leave(ms);
+    }
+  };
+
+  const changeNode = async (store: Store): Promise<void> => {
+    const inactive = WORKERS.filter((id) => store.view().nodes.get(id)?.spec.availability !== ACTIVE);
+    const isRestored = inactive.length > 0 && random.float() < 0.8;
+    const id = pick(random, isRestored ? inactive : WORKERS);
+    const availability = isRestored ? ACTIVE : pick(random, [PAUSE, PAUSE, DRAIN]);
+    trace(`${id} is ${availability === ACTIVE ? "activated" : availability === PAUSE ? "paused" : "drained"}`);
+    await setAvailability(store, id, availability);
+  };
+
+  return {
+    faultsMs: FAULTS_MS,
+    // Few updates end while managers keep failing, so most runs only lose their leader now and then. One manager is the cheapest to
+    // simulate, and forgets as much in a restart as three do in an election.
+    faults: { managers: seed % 8 === 0, agents: false, tasks: false },
+    managers: seed % 4 === 0 ? 3 : 1,
+    hosts: containers,
+    disturb,
+    act: (leader) => (random.float() < 0.1 ? tolerating(() => changeNode(leader.store)) : commands.act(leader)),
+    look: (view) => checks.look(view),
+    isOver: (view) => {
+      const deployment = view && deploymentOf(view, { stack: STACK, requestId: "" });
+      return view !== undefined && (deployment === undefined || hasEnded(deployment));
+    },
+    repair: async (store) => {
+      for (const agent of disturbed) agent.setDiskFull(false);
+      for (const id of WORKERS) await setAvailability(store, id, ACTIVE);
+      await commands.repair(store);
+    },
+    situations: () => checks.situations,
+  };
+}
+
+async function setAvailability(store: Store, id: string, availability: NodeSpec_Availability): Promise<void> {
+  await store.update((tx) => {
+    const node = tx.nodes.get(id);
+    if (node !== undefined) tx.nodes.update({ ...node, spec: { ...node.spec, availability } });
+  });
+}

@@ -1,0 +1,97 @@
+// What users do during a simulated run, and which faults go with it. simulation.ts plays any workload; each brings its own checks.
+
+import type { Store } from "../../manager/store/store.ts";
+import type { ReadTx } from "../../manager/store/tx.ts";
+import type { Random } from "../../proto/base/random.ts";
+import type { HostRecord, SimAgent } from "./agent.ts";
+import { Hosts } from "./hosts.ts";
+import type { Machine, Running } from "./machine.ts";
+import { Operators } from "./operators.ts";
+import type { People } from "./people.ts";
+import { Releases } from "./releases.ts";
+import type { Scheduler } from "./scheduler.ts";
+import { updatesWorkload } from "./updates/workload.ts";
+
+/** Besides the default one. Each is a flag of `npm run sim`. */
+export const WORKLOADS = ["stacks", "volumes", "updates"] as const;
+export type WorkloadName = (typeof WORKLOADS)[number];
+
+export interface Workload {
+  /** How long things go wrong. Absent: a few seconds, with clients that read and write registers. */
+  readonly faultsMs?: number;
+  /** Which random faults are injected besides those of `disturb`. */
+  readonly faults: { readonly managers: boolean; readonly agents: boolean; readonly tasks: boolean };
+  /** A group of this size with few snapshots, for a workload that is not about replication. Absent: drawn from the seed. */
+  readonly managers?: number;
+  readonly hosts?: HostRecord;
+  /** Adds to the cluster's first state. */
+  readonly fill?: (store: Store) => Promise<void>;
+  readonly disturb?: (agents: readonly SimAgent[]) => void;
+  readonly act: (leader: Running) => Promise<void>;
+  /** Called after each write of any manager. May throw. */
+  readonly look?: (view: ReadTx) => void;
+  /** Whether the last deploy has ended. */
+  readonly isOver?: (view: ReadTx | undefined) => boolean;
+  /** After the faults: removes whatever would keep the cluster from coming to rest. */
+  readonly repair: (store: Store) => Promise<void>;
+  /** How often each situation that the checks are about has occurred. */
+  readonly situations?: () => Readonly<Record<string, number>>;
+}
+
+export interface WorkloadParts {
+  readonly seed: number;
+  readonly clusterId: string;
+  readonly people: People;
+  readonly scheduler: Scheduler;
+  readonly machines: readonly Machine[];
+  readonly elections: () => number;
+  readonly fork: () => Random;
+  readonly trace: (line: string) => void;
+  readonly fail: (violation: string) => void;
+}
+
+export function createWorkload(name: WorkloadName | undefined, parts: WorkloadParts): Workload {
+  const { people } = parts;
+  switch (name) {
+    case undefined:
+      return {
+        faults: { managers: true, agents: true, tasks: true },
+        act: ({ store }) => people.act(store),
+        repair: (store) => people.mend(store),
+      };
+    case "stacks":
+      return stacksWorkload(parts);
+    case "volumes":
+      return volumesWorkload(parts);
+    case "updates":
+      return updatesWorkload(parts);
+  }
+}
+
+function stacksWorkload({ fork, people, trace }: WorkloadParts): Workload {
+  const releases = new Releases(fork(), trace);
+  return {
+    faultsMs: Releases.FAULTS_MS,
+    faults: { managers: true, agents: true, tasks: false },
+    act: (leader) => releases.deploy(leader),
+    look: (view) => releases.look(view),
+    isOver: (view) => releases.isOver(view),
+    repair: (store) => people.mend(store),
+  };
+}
+
+function volumesWorkload({ clusterId, fail, fork, people, seed, trace }: WorkloadParts): Workload {
+  const hosts = new Hosts(fail);
+  const operators = new Operators({ random: fork(), hosts, trace });
+  return {
+    faultsMs: Operators.FAULTS_MS,
+    // Managers that keep failing notice few faults of workers, so half of the runs spare them.
+    faults: { managers: seed % 2 === 0, agents: false, tasks: true },
+    hosts,
+    fill: (store) => Operators.createCluster(store, clusterId),
+    disturb: (agents) => operators.disturb(agents),
+    act: ({ store }) => operators.act(store),
+    repair: (store) => operators.restoreLabels(store).then(() => people.mend(store)),
+    situations: () => ({ "tasks started on the data of an earlier one": hosts.returns }),
+  };
+}
