@@ -7,16 +7,31 @@ import type { WholeTask } from "../../../proto/model/objects.ts";
 import { TaskState } from "../../../proto/model/task-state.ts";
 import { isRollback, isUnderWay } from "../../../proto/model/update-plan.ts";
 import { LOCAL } from "../../support/network-control.ts";
-import { type Change, type Snapshot, isHealthy, reactionOf, slotOf, takesTasks, titleOf, wanted } from "./change.ts";
+import {
+  type Change,
+  type Snapshot,
+  created,
+  isHealthy,
+  reactionOf,
+  slotOf,
+  takesTasks,
+  titleOf,
+  wanted,
+} from "./change.ts";
 import { isGood, isOnePerNode, releaseOf } from "./specs.ts";
+
+/** New tasks in one second, of all services together. */
+const TASKS_PER_SECOND_MAX = 200;
 
 export class ProgressChecks {
   /** Ids of tasks that were assigned to a node whose disk was known to be full. */
   readonly #doomed = new Set<string>();
   /** Ids of tasks that waited for the host port or the reservation of their predecessor. */
   readonly #blocked = new Set<string>();
+  #second = { number: 0, tasks: 0 };
 
   look(change: Change): void {
+    this.#checkLoop(change);
     this.#checkPlacement(change);
     this.#checkWhy(change);
     this.#checkHoldUp(change);
@@ -25,6 +40,17 @@ export class ProgressChecks {
     const isOnPausedNode = ({ slot, nodeId }: WholeTask): boolean =>
       slot === 0 && after.nodes.get(nodeId)?.spec.availability === NodeSpec_Availability.PAUSE;
     if (hasBegun && wanted(before).some(isOnPausedNode)) count("global updates with a task on a paused node");
+  }
+
+  /** Passes that undo each other's work would keep the run from ever ending. */
+  #checkLoop(change: Change): void {
+    const number = Math.floor(change.now.atMs / 1_000);
+    if (number !== this.#second.number) this.#second = { number, tasks: 0 };
+    for (const task of created(change)) {
+      this.#second.tasks += 1;
+      if (this.#second.tasks > TASKS_PER_SECOND_MAX)
+        change.fail("loop", `tasks are replaced without end, such as ${titleOf(task)}`);
+    }
   }
 
   #checkPlacement({ before, after, count, fail }: Change): void {
