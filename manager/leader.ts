@@ -12,6 +12,7 @@ import { Durations, type MetricFamily, counter } from "../proto/model/metrics.ts
 import { AnnouncePass } from "./alerts/announce.ts";
 import { EpisodePass } from "./alerts/episodes.ts";
 import { AllocatePass } from "./allocator/allocate.ts";
+import { type RollbackDeps, whyNoRollback } from "./control/rollback-checks.ts";
 import { FileRollPass } from "./files/roll.ts";
 import { FileSweepPass } from "./files/sweep.ts";
 import { DrainPass } from "./orchestrator/drain.ts";
@@ -37,7 +38,7 @@ import type { Store } from "./store/store.ts";
 import { HomePass } from "./volumes/home-pass.ts";
 
 /** Everything the leader does, in order. `draw` gives numbers from [0, 1), for jitter; absent: none. */
-export function leaderPasses(newTaskId: NewId, draw: () => number = () => 0): readonly Pass[] {
+export function leaderPasses(newTaskId: NewId, draw: () => number = () => 0, deps: RollbackDeps = {}): readonly Pass[] {
   const passes = [
     // The first: one of its steps may need a whole transaction.
     new DeployPass(newTaskId),
@@ -49,7 +50,7 @@ export function leaderPasses(newTaskId: NewId, draw: () => number = () => 0): re
     new GlobalPass(newTaskId),
     new ReplicatedPass(newTaskId),
     new HomePass(),
-    new UpdatePass(newTaskId),
+    new UpdatePass(newTaskId, (tx, rollback) => whyNoRollback(deps, tx, rollback)),
     new RestartPass(newTaskId, draw),
     new SucceedPass(),
     new EnforcePass(newTaskId),
@@ -67,7 +68,7 @@ export function leaderPasses(newTaskId: NewId, draw: () => number = () => 0): re
   return passes.map(hidingKeptTasks);
 }
 
-export interface LeaderOptions {
+export interface LeaderOptions extends RollbackDeps {
   readonly store: Store;
   readonly clock: Clock;
   readonly random: Random;
@@ -110,6 +111,7 @@ export class Leader {
       const passes = leaderPasses(
         () => newId(random),
         () => random.float(),
+        this.#options,
       );
       const runner = new PassRunner({ passes, logger, strict });
       runner.showAll(store.view());

@@ -15,6 +15,7 @@ import type { Alerts } from "./alerts/alerts.ts";
 import { nodeCaHandlers } from "./ca/serve.ts";
 import { rotateTokens } from "./ca/tokens.ts";
 import type { ClusterControl } from "./control/cluster-control.ts";
+import type { RollbackDeps } from "./control/rollback-checks.ts";
 import { createControl } from "./control/create-control.ts";
 import { Dispatcher } from "./dispatcher/dispatcher.ts";
 import type { HostProbe } from "./dispatcher/host-watch.ts";
@@ -73,7 +74,16 @@ export class Leading {
     const { advertiseAddr: ownAddr = log.self.addr } = options;
     const streams = new StreamBroker({ clock, random });
     this.#options = options;
-    this.#leader = new Leader({ store, clock, random, strict: options.strict, logger: logger.child("leader") });
+    const whyImageIsLost: RollbackDeps["whyImageIsLost"] = (container) =>
+      this.imageSources.locations.whyLost(container);
+    this.#leader = new Leader({
+      store,
+      clock,
+      random,
+      whyImageIsLost,
+      strict: options.strict,
+      logger: logger.child("leader"),
+    });
     const signing = signingStore(store, log.self.nodeId);
     const nodeCa = nodeCaHandlers({ store: signing, clock, random, logger: logger.child("ca") });
     this.nodeCa = linearRefusals(withAuthors(nodeCa), { log, store });
@@ -101,7 +111,7 @@ export class Leading {
       programPorts: () => this.dispatcher.programPorts(),
       imageGates: this.imageSources,
       imageRights: this.imageSources,
-      whyImageIsLost: (container) => this.imageSources.locations.whyLost(container),
+      whyImageIsLost,
       rotateTokens: (rootCa, roles) => rotateTokens(rootCa, roles, random),
     });
     this.control = linearControl(withAuthors(control), { log, store });

@@ -85,7 +85,13 @@ export const PARTS: readonly Part[] = [
     light: true,
     isQuick: true,
   },
-  { kind: "tool", name: "types", command: ["tsc", "-b"], light: true, isQuick: true },
+  {
+    kind: "tool",
+    name: "types",
+    command: ["tsc", "-b", "proto", "native", "manager", "agent", "deploy"],
+    light: true,
+    isQuick: true,
+  },
   { kind: "tool", name: "lint", command: ["oxlint"], light: true, isQuick: true },
   {
     kind: "tool",

@@ -174,6 +174,12 @@ export class ContainerUnit {
     this.#options.onStep?.();
   }
 
+  /** Removes a container that never started, to be made again later. */
+  async discard(signal: AbortSignal): Promise<void> {
+    await this.remove(signal);
+    this.#failed = false;
+  }
+
   /** Lets go; what runs, runs on. */
   close(): void {
     if ("container" in this.#existing) this.#existing.container?.close();

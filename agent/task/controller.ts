@@ -35,10 +35,16 @@ import { guestOf } from "./guest.ts";
 import type { TaskFiles } from "./files/task-files.ts";
 import type { TaskParts } from "./parts.ts";
 import { serveStream } from "./streams.ts";
+import { mayHaveTrial, needsTrial, withoutNetworks } from "./trial.ts";
 
 const SIGKILL = 9;
 /** Longest the stop of a container waits for traffic to be led elsewhere. */
 const WITHDRAW_MS_MAX = 30_000;
+
+interface Making {
+  readonly task: WholeTask;
+  readonly say: (message: string) => void;
+}
 
 export class ContainerController implements Controller {
   readonly #parts: TaskParts;
@@ -55,7 +61,7 @@ export class ContainerController implements Controller {
   readonly healthLog: HealthLog = new HealthLog();
   /** No traffic is led to it any more. */
   #withdrawn = false;
-  /** Of a task that is prepared, and whose container is made only when it starts (block-volumes.ts). */
+  /** Of a task that is prepared, and whose container is made only when it starts (block-volumes.ts, trial.ts). */
   #readyImage: ContainerImage | undefined;
 
   constructor(options: {
@@ -126,12 +132,18 @@ export class ContainerController implements Controller {
 
   async prepare(signal: AbortSignal, say: (message: string) => void = ignored): Promise<void> {
     const { kind } = this.#unit.existing;
-    if (kind === "created" || kind === "running" || kind === "ended") {
+    // A trial container may be left from a daemon that was killed during the trial.
+    const isMade = kind === "created" && !mayHaveTrial(this.#task);
+    if (isMade || kind === "running" || kind === "ended") {
       throw new SwarmError("AlreadyExists", `the container of task ${this.#task.id} was made before`);
     }
     const image = await this.#image(say, signal);
     if (usesBlockDevice(this.#parts, this.#task)) this.#readyImage = image;
-    else await this.#make(image, say, signal);
+    else if (needsTrial(this.#task)) {
+      await this.#make(image, { task: withoutNetworks(this.#task), say }, signal);
+      this.#readyImage = image;
+      await this.#unit.discard(signal);
+    } else await this.#make(image, { task: this.#task, say }, signal);
   }
 
   start(signal: AbortSignal): Promise<void> {
@@ -204,9 +216,9 @@ export class ContainerController implements Controller {
     }
   }
 
-  async #make(image: ContainerImage, say: (message: string) => void, signal: AbortSignal): Promise<void> {
+  async #make(image: ContainerImage, { task, say }: Making, signal: AbortSignal): Promise<void> {
     const check = await this.#files.provide(
-      this.#task,
+      task,
       { make: (request) => this.#unit.make(request, image, signal), say },
       signal,
     );
@@ -216,8 +228,11 @@ export class ContainerController implements Controller {
   async #start(signal: AbortSignal): Promise<void> {
     const isUnmade = this.#unit.existing.kind === "none" || this.#unit.existing.kind === "half";
     // A daemon that restarted since the task was prepared has no #readyImage.
-    if (isUnmade && (this.#readyImage !== undefined || usesBlockDevice(this.#parts, this.#task)))
-      await this.#make(this.#readyImage ?? (await this.#image(ignored, signal)), ignored, signal);
+    const isDeferred = mayHaveTrial(this.#task) || usesBlockDevice(this.#parts, this.#task);
+    if (isUnmade && (this.#readyImage !== undefined || isDeferred)) {
+      const image = this.#readyImage ?? (await this.#image(ignored, signal));
+      await this.#make(image, { task: this.#task, say: ignored }, signal);
+    }
     const { existing } = this.#unit;
     const checked = this.#health !== undefined && this.#task.status.state < TaskState.RUNNING;
     if (checked && existing.kind === "running") return this.#untilHealthy(signal);

@@ -6,7 +6,8 @@ import { EndpointSpec_Mode, type NetworkAttachmentConfig } from "../../proto/gen
 import { parseAddress, printAddress, printCidr } from "../../proto/model/subnet.ts";
 import type { WholeNetwork, WholeService, WholeTask } from "../../proto/model/objects.ts";
 import { taskName } from "../../proto/model/task-name.ts";
-import { isEnded, wantsToRun } from "../../proto/model/task-state.ts";
+import { TaskState, isEnded, wantsToRun } from "../../proto/model/task-state.ts";
+import { predecessorOf, sharedAddressNetworks } from "../placement/standby.ts";
 import type { ReadTx } from "../store/tx.ts";
 import type { AddressBook } from "./address-book.ts";
 import type { AddressSet } from "./address-set.ts";
@@ -32,8 +33,12 @@ export function attachmentsFor(
   const networks: NetworkAttachment[] = [];
   const before = [...tx.tasks.bySlot(task)].sort((a, b) => b.generation - a.generation);
   const without = new Map<string, WholeTask>();
+  const predecessor = task.desiredState === TaskState.READY ? predecessorOf(tx, task) : undefined;
+  const held = predecessor === undefined ? [] : sharedAddressNetworks(task, predecessor);
   const places = [
-    ...task.spec.networks.map(({ addresses, target }) => ({ networkId: target, asked: addresses })),
+    ...task.spec.networks
+      .filter(({ target }) => !held.includes(target))
+      .map(({ addresses, target }) => ({ networkId: target, asked: addresses })),
     ...(ingress === undefined ? [] : [{ networkId: ingress.id, asked: [] }]),
   ];
   for (const { asked, networkId } of places) {

@@ -6,6 +6,7 @@ import type { WholeNetwork, WholeService } from "../../proto/model/objects.ts";
 import { taskName } from "../../proto/model/task-name.ts";
 import { TaskState, isEnded, wantsToRun } from "../../proto/model/task-state.ts";
 import { offsetOf, spanOf } from "../addresses/span.ts";
+import { specStillNeeded } from "../../proto/model/working-spec.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { compareText } from "./text.ts";
 
@@ -42,6 +43,13 @@ export function userOf(view: ReadTx, networkId: string): string | undefined {
     .all()
     .find(({ pendingDelete, spec }) => !pendingDelete && spec.task.networks.some(({ target }) => target === networkId));
   if (service !== undefined) return `service ${service.spec.name}`;
+  const updating = view.services
+    .all()
+    .find(
+      (each) =>
+        !each.pendingDelete && specStillNeeded(each)?.task.networks.some(({ target }) => target === networkId) === true,
+    );
+  if (updating !== undefined) return `service ${updating.spec.name} (until its update is complete)`;
   const [task] = networkTasks(view, networkId);
   if (task?.serviceId === "")
     return `container ${task.name} on node ${view.nodes.get(task.nodeId)?.description.hostname ?? task.nodeId}`;

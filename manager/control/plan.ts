@@ -49,7 +49,7 @@ export async function planService(
   const after =
     before === undefined
       ? wholeService(Service.create({ id: newId(deps.random), spec, specVersion: 1 }))
-      : withSpec(before, spec);
+      : withSpec({ ...view, atMs: 0 }, before, spec);
   const present = before === undefined ? [] : wanted(view.tasks.byService(before.id));
   const future = after === before ? present : await deps.playOut(after, signal);
   return {

@@ -11,13 +11,15 @@ import { isPaused, isRollback, isUnderWay } from "../../proto/model/update-plan.
 import { withKeptVolumePolicy } from "../../proto/model/volume-policy.ts";
 import type { CallContext } from "../../proto/rpc/caller.ts";
 import { addRevision, revisionsOf } from "../store/revisions.ts";
-import type { ReadTx } from "../store/tx.ts";
+import type { ReadTx, WriteTx } from "../store/tx.ts";
 import { authorOf } from "./author.ts";
 import { equalValues } from "./equal.ts";
 import { withFileVersions, withKeptFiles } from "./files/references.ts";
 import { checkHostSysctls } from "./host-sysctls.ts";
+import { lastWorkingSpec } from "./last-working.ts";
+import { checkedRollback } from "./rollback-checks.ts";
 import { type ServiceDeps, checkedSpec, findService, warningsOf } from "./services.ts";
-import { checkRollbackImage, withKeptDigest, withKnownDigest } from "./service-image.ts";
+import { withKeptDigest, withKnownDigest } from "./service-image.ts";
 import { checkConflicts, withNetworkIds } from "./service-networks.ts";
 import { addServiceLogin, checkedLogins } from "./service-logins.ts";
 import { resumed } from "./steer-update.ts";
@@ -26,6 +28,8 @@ import { checkNumber, refused } from "./validate.ts";
 import { checkVersion } from "./versions.ts";
 
 const CANARY_MAX = 100_000;
+
+type TimedTx = ReadTx & Pick<WriteTx, "atMs">;
 
 /** The spec that is to be, and how the history calls the change. */
 interface Change {
@@ -61,14 +65,18 @@ export async function updateService(
               isResolved: request.imageResolved === true,
             }),
           );
-    const meant =
-      change.isRollback || request.knowsFiles === true ? change.spec : withKeptFiles(change.spec, service.spec);
-    const spec = withKnownDigest(tx, withNetworkIds(tx, withFileVersions(tx, meant, service.spec)));
-    checkKept(service, spec, request);
-    checkConflicts(tx, id, spec);
-    if (change.isRollback) checkRollbackImage(deps, { from: service.spec, to: spec });
-    else checkHostSysctls(tx, spec, service.spec);
-    const changed = changedService(service, { ...change, spec }, { canary: request.canary ?? 0, atMs: tx.atMs });
+    checkKept(service, change.spec, request);
+    const spec = withKnownDigest(
+      tx,
+      change.isRollback
+        ? checkedRollback(deps, tx, { service, to: change.spec })
+        : checkedUpdate(
+            tx,
+            service,
+            request.knowsFiles === true ? change.spec : withKeptFiles(change.spec, service.spec),
+          ),
+    );
+    const changed = changedService(tx, service, { ...change, spec, canary: request.canary ?? 0 });
     addServiceLogin(tx, changed, logins);
     if (changed === service) return;
     if (equalValues(changed.spec, service.spec)) tx.services.update(changed);
@@ -82,14 +90,22 @@ export async function updateService(
 }
 
 /** The service as an update to this spec would make it. */
-export function withSpec(service: WholeService, spec: WholeServiceSpec): WholeService {
+export function withSpec(tx: TimedTx, service: WholeService, spec: WholeServiceSpec): WholeService {
   checkKept(service, spec, {});
-  return changedService(service, forward(spec), { canary: 0, atMs: 0 });
+  return changedService(tx, service, { ...forward(spec), canary: 0 });
 }
 
-/** The service as a rollback to this spec would make it. */
-export function withEarlierSpec(service: WholeService, spec: WholeServiceSpec, atMs: number): WholeService {
-  return changedService(service, { spec, action: "rollback", isRollback: true }, { canary: 0, atMs });
+/** The service as a rollback to this spec, which is the last one that ran, would make it. */
+export function withEarlierSpec(tx: TimedTx, service: WholeService, spec: WholeServiceSpec): WholeService {
+  const changed = changedService(tx, service, { spec, action: "rollback", isRollback: true, canary: 0 });
+  return { ...changed, workingSpec: isJob(spec) ? undefined : spec };
+}
+
+function checkedUpdate(tx: ReadTx, service: WholeService, asked: WholeServiceSpec): WholeServiceSpec {
+  const spec = withNetworkIds(tx, withFileVersions(tx, asked, service.spec));
+  checkConflicts(tx, service.id, spec);
+  checkHostSysctls(tx, spec, service.spec);
+  return spec;
 }
 
 function checkCanary({ canary, rollbackTo }: UpdateServiceRequest): void {
@@ -138,26 +154,30 @@ function wayBack(tx: ReadTx, service: WholeService, { rollbackTo = 0 }: UpdateSe
 
 /** The service after the change; the very same where there is nothing to do. */
 function changedService(
+  tx: TimedTx,
   service: WholeService,
-  { spec, isRollback }: Change,
-  facts: { readonly canary: number; readonly atMs: number },
+  { spec, isRollback, canary }: Change & { readonly canary: number },
 ): WholeService {
-  const { task, endpoint } = service.spec;
+  const { task } = service.spec;
   const { updateStatus: status } = service;
   if (!isRollback && equalValues(spec, service.spec))
     return isPaused(status) ? { ...service, updateStatus: resumed(status) } : service;
-  const sameTasks = equalValues(task, spec.task) && equalValues(endpoint.ports, spec.endpoint.ports);
+  const sameTasks = makesSameTasks(service.spec, spec);
+  const isMidUpdate = sameTasks && !isRollback && (isUnderWay(status) || isPaused(status));
+  const previousSpec = isMidUpdate ? (withTasksOf(spec, service.previousSpec) ?? service.spec) : service.spec;
+  const working = isMidUpdate ? withTasksOf(spec, service.workingSpec) : lastWorkingSpec(tx, service, tx.atMs);
   return {
     ...service,
     // An unchanged template stays the same object: tasks made from it need no look.
     spec: sameTasks ? { ...spec, task } : spec,
-    previousSpec: sameTasks && !isRollback ? specBefore(service, spec) : service.spec,
+    previousSpec,
+    workingSpec: working === undefined || makesSameTasks(working, previousSpec) ? undefined : working,
     specVersion: sameTasks ? service.specVersion : service.specVersion + 1,
     updateStatus: isRollback
-      ? rollbackStatus(spec, facts.atMs)
+      ? rollbackStatus(spec, tx.atMs)
       : sameTasks
         ? keptStatus(service, spec)
-        : canaryStatus(facts.canary),
+        : canaryStatus(canary),
   };
 }
 
@@ -174,14 +194,16 @@ function keptStatus(
   return equalValues(before[rules], spec[rules]) ? status : resumed(status);
 }
 
+function makesSameTasks(a: WholeServiceSpec, b: WholeServiceSpec): boolean {
+  return equalValues(a.task, b.task) && equalValues(a.endpoint.ports, b.endpoint.ports);
+}
+
 /**
- * What a rollback goes back to after a change that restarts nothing. In the middle of an update that is the tasks as they were before
- * it, with everything else as it is now: who scales meanwhile does not mean to have that undone with a bad image.
+ * What a rollback returns to after a change in the middle of an update that restarts nothing: the earlier tasks, with everything else
+ * as it is now. Whoever scales meanwhile does not mean to have that undone with a bad image.
  */
-function specBefore(service: WholeService, spec: WholeServiceSpec): WholeServiceSpec {
-  const { previousSpec, updateStatus } = service;
-  if (previousSpec === undefined || !(isUnderWay(updateStatus) || isPaused(updateStatus))) return service.spec;
-  return { ...spec, task: previousSpec.task, endpoint: previousSpec.endpoint };
+function withTasksOf(spec: WholeServiceSpec, earlier: WholeServiceSpec | undefined): WholeServiceSpec | undefined {
+  return earlier === undefined ? undefined : { ...spec, task: earlier.task, endpoint: earlier.endpoint };
 }
 
 /** None of a job: its next run has the other spec, nothing is replaced step by step. */

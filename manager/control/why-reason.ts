@@ -8,6 +8,7 @@ import { isPulling } from "../../proto/model/pulling.ts";
 import { APPLY_COMMAND } from "../../proto/model/restore.ts";
 import { taskName } from "../../proto/model/task-name.ts";
 import { TaskState, isEnded, taskStateName, wantsToRun } from "../../proto/model/task-state.ts";
+import { predecessorOf } from "../placement/standby.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { earlierWriters, waitingFor } from "../volumes/writers.ts";
 import { nodeName } from "./node-name.ts";
@@ -42,11 +43,14 @@ function waitsFor(view: ReadTx, task: WholeTask, now: UnixMs): string {
   const service = view.services.get(task.serviceId);
   const [writer] = service === undefined ? [] : earlierWriters(view, service, task);
   if (writer !== undefined) return waitingFor(view, writer);
+  const predecessor = predecessorOf(view, task);
+  if (predecessor !== undefined && task.status.state === TaskState.READY)
+    return `it is prepared, and task ${predecessor.id} before it stops when the update's parallelism allows`;
   const before = view.tasks
     .bySlot(task)
     .find(
       ({ id, status }) =>
-        id !== task.id && id !== task.replaces && status.state >= TaskState.ASSIGNED && !isEnded(status.state),
+        id !== task.id && id !== predecessor?.id && status.state >= TaskState.ASSIGNED && !isEnded(status.state),
     );
   return before === undefined ? "" : `it waits for task ${before.id} before it to stop${on(view, before)}`;
 }

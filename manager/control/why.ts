@@ -9,18 +9,17 @@ import { isPerSlot } from "../../proto/model/storage.ts";
 import { TaskState, isFailed, wantsToRun } from "../../proto/model/task-state.ts";
 import { isPaused } from "../../proto/model/update-plan.ts";
 import type { CallContext } from "../../proto/rpc/caller.ts";
-import { filtersFor } from "../placement/filters.ts";
 import { LoadBook } from "../placement/load-book.ts";
-import { verdictsOf } from "../placement/verdicts.ts";
+import { givesWayTo } from "../placement/standby.ts";
 import type { Store } from "../store/store.ts";
 import { slotKey } from "../store/slot-name.ts";
 import type { ReadTx } from "../store/tx.ts";
-import { volumeFilter } from "../volumes/filter.ts";
 import { nodeName } from "./node-name.ts";
 import { notFound } from "./resolve.ts";
 import { findService } from "./services.ts";
 import { findTask } from "./tasks.ts";
 import { compareText } from "./text.ts";
+import { startFirstAdvice, whyNotPlaced } from "./why-placement.ts";
 import { reasonFor } from "./why-reason.ts";
 
 export interface WhyDeps {
@@ -60,15 +59,14 @@ export async function why(deps: ReadDeps, { ref }: RefRequest, { signal }: CallC
     const kind = `${task.specVersion}/${task.slot === 0 ? task.nodeId : task.spec.container.mounts.some(isPerSlot) ? task.slot : ""}`;
     if (!waitsForPlace(task) || told.has(kind)) return { ...answer, verdicts: [], remedies: [] };
     told.add(kind);
-    const placement = view.services.get(task.serviceId)?.spec.task.placement ?? task.spec.placement;
-    const filters = filtersFor({ task, placement });
-    const ofVolumes = volumeFilter({ tx: view, book, task, filters });
-    const { verdicts, remedies } = verdictsOf(book, ofVolumes === undefined ? filters : [...filters, ofVolumes], room);
-    room -= verdicts.length;
-    // An obstacle names its own remedies; those of other nodes would lead away from the data.
-    const obstacle = verdicts.some(({ accepted }) => accepted) ? undefined : ofVolumes?.obstacle();
-    if (obstacle !== undefined) return { ...answer, reason: obstacle, verdicts: [...verdicts], remedies: [] };
-    return { ...answer, verdicts: [...verdicts], remedies: [...remedies] };
+    const placing = book.without(givesWayTo(view, task), () => whyNotPlaced(view, book, { task, room }));
+    room -= placing.verdicts.length;
+    const isRefused = !placing.verdicts.some(({ accepted }) => accepted);
+    return {
+      ...answer,
+      ...placing,
+      ...(isRefused ? startFirstAdvice(view, book, { task, remedies: placing.remedies }) : {}),
+    };
   });
   return { tasks, reason: found.service === undefined ? "" : reasonOf(found.service) };
 }

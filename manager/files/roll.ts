@@ -37,7 +37,7 @@ export class FileRollPass implements Pass {
     const facts = { author: file.author, action: `${noun} set ${file.spec.name}` };
     let done = 0;
     for (const serviceId of file.toUpdate) {
-      const changed = withCurrent(tx.services.get(serviceId), file);
+      const changed = withCurrent(tx, tx.services.get(serviceId), file);
       if (changed !== undefined) {
         const revision = { ...facts, id: this.#newId(), spec: changed.spec };
         // The oldest revision may go with it.
@@ -52,10 +52,15 @@ export class FileRollPass implements Pass {
 }
 
 /** Undefined: there is nothing to change. */
-function withCurrent(service: WholeService | undefined, { id, current }: WholeFile): WholeService | undefined {
+function withCurrent(
+  tx: WriteTx,
+  service: WholeService | undefined,
+  { id, current }: WholeFile,
+): WholeService | undefined {
   if (service === undefined || service.pendingDelete) return undefined;
   if (versionsIn(service.spec.task, id).every((version) => version === current)) return undefined;
   const changed = withSpec(
+    tx,
     service,
     mapReferences(service.spec, (reference) => (reference.id === id ? { ...reference, version: current } : reference)),
   );

@@ -3,8 +3,9 @@
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { referencesOf } from "../../proto/model/files.ts";
-import type { WholeFileVersion, WholeTaskSpec } from "../../proto/model/objects.ts";
+import type { WholeFileVersion, WholeService, WholeTaskSpec } from "../../proto/model/objects.ts";
 import { isEnded } from "../../proto/model/task-state.ts";
+import { earlierSpecsOf } from "../../proto/model/working-spec.ts";
 import { versionsIn } from "../control/files/use.ts";
 import { needsVersions } from "../control/stack/deployments.ts";
 import { type Pass, type StepResult, visit } from "../pass.ts";
@@ -42,8 +43,11 @@ function givenUp(event: StoreEvent): readonly WholeTaskSpec[] {
   if (event.kind === "task") return isRemoved || isEnded(event.object.status.state) ? [event.object.spec] : [];
   if (event.kind === "revision") return isRemoved ? [event.object.spec.task] : [];
   if (event.kind !== "service") return [];
-  const { spec, previousSpec = spec } = event.old ?? event.object;
-  return [spec.task, previousSpec.task];
+  return taskSpecsOf(event.old ?? event.object);
+}
+
+function taskSpecsOf(service: WholeService): readonly WholeTaskSpec[] {
+  return [service.spec, ...earlierSpecsOf(service)].map(({ task }) => task);
 }
 
 function sweep(tx: WriteTx, fileId: string, limit: number): StepResult {
@@ -68,7 +72,7 @@ function sweep(tx: WriteTx, fileId: string, limit: number): StepResult {
 
 /** Tasks last: they are many, and seldom have a version that their service's history has not. */
 function* keptSpecs(view: ReadTx): Generator<WholeTaskSpec | undefined> {
-  for (const { spec, previousSpec } of view.services.all()) yield* [spec.task, previousSpec?.task];
+  for (const service of view.services.all()) yield* taskSpecsOf(service);
   for (const { spec } of view.revisions.all()) yield spec.task;
   for (const { spec, status } of view.tasks.all()) if (!isEnded(status.state)) yield spec;
 }

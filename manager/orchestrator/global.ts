@@ -3,16 +3,16 @@
 // where the node is drained or no longer meets what the placement asked when the task was made: a changed placement is an update's.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
-import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import { NodeSpec_Availability, type Placement } from "../../proto/gen/specs.ts";
 import type { WholeNode, WholeService, WholeTask } from "../../proto/model/objects.ts";
 import { isGlobal, isJob, scheduleOf } from "../../proto/model/service-mode.ts";
 import { TaskState, wantsToRun } from "../../proto/model/task-state.ts";
 import { type NewId, type Pass, type StepResult, visit } from "../pass.ts";
-import { meetsPlacement } from "../placement/filters.ts";
+import { isAvailable, meetsPlacement } from "../placement/filters.ts";
 import type { StoreEvent } from "../store/events.ts";
 import { type SlotName, slotKey, slotNamed } from "../store/slot-name.ts";
 import type { WriteTx } from "../store/tx.ts";
+import { versionForNewSlot } from "./held-back.ts";
 import { RUN_LATE_MAX_MS } from "./job-schedule.ts";
 import { NO_RESTARTS, newTask, removeTask, stopTask } from "./new-task.ts";
 import { hasHadItsRun } from "./slots.ts";
@@ -94,14 +94,17 @@ export class GlobalPass implements Pass {
       (task) => task.status.state === TaskState.ORPHANED || !allows(node, task.spec.placement),
     );
     if (!unwanted.every((task) => stopTask(tx, task, run.limit))) return false;
-    return unwanted.length < wanted.length || !mayStart(place) || isServed(tx, place) || isLate(place, run.now)
+    return unwanted.length < wanted.length || !isAvailable(node) || isServed(tx, place) || isLate(place, run.now)
       ? true
       : this.#start(tx, place, run);
   }
 
-  #start(tx: WriteTx, { service, name }: Place, { now, limit }: Run): boolean {
+  #start(tx: WriteTx, { service, name, node }: Place, { now, limit }: Run): boolean {
     const { slot, nodeId } = name;
-    const task = newTask(tx, service, { id: this.#newId(), slot, nodeId, now, delayMs: 0, restarts: NO_RESTARTS });
+    const like = versionForNewSlot(tx, service);
+    if (!meetsPlacement(node, (like?.spec ?? service.spec.task).placement)) return true;
+    const options = { id: this.#newId(), slot, nodeId, now, delayMs: 0, restarts: NO_RESTARTS, like };
+    const task = newTask(tx, service, options);
     if (!tx.fits(limit, [task])) return false;
     tx.tasks.create(task);
     return true;
@@ -110,12 +113,6 @@ export class GlobalPass implements Pass {
 
 function allows(node: WholeNode, placement: Placement): boolean {
   return node.spec.availability !== NodeSpec_Availability.DRAIN && meetsPlacement(node, placement);
-}
-
-function mayStart({ node, service }: Place): boolean {
-  const { spec, status } = node;
-  if (status.state !== NodeStatus_State.READY || spec.availability !== NodeSpec_Availability.ACTIVE) return false;
-  return meetsPlacement(node, service.spec.task.placement);
 }
 
 /** Has the node had what it is to have: of a job its task of the newest run? */

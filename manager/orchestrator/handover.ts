@@ -1,22 +1,26 @@
-// Moves a task that must be the only writer of its data without a needless outage. Its successor is a standby: it is placed and prepared
-// while the task runs, and only then is the task stopped. The restart pass starts the successor once the task has ended.
+// Stops a task once its standby is placed and prepared, so that no healthy task is stopped for a successor that cannot start. Stop-first
+// updates use standbys, and so do moves of a task that must be the only writer of its data. The restart pass starts the standby once
+// the task has ended.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import { DRAIN_CAUSE } from "../../proto/model/move-plan.ts";
 import type { WholeService, WholeTask } from "../../proto/model/objects.ts";
 import { TaskState, wantsToRun } from "../../proto/model/task-state.ts";
+import { UPDATE_CAUSE, currentPlan, isUnderWay } from "../../proto/model/update-plan.ts";
 import { type NewId, type Pass, type StepResult, earlier, visit } from "../pass.ts";
-import { isAvailable, meetsPlacement } from "../placement/filters.ts";
+import { predecessorOf, stopsBefore, stopsUnprepared } from "../placement/standby.ts";
 import type { StoreEvent } from "../store/events.ts";
 import { slotKey } from "../store/slot-name.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
 import { isHeldByVolume } from "../volumes/obstacle.ts";
 import { earlierWriters } from "../volumes/writers.ts";
 import { maySpare } from "./drain.ts";
-import { hasOwnAddress, replaceTask, stopTask } from "./new-task.ts";
+import { replaceTask, stopTask } from "./new-task.ts";
+import { isOutdated } from "./outdated.ts";
 import { delayedUntil } from "./restart.ts";
 import { slotOf, wasAssigned } from "./slots.ts";
+import { slotLabel } from "./update-view.ts";
 
 interface Run {
   readonly now: UnixMs;
@@ -34,7 +38,7 @@ export class HandoverPass implements Pass {
   readonly #newId: NewId;
   /** Keys of slots. */
   readonly #dirty = new Set<string>();
-  /** Slots with mounts in which one task is replacing another, with the time at which the successor's restart delay ends. */
+  /** Slots in which one task is replacing another, with the time at which the successor's restart delay ends. */
   readonly #open = new Map<string, UnixMs | null>();
   #hasChanged = false;
 
@@ -45,9 +49,8 @@ export class HandoverPass implements Pass {
   observe(event: StoreEvent): void {
     this.#hasChanged = true;
     if (event.kind !== "task") return;
-    const { desiredState, replaces, spec } = event.object;
-    if (replaces !== "" && wantsToRun(desiredState) && spec.container.mounts.length > 0)
-      this.#dirty.add(slotKey(event.object));
+    const { desiredState, replaces } = event.object;
+    if (replaces !== "" && wantsToRun(desiredState)) this.#dirty.add(slotKey(event.object));
   }
 
   run(tx: WriteTx, now: UnixMs, limit: number): UnixMs | null {
@@ -66,29 +69,51 @@ export class HandoverPass implements Pass {
     const due = delayedUntil(standby, run.now);
     this.#open.set(key, due > run.now ? due : null);
     const writer = earlierWriters(tx, service, standby).find(({ task }) => task.id === outgoing.id);
-    if (writer === undefined || writer.isUnattended) return 1;
-    if (standby.desiredState !== TaskState.READY) {
+    if (writer === undefined ? stopsBefore(tx, service, standby) === undefined : writer.isUnattended) return 1;
+    if (standby.desiredState !== TaskState.READY && !wasAssigned(standby)) {
       // It was made when the two were allowed to overlap. A desired state cannot fall, so a standby takes its place.
-      if (wasAssigned(standby)) return 1;
       const { restarts, restartedAtMs } = standby;
       const options = { ...run, id: this.#newId(), delayMs: 0, restarts: { restarts, restartedAtMs } };
       return replaceTask(tx, { old: standby, service }, options) ? 1 : "full";
     }
-    if (due > run.now || !isPrepared(tx, { service, standby, outgoing })) return 1;
-    const isVoluntary = standby.cause === DRAIN_CAUSE && writer.node.status.state !== NodeStatus_State.DOWN;
-    if (isVoluntary && !maySpare(tx, service)) return tx.tasks.byService(service.id).length;
+    // The update pass is going to replace or withdraw it.
+    if (standby.cause === UPDATE_CAUSE && isOutdated(tx, standby, service)) return 1;
+    const handover = { service, standby, outgoing };
+    if (due > run.now || !isPrepared(tx, handover)) return 1;
+    if (!mayStopNow(tx, handover)) return tx.tasks.byService(service.id).length;
     return stopTask(tx, outgoing, run.limit) ? 1 : "full";
   }
 }
 
 function isPrepared(tx: ReadTx, { service, standby, outgoing }: Handover): boolean {
-  // A standby cannot be placed before it has the slot's address, so a node that would take it has to do.
-  if (hasOwnAddress(service, standby)) {
-    const hasNode = tx.nodes
-      .all()
-      .some((node) => isAvailable(node) && meetsPlacement(node, service.spec.task.placement));
-    return hasNode && !isHeldByVolume(tx, service, outgoing);
-  }
+  if (!wasAssigned(standby)) return stopsUnprepared(tx, standby) && !isHeldByVolume(tx, service, outgoing);
   const isUp = tx.nodes.get(standby.nodeId)?.status.state === NodeStatus_State.READY;
-  return isUp && standby.status.state === TaskState.READY;
+  return isUp && (standby.status.state === TaskState.READY || standby.status.state === TaskState.STARTING);
+}
+
+/** Whether the service can do without one more task. */
+function mayStopNow(tx: ReadTx, { service, standby, outgoing }: Handover): boolean {
+  if (tx.nodes.get(outgoing.nodeId)?.status.state === NodeStatus_State.DOWN) return true;
+  if (standby.cause === DRAIN_CAUSE) return maySpare(tx, service);
+  return standby.cause !== UPDATE_CAUSE || isWithinParallelism(tx, service, standby);
+}
+
+/**
+ * Standbys that had to wait, for an image or a node, can become ready all at once, also after their update has ended. Slots that the
+ * update has given up on do not hold up those that it is working on.
+ */
+function isWithinParallelism(tx: ReadTx, service: WholeService, standby: WholeTask): boolean {
+  const { parallelism } = currentPlan(service);
+  if (parallelism === Infinity) return true;
+  const { updateStatus: status } = service;
+  const givenUp = new Set(isUnderWay(status) ? [...status.failedSlots, ...status.forgivenSlots] : []);
+  if (givenUp.has(slotLabel(standby))) givenUp.clear();
+  const down = tx.tasks
+    .byService(service.id)
+    .filter((task) => task.cause === UPDATE_CAUSE && task.replaces !== "" && wantsToRun(task.desiredState))
+    .filter((task) => task.status.state < TaskState.RUNNING && predecessorOf(tx, task) === undefined)
+    .filter(
+      (task) => !givenUp.has(slotLabel(task)) && tx.nodes.get(task.nodeId)?.status.state !== NodeStatus_State.DOWN,
+    );
+  return down.length < parallelism;
 }

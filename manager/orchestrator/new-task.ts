@@ -4,13 +4,16 @@
 import { assert } from "../../proto/base/assert.ts";
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { Task, TaskStatus } from "../../proto/gen/objects.ts";
+import { STANDBYS } from "../../proto/model/features.ts";
 import { type WholeService, type WholeTask, wholeTask } from "../../proto/model/objects.ts";
 import { usesStandby } from "../../proto/model/move-plan.ts";
 import { TaskState, wantsToRun } from "../../proto/model/task-state.ts";
-import { UPDATE_CAUSE, isPaused, isUnderWay } from "../../proto/model/update-plan.ts";
+import { UPDATE_CAUSE, isUnderWay } from "../../proto/model/update-plan.ts";
+import { stopsBefore } from "../placement/standby.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
 import { isHeldByVolume } from "../volumes/obstacle.ts";
 import { earlierWriters } from "../volumes/writers.ts";
+import { type TaskVersion, versionAfter } from "./held-back.ts";
 import { isOutdated } from "./outdated.ts";
 import { type Slot, isOutOfTheWay, isOver, slotOf } from "./slots.ts";
 import { isInterrupted } from "./update-failure.ts";
@@ -30,7 +33,7 @@ export const NO_RESTARTS: NewTaskOptions["restarts"] = { restarts: 0, restartedA
 
 /**
  * A task by the service's newest spec. It is wanted READY while it has to wait, for its delay or for another task of the slot to
- * stop; the restart pass raises it then. It waits for the one that it `replaces` only when both would write to the same data.
+ * stop; the restart pass raises it then. It waits for the one that it `replaces` only as a standby.
  */
 export function newTask(
   tx: ReadTx,
@@ -42,7 +45,7 @@ export function newTask(
     /** Of a job; absent: its newest run. */
     readonly jobIteration?: number;
     /** Whose spec it has; absent: the service's newest. */
-    readonly like?: WholeTask | undefined;
+    readonly like?: TaskVersion | undefined;
   },
 ): WholeTask {
   const { id, slot, nodeId = "", now, delayMs, replaces = "", cause = "", like } = options;
@@ -66,7 +69,12 @@ export function newTask(
     jobIteration: options.jobIteration ?? service.jobStatus?.iteration ?? 0,
   });
   const whole = wholeTask({ ...task, spec: like?.spec ?? service.spec.task, ports: like?.ports ?? [] });
-  return waits || earlierWriters(tx, service, whole).length === 0 ? whole : { ...whole, desiredState: TaskState.READY };
+  return waits || !mustWait(tx, service, whole) ? whole : { ...whole, desiredState: TaskState.READY };
+}
+
+/** Whether another task has to end before this one may start, however long that takes. */
+export function mustWait(tx: ReadTx, service: WholeService, task: WholeTask): boolean {
+  return stopsBefore(tx, service, task) !== undefined || earlierWriters(tx, service, task).length > 0;
 }
 
 /** Of a replacement: `startFirst` lets a running task run until its successor does, else it is stopped at once. Where the two must not
@@ -78,7 +86,7 @@ export interface ReplaceOptions extends NewTaskOptions {
 
 /**
  * Makes another task in the slot of `old`, which is stopped at once or, start-first, when its successor runs; a slot with an address
- * of its own stops first, unless its data keeps it running. One whose successor
+ * of its own stops first, unless it gets a standby. One whose successor
  * is there already is only stopped, and so is a successor that is not wanted any more while the task before it is. False when the
  * transaction has no room.
  */
@@ -91,15 +99,17 @@ export function replaceTask(
   const slot = slotOf(tx, old);
   if (slot?.outgoing?.id === old.id || (slot !== undefined && isReturning(tx, slot, service)))
     return stopTask(tx, old, options.limit);
+  const like = options.cause === UPDATE_CAUSE ? undefined : versionAfter(tx, service, old);
+  const ofUpdate = like === undefined ? causeOf(tx, old, service) : "";
   const mayRunOn = !hasOwnAddress(service, old) || usesStandby(service.spec) || isHeldByVolume(tx, service, old);
-  const runsOn = options.startFirst === true && isServing(old) && mayRunOn;
+  // A move without a cause is forced. Any other that brings a new version waits until that version is prepared.
+  const isUntried = ofUpdate !== "" && options.cause !== undefined && tx.allows(STANDBYS);
+  const runsOn = isServing(old) && (isUntried || (options.startFirst === true && mayRunOn));
   // The one before a successor that runs is done, though the succeed pass may not have come to it yet.
   const done = runsOn ? slot?.outgoing : old;
   if (!tx.fits(options.limit, [done ?? old, { ...old, id: options.id }])) return false;
   if (done !== undefined) stopTask(tx, done, options.limit);
   const replaces = runsOn ? old.id : (slot?.outgoing?.id ?? "");
-  const like = isHeldBack(tx, old, service) && options.cause !== UPDATE_CAUSE ? old : undefined;
-  const ofUpdate = causeOf(tx, old, service);
   // Whoever follows a successor that failed is made for the same reason.
   const before = slot?.outgoing === undefined ? "" : old.cause;
   const cause = ofUpdate === "" ? (options.cause ?? before) : ofUpdate;
@@ -116,16 +126,6 @@ export function replaceTask(
 /** Was its slot given an address by the user? Only one task at a time can have it. */
 export function hasOwnAddress({ spec }: WholeService, { slot }: WholeTask): boolean {
   return slot > 0 && spec.task.networks.some(({ addresses }) => addresses.length >= slot);
-}
-
-/**
- * Does a person hold the newest spec back from the slot of this task? Who follows it for another reason is what it was: neither a
- * paused update nor a canary goes on by a crash or the loss of a node.
- */
-function isHeldBack(tx: ReadTx, task: WholeTask, service: WholeService): boolean {
-  const { updateStatus: status } = service;
-  const isWaiting = isPaused(status) || (status !== undefined && status.canary > 0);
-  return isWaiting && isOutdated(tx, task, service);
 }
 
 /** Whoever brings a slot to the newest spec while an update is under way does the update's work, and is watched as its own. */

@@ -10,6 +10,7 @@ import { type NewId, type Pass, type StepResult, visit } from "../pass.ts";
 import type { StoreEvent } from "../store/events.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
 import { isHomeNodeOf } from "../volumes/requirements.ts";
+import { versionForNewSlot } from "./held-back.ts";
 import { NO_RESTARTS, newTask, removeTask } from "./new-task.ts";
 import { type Slot, isHeld, slotsOf } from "./slots.ts";
 
@@ -55,11 +56,12 @@ export class ReplicatedPass implements Pass {
     { now, limit }: Run,
   ): StepResult {
     const taken = new Set(gap.held.map(({ slot }) => slot));
+    const options = { now, delayMs: 0, restarts: NO_RESTARTS, like: versionForNewSlot(tx, gap.service) };
     let slot = 0;
     for (let made = 0; made < gap.missing; made += 1) {
       do slot += 1;
       while (taken.has(slot));
-      const task = newTask(tx, gap.service, { id: this.#newId(), slot, now, delayMs: 0, restarts: NO_RESTARTS });
+      const task = newTask(tx, gap.service, { ...options, id: this.#newId(), slot });
       if (!tx.fits(limit, [task])) return "full";
       tx.tasks.create(task);
     }

@@ -7,11 +7,11 @@ import type { WholeService, WholeTask } from "../../proto/model/objects.ts";
 import { restartPolicyOf } from "../../proto/model/service-mode.ts";
 import { TaskState, isEnded, wantsToRun } from "../../proto/model/task-state.ts";
 import { type NewId, type Pass, type StepResult, earlier, visit } from "../pass.ts";
+import { holdsSame, lacksStaticAddress, predecessorOf } from "../placement/standby.ts";
 import type { StoreEvent } from "../store/events.ts";
 import { slotKey } from "../store/slot-name.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
-import { earlierWriters } from "../volumes/writers.ts";
-import { NO_RESTARTS, replaceTask } from "./new-task.ts";
+import { NO_RESTARTS, mustWait, newTask, removeTask, replaceTask } from "./new-task.ts";
 import { isOutdated } from "./outdated.ts";
 import {
   afterRestart,
@@ -25,7 +25,7 @@ import {
 import { isOutOfTheWay, slotOf } from "./slots.ts";
 import { isInterrupted } from "./update-failure.ts";
 
-/** A task that does not stop holds the next one back for its grace period and this long, at least a minute in all; one with data, until it ends. */
+/** A task that does not stop holds the next one back for its grace period and this long, at least a minute in all; one with data or its host port, until it ends. */
 const STOP_MARGIN_MS = 10_000;
 const STOP_WAIT_MIN_MS = 60_000;
 
@@ -44,7 +44,7 @@ export class RestartPass implements Pass {
   readonly #dirtyNodes = new Set<string>();
   /** When to look again at a slot whose task waits, by its key. */
   readonly #wakes = new Map<string, UnixMs>();
-  /** Keys of slots whose task waits for an earlier writer, which may be in another slot or service. */
+  /** Keys of slots whose task is a standby, or waits for an earlier writer, which may be in another slot or service. */
   readonly #blocked = new Set<string>();
   #hasChanged = false;
 
@@ -96,19 +96,32 @@ export class RestartPass implements Pass {
       return this.#ended(tx, { task: current, service }, run) ? 1 : "full";
     }
     if (current.desiredState !== TaskState.READY) return 1;
-    if (earlierWriters(tx, service, current).length > 0) {
+    if (mustWait(tx, service, current)) {
       this.#blocked.add(key);
       return 1;
     }
+    if (lacksStaticAddress(current)) return this.#withAddress(tx, { task: current, service }, run) ? 1 : "full";
     const at = startsAt(tx, current, run.now);
     if (at > run.now) {
-      this.#wakes.set(key, at);
+      if (at !== Infinity) this.#wakes.set(key, at);
       return 1;
     }
     const raised = { ...current, desiredState: TaskState.RUNNING };
     if (!tx.fits(run.limit, [raised])) return "full";
     tx.tasks.update(raised);
     return 1;
+  }
+
+  /** Addresses are allocated once, so a standby that was prepared without the slot's address makes way for a task that gets it. */
+  #withAddress(tx: WriteTx, pair: { readonly task: WholeTask; readonly service: WholeService }, run: Run): boolean {
+    const { task, service } = pair;
+    const { slot, replaces, cause, restarts, restartedAtMs } = task;
+    const facts = { slot, replaces, cause, restarts: { restarts, restartedAtMs }, like: task };
+    const fresh = newTask(tx, service, { ...facts, id: this.#newId(), now: run.now, delayMs: 0 });
+    if (!tx.fits(run.limit, [task, fresh])) return false;
+    removeTask(tx, task, run.limit);
+    tx.tasks.create(fresh);
+    return true;
   }
 
   #ended(tx: WriteTx, pair: { readonly task: WholeTask; readonly service: WholeService }, run: Run): boolean {
@@ -137,13 +150,17 @@ export function delayedUntil(task: WholeTask, now: UnixMs): UnixMs {
 
 /** When the slot's waiting task may start; at the latest, for it may be sooner that the one before it stops. */
 function startsAt(tx: ReadTx, current: WholeTask, now: UnixMs): UnixMs {
+  const runsBeside = predecessorOf(tx, current)?.id;
   const before = tx.tasks
     .bySlot(current)
-    .filter((task) => task.id !== current.id && task.id !== current.replaces && !isOutOfTheWay(tx, task));
+    .filter((task) => task.id !== current.id && task.id !== runsBeside && !isOutOfTheWay(tx, task));
   const stopped = before.map((task) => {
+    if (holdsSame(current, task)) return Infinity;
     const graceMs = task.spec.container.stopGraceMs ?? DEFAULTS.stopGraceMs;
     const waitMs = Math.max(STOP_WAIT_MIN_MS, graceMs + STOP_MARGIN_MS);
-    return Math.min(current.meta.createdAtMs, now) + waitMs;
+    // A standby is older than the order to stop, which is the last change of its predecessor.
+    const since = task.id === current.replaces ? task.meta.updatedAtMs : current.meta.createdAtMs;
+    return Math.min(since, now) + waitMs;
   });
   return Math.max(delayedUntil(current, now), ...stopped);
 }

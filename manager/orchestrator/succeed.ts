@@ -7,7 +7,7 @@ import { type Pass, type StepResult, visit } from "../pass.ts";
 import type { StoreEvent } from "../store/events.ts";
 import { slotKey } from "../store/slot-name.ts";
 import type { WriteTx } from "../store/tx.ts";
-import { isServing, stopTask } from "./new-task.ts";
+import { isReturning, isServing, stopTask } from "./new-task.ts";
 import { slotOf } from "./slots.ts";
 
 export class SucceedPass implements Pass {
@@ -27,8 +27,11 @@ export class SucceedPass implements Pass {
     const slot = slotOf(tx, key);
     if (slot?.outgoing !== undefined) {
       const { current, outgoing } = slot;
-      const isDone = isServing(current) || isEnded(outgoing.status.state);
-      if (isDone && !stopTask(tx, outgoing, limit)) return "full";
+      if (!isServing(current) && !isEnded(outgoing.status.state)) return 1;
+      // After a rollback it is the successor that has to go, even if it has just come up.
+      const service = tx.services.get(current.serviceId);
+      const isBack = service !== undefined && isReturning(tx, slot, service);
+      if (!stopTask(tx, isBack ? current : outgoing, limit)) return "full";
     }
     return 1;
   }

@@ -1,25 +1,27 @@
 // What an update says of itself, in Docker's words, and what follows when too many of its slots fail: it goes on, waits for a person,
-// or goes back to the spec before. A rollback never rolls back.
+// or goes back to the last version that ran. A rollback never rolls back.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { never } from "../../proto/base/assert.ts";
 import { UpdateStatus, UpdateStatus_State } from "../../proto/gen/objects.ts";
 import { UpdateConfig_FailureAction } from "../../proto/gen/specs.ts";
-import type { WholeService } from "../../proto/model/objects.ts";
-import { isRollback, isUnderWay } from "../../proto/model/update-plan.ts";
+import type { WholeService, WholeServiceSpec } from "../../proto/model/objects.ts";
+import { AFTER_CANARY, EXCEPT_FOR, hasSucceeded, isRollback, isUnderWay } from "../../proto/model/update-plan.ts";
+import { workingSpecOf } from "../../proto/model/working-spec.ts";
+import { shortList } from "../../proto/base/short-list.ts";
 import { type UpdateView, slotLabel } from "./update-view.ts";
 
 export type Verdict =
   | { readonly kind: "goOn" | "stop"; readonly service: WholeService }
-  /** To the spec before, which is the service's already. */
+  /** To the last version that ran, which is the service's already. */
   | { readonly kind: "rollBack"; readonly service: WholeService };
 
-const AFTER_CANARY = "after its canary";
-
-/** Did failures pause it or roll it back? What a person does leaves no reason. */
-export function stoppedByFailures({ reason }: UpdateStatus): boolean {
-  return reason !== "" && !reason.startsWith(pausedMessage("update", AFTER_CANARY));
+interface RollbackFacts {
+  readonly now: UnixMs;
+  readonly whyNoRollback: (to: WholeServiceSpec) => string | undefined;
 }
+
+const NAMES_MAX = 5;
 
 /** What failed before is neither counted nor tried again. A canary was said with the spec. */
 export function started(service: WholeService, now: UnixMs): WholeService {
@@ -35,11 +37,12 @@ export function started(service: WholeService, now: UnixMs): WholeService {
 }
 
 /** Counts the new failures and says what follows. */
-export function afterFailures(service: WholeService, view: UpdateView, now: UnixMs): Verdict {
+export function afterFailures(before: WholeService, view: UpdateView, facts: RollbackFacts): Verdict {
+  const service = withExcused(before, view);
   const { updateStatus: status } = service;
   const [first] = view.failures;
   if (status === undefined || first === undefined) return { kind: "goOn", service };
-  const failedSlots = [...status.failedSlots, ...view.failures.map(({ slot }) => slotLabel(slot))];
+  const failedSlots = [...status.failedSlots, ...view.failures.map(({ slot }) => slotLabel(slot.current))];
   const counted = withStatus(service, { ...status, failedSlots });
   const { failureAction, maxFailureRatio } = view.plan;
   // Slots that were scaled away after they failed are counted on both sides.
@@ -52,12 +55,17 @@ export function afterFailures(service: WholeService, view: UpdateView, now: Unix
       return { kind: "stop", service: paused(counted, first.reason) };
     case UpdateConfig_FailureAction.ROLLBACK:
       if (isRollback(status)) return { kind: "stop", service: paused(counted, first.reason) };
-      if (service.previousSpec === undefined)
-        return { kind: "stop", service: paused(counted, `${first.reason}; there is no previous spec to roll back to`) };
-      return { kind: "rollBack", service: rolledBack(counted, { reason: first.reason, now }) };
+      return rolledBack(counted, first.reason, facts);
     default:
       return never(failureAction);
   }
+}
+
+/** Recorded, so that the time that a slot could not run does not count against it once it can. */
+function withExcused(service: WholeService, { excused }: UpdateView): WholeService {
+  const { updateStatus: status } = service;
+  if (status === undefined || excused.length === 0) return service;
+  return withStatus(service, { ...status, forgivenSlots: [...status.forgivenSlots, ...excused] });
 }
 
 /** The service with its canary out: it waits for a person. */
@@ -68,17 +76,21 @@ export function held(service: WholeService): WholeService {
   return paused(service, reason);
 }
 
-export function completed(service: WholeService, now: UnixMs): WholeService {
+export function completed(service: WholeService, { slotCount, waiting }: UpdateView, now: UnixMs): WholeService {
   const { updateStatus: status } = service;
   if (!isUnderWay(status)) return service;
   const back = isRollback(status);
-  return withStatus(service, {
+  const except =
+    waiting.length === 0 ? "" : ` ${EXCEPT_FOR} ${shortList(waiting, NAMES_MAX)}, which cannot be updated now`;
+  const updateStatus = {
     ...status,
     state: back ? UpdateStatus_State.ROLLBACK_COMPLETED : UpdateStatus_State.COMPLETED,
     completedAtMs: now,
-    message: back ? "rollback completed" : "update completed",
+    message: `${back ? "rollback" : "update"} completed${except}`,
     canary: 0,
-  });
+  };
+  const hasRun = slotCount > 0 && hasSucceeded(updateStatus, slotCount);
+  return { ...service, updateStatus, workingSpec: hasRun ? undefined : service.workingSpec };
 }
 
 /** Says what the update waits for when a new task has trouble. A rollback goes on saying why it is one. */
@@ -92,29 +104,30 @@ export function progressing(service: WholeService, trouble: string): WholeServic
 function paused(service: WholeService, reason: string): WholeService {
   const status = service.updateStatus ?? UpdateStatus.create();
   const back = isRollback(status);
-  const message = pausedMessage(back ? "rollback" : "update", reason);
+  const message = `${back ? "rollback" : "update"} paused ${reason}`;
   const state = back ? UpdateStatus_State.ROLLBACK_PAUSED : UpdateStatus_State.PAUSED;
   return withStatus(service, { ...status, state, message, reason: message });
 }
 
-function pausedMessage(what: "update" | "rollback", reason: string): string {
-  return `${what} paused ${reason}`;
-}
-
-/** There is no way back from here but to a revision that somebody names. */
-function rolledBack(service: WholeService, facts: { readonly reason: string; readonly now: UnixMs }): WholeService {
-  const message = `update rolled back ${facts.reason}`;
+/** Pauses where the rollback is not possible. After it there is no previous spec: only a revision that somebody names. */
+function rolledBack(service: WholeService, reason: string, { now, whyNoRollback }: RollbackFacts): Verdict {
+  const spec = workingSpecOf(service);
+  const stop = (why: string): Verdict => ({ kind: "stop", service: paused(service, `${reason}; ${why}`) });
+  if (spec === undefined) return stop("there is no previous spec to roll back to");
+  const refusal = whyNoRollback(spec);
+  if (refusal !== undefined) return stop(`it cannot be rolled back: ${refusal}`);
+  const message = `update rolled back ${reason}`;
+  const state = UpdateStatus_State.ROLLBACK_STARTED;
   return {
-    ...service,
-    spec: service.previousSpec ?? service.spec,
-    previousSpec: undefined,
-    specVersion: service.specVersion + 1,
-    updateStatus: UpdateStatus.create({
-      state: UpdateStatus_State.ROLLBACK_STARTED,
-      startedAtMs: facts.now,
-      message,
-      reason: message,
-    }),
+    kind: "rollBack",
+    service: {
+      ...service,
+      spec,
+      previousSpec: undefined,
+      workingSpec: undefined,
+      specVersion: service.specVersion + 1,
+      updateStatus: UpdateStatus.create({ state, startedAtMs: now, message, reason: message }),
+    },
   };
 }
 

@@ -3,19 +3,17 @@
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { NodeStatus_State, UpdateStatus } from "../../proto/gen/objects.ts";
+import { NodeSpec_Availability } from "../../proto/gen/specs.ts";
 import type { WholeService, WholeTask } from "../../proto/model/objects.ts";
 import { taskName } from "../../proto/model/task-name.ts";
 import { isGlobal } from "../../proto/model/service-mode.ts";
-import { hasExclusiveData } from "../../proto/model/storage.ts";
-import { TaskState, wantsToRun } from "../../proto/model/task-state.ts";
+import { TaskState, isFailed, wantsToRun } from "../../proto/model/task-state.ts";
 import { type UpdatePlan, currentPlan } from "../../proto/model/update-plan.ts";
 import { earlier } from "../pass.ts";
-import { isAvailable } from "../placement/filters.ts";
 import type { ReadTx } from "../store/tx.ts";
-import { isHeldByVolume } from "../volumes/obstacle.ts";
 import { isReturning, isServing } from "./new-task.ts";
 import { isExcluded, isOutdated } from "./outdated.ts";
-import { type Slot, isOutOfTheWay } from "./slots.ts";
+import { type Slot, isOutOfTheWay, wasAssigned } from "./slots.ts";
 import { type Failure, failureOf, isMade, progressAt } from "./update-failure.ts";
 
 /** A wait that would take this much longer than it should is one that a clock set back has made: it is over. */
@@ -31,10 +29,10 @@ export interface UpdateView {
   readonly fresh: readonly Slot[];
   /** Their successor is unwanted, the task before it is what is wanted and runs. */
   readonly returning: readonly Slot[];
-  /** The task before runs on beside a successor that was started first, which the service asks for no more. */
-  readonly held: readonly Slot[];
-  /** Slots besides these that take part of the parallelism. */
-  readonly busyBeside: number;
+  /** Names of the new tasks that the update does not wait for, because their slots cannot run one anyway. */
+  readonly waiting: readonly string[];
+  /** Labels of such slots that would count as failures. The status does not have them yet. */
+  readonly excused: readonly string[];
   /** Failures that the status does not have yet. */
   readonly failures: readonly Failure[];
   /** Slots that take part of the parallelism. */
@@ -48,74 +46,92 @@ export interface UpdateView {
 }
 
 /** As it stands in `failed_slots`. */
-export function slotLabel({ slot, current }: Slot): string {
-  return slot === 0 ? current.nodeId : String(slot);
+export function slotLabel({ slot, nodeId }: WholeTask): string {
+  return slot === 0 ? nodeId : String(slot);
 }
 
 export function lookAt(
   tx: ReadTx,
-  found: { readonly service: WholeService; readonly slots: readonly Slot[] },
+  found: { readonly service: WholeService; readonly slots: readonly Slot[]; readonly hasStandbys: boolean },
   now: UnixMs,
 ): UpdateView {
-  const { service, slots } = found;
+  const { service, slots, hasStandbys } = found;
   const plan = currentPlan(service);
-  const { failedSlots, forgivenSlots } = service.updateStatus ?? UpdateStatus.create();
+  const { canary, failedSlots, forgivenSlots } = service.updateStatus ?? UpdateStatus.create();
   const known = new Set([...failedSlots, ...forgivenSlots]);
   const view = {
     outdated: [] as Slot[],
     fresh: [] as Slot[],
     returning: [] as Slot[],
-    held: [] as Slot[],
+    waiting: [] as string[],
+    excused: [] as string[],
     failures: [] as Failure[],
   };
   const leaving = leavingUntil(tx, service, { now, delayMs: plan.delayMs });
   const waits: (UnixMs | null)[] = [...leaving];
   let busy = leaving.length;
-  let busyBeside = leaving.length;
   let isSettled = leaving.length === 0;
   let trouble = "";
+  const stranded = new Set(canary > 0 ? [] : slots.filter((slot) => cannotRunAnyway(tx, slot, hasStandbys)));
+  // With no other slot to prove the new version, these are waited for like any.
+  if (stranded.size === slots.length) stranded.clear();
   for (const slot of slots) {
     // It has no other place, and comes up when its node is back: the other nodes do not wait for that.
     const isAway =
       isGlobal(service.spec) && slot.current.status.state < TaskState.RUNNING && !isReachable(tx, slot.current);
     const failure = isAway ? undefined : failureOf(slot, { service, plan, now });
-    const isKnown = known.has(slotLabel(slot));
-    if (failure !== undefined && !isKnown) view.failures.push(failure);
+    const isKnown = known.has(slotLabel(slot.current));
+    if (failure !== undefined && !isKnown) {
+      if (stranded.has(slot)) view.excused.push(slotLabel(slot.current));
+      else view.failures.push(failure);
+    }
     if (isOutdated(tx, slot.current, service)) {
       if (isReturning(tx, slot, service)) view.returning.push(slot);
       else if (!isKnown && failure === undefined && isReachable(tx, slot.current)) view.outdated.push(slot);
       continue;
     }
     view.fresh.push(slot);
+    if (stranded.has(slot)) view.waiting.push(taskName(slot.current));
     if (isAway) continue;
     const stage = stageOf(slot, { service, plan, now, failure });
-    const { outgoing } = slot;
-    const isHeld =
-      !plan.startFirst &&
-      outgoing !== undefined &&
-      isMade(slot.current, service) &&
-      !awaitsSuccessor(tx, service, outgoing);
-    if (isHeld) view.held.push(slot);
-    else if (stage.isBusy) busyBeside += 1;
+    waits.push(stage.until);
+    if (stranded.has(slot)) continue;
     if (stage.isBusy) busy += 1;
     if (stage.isWatched) isSettled = false;
-    waits.push(stage.until);
     if (stage.isBusy && trouble === "") trouble = troubleOf(slot.current);
   }
-  // Slots without traffic first.
-  view.outdated.sort((a, b) => Number(isServing(a.current)) - Number(isServing(b.current)));
-  return { ...view, plan, slotCount: slots.length, busy, busyBeside, isSettled, trouble, wake: earlier(waits) };
+  view.outdated.sort((a, b) => turnOf(tx, a, canary) - turnOf(tx, b, canary));
+  return { ...view, plan, slotCount: slots.length, busy, isSettled, trouble, wake: earlier(waits) };
 }
 
 /**
- * Does a stop-first update leave the task running until its successor is prepared? It does when the task has data and the successor
- * cannot simply follow it on its node: stopping first could then be an outage without end.
+ * Whether the slot's task finds no node for a reason that is not the new version's: the slot had no healthy task before the update, or
+ * that task's node takes no new ones or has a full disk. Without standbys a stopped healthy task cannot be told from none.
  */
-export function awaitsSuccessor(tx: ReadTx, service: WholeService, task: WholeTask): boolean {
-  if (isGlobal(service.spec) || service.spec.task.container.mounts.length === 0) return false;
-  const node = tx.nodes.get(task.nodeId);
-  const isLeaving = node !== undefined && !isAvailable(node) && hasExclusiveData(service.spec);
-  return isLeaving || isHeldByVolume(tx, service, task);
+function cannotRunAnyway(tx: ReadTx, { current, outgoing, tasks }: Slot, hasStandbys: boolean): boolean {
+  if (outgoing !== undefined && isRejectedForSpace(tx, current, tasks)) return true;
+  if (current.status.state !== TaskState.PENDING || current.status.error === "") return false;
+  return outgoing === undefined ? hasStandbys && current.replaces === "" : isOnClosedNode(tx, outgoing);
+}
+
+/** The scheduler uses a node whose disk is nearly full only when there is no other. */
+function isRejectedForSpace(tx: ReadTx, current: WholeTask, tasks: readonly WholeTask[]): boolean {
+  const isFull = (task: WholeTask): boolean => tx.nodes.get(task.nodeId)?.description.diskNearlyFull === true;
+  const ended = tasks.filter((task) => task.specVersion === current.specVersion && isFailed(task.status.state));
+  if (ended.length === 0 || isServing(current)) return false;
+  return ended.every((task) => task.status.state === TaskState.REJECTED && isFull(task));
+}
+
+/** Its node is paused, drained or down. One that has yet to report to a new leader is not. */
+function isOnClosedNode(tx: ReadTx, task: WholeTask): boolean {
+  const availability = tx.nodes.get(task.nodeId)?.spec.availability ?? NodeSpec_Availability.ACTIVE;
+  return availability !== NodeSpec_Availability.ACTIVE || !isReachable(tx, task);
+}
+
+/** Slots without traffic are replaced first, but a canary goes to a slot that can run it. */
+function turnOf(tx: ReadTx, { current }: Slot, canary: number): number {
+  if (canary > 0 && (!wasAssigned(current) || isOnClosedNode(tx, current))) return 2;
+  return isServing(current) ? 1 : 0;
 }
 
 /**

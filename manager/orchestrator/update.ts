@@ -3,28 +3,38 @@
 // updated: their next run has the new spec.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
-import type { WholeService, WholeTask } from "../../proto/model/objects.ts";
+import { STANDBYS } from "../../proto/model/features.ts";
+import type { WholeService, WholeServiceSpec, WholeTask } from "../../proto/model/objects.ts";
 import { isGlobal, isJob } from "../../proto/model/service-mode.ts";
 import { TaskState, isEnded, wantsToRun } from "../../proto/model/task-state.ts";
 import { UPDATE_CAUSE, isPaused, isUnderWay } from "../../proto/model/update-plan.ts";
 import { type NewId, type Pass, type StepResult, earlier, visit } from "../pass.ts";
+import { isAvailable } from "../placement/filters.ts";
 import { addRevision } from "../store/revisions.ts";
 import type { StoreEvent } from "../store/events.ts";
-import type { WriteTx } from "../store/tx.ts";
+import type { ReadTx, WriteTx } from "../store/tx.ts";
+import { isHeldByVolume } from "../volumes/obstacle.ts";
 import { NO_RESTARTS, replaceTask, stopTask } from "./new-task.ts";
 import { isExcluded, isOutdated } from "./outdated.ts";
 import { type Slot, isHeld, slotsOf } from "./slots.ts";
 import { afterFailures, completed, held, progressing, started } from "./update-status.ts";
-import { type UpdateView, awaitsSuccessor, lookAt } from "./update-view.ts";
+import { type UpdateView, lookAt } from "./update-view.ts";
 
 interface Run {
   readonly now: UnixMs;
   readonly limit: number;
 }
 
+/** Why the service cannot return to this spec; undefined when it can. */
+export type RollbackCheck = (
+  tx: ReadTx,
+  rollback: { readonly service: WholeService; readonly to: WholeServiceSpec },
+) => string | undefined;
+
 export class UpdatePass implements Pass {
   readonly name = "update";
   readonly #newId: NewId;
+  readonly #whyNoRollback: RollbackCheck;
   /** Ids of services to look at as a whole. */
   readonly #dirty = new Set<string>();
   /** Ids of tasks that may be a reason to look at their service. */
@@ -35,8 +45,9 @@ export class UpdatePass implements Pass {
   /** When to look again at a service that waits, by its id. */
   readonly #wakes = new Map<string, UnixMs>();
 
-  constructor(newId: NewId) {
+  constructor(newId: NewId, whyNoRollback: RollbackCheck) {
     this.#newId = newId;
+    this.#whyNoRollback = whyNoRollback;
   }
 
   observe(event: StoreEvent): void {
@@ -77,7 +88,7 @@ export class UpdatePass implements Pass {
     if (slots === undefined) return "full";
     if (isPaused(service.updateStatus)) return slots.length;
     const begun = isUnderWay(service.updateStatus) ? service : started(service, run.now);
-    const view = lookAt(tx, { service: begun, slots }, run.now);
+    const view = lookAt(tx, { service: begun, slots, hasStandbys: tx.allows(STANDBYS) }, run.now);
     const isIdle = begun !== service && view.outdated.length === 0 && view.returning.length === 0;
     return isIdle || this.#advance(tx, { service: begun, view }, run) ? slots.length : "full";
   }
@@ -85,7 +96,10 @@ export class UpdatePass implements Pass {
   /** One step of an update that is under way. False when the transaction has no room for all of it. */
   #advance(tx: WriteTx, found: { readonly service: WholeService; readonly view: UpdateView }, run: Run): boolean {
     const { view } = found;
-    const verdict = afterFailures(found.service, view, run.now);
+    const verdict = afterFailures(found.service, view, {
+      now: run.now,
+      whyNoRollback: (to) => this.#whyNoRollback(tx, { service: found.service, to }),
+    });
     const { service } = verdict;
     if (verdict.kind === "rollBack") return this.#rollBack(tx, service, run);
     if (!put(tx, service, run.limit)) return false;
@@ -93,7 +107,6 @@ export class UpdatePass implements Pass {
     // Tasks whose successors are dropped get the newest version in the next run.
     if (!view.returning.every(({ current }) => stopTask(tx, current, run.limit))) return false;
     if (!this.#replace(tx, { service, view }, run)) return false;
-    if (!this.#letGo(tx, view, run)) return false;
     if (!put(tx, nextStatus(service, view, run.now), run.limit)) return false;
     if (view.wake !== null) this.#wakes.set(service.id, view.wake);
     return true;
@@ -111,17 +124,11 @@ export class UpdatePass implements Pass {
         if (!stopTask(tx, old, run.limit)) return false;
         continue;
       }
-      const startFirst = view.plan.startFirst || awaitsSuccessor(tx, service, old);
+      const startFirst = view.plan.startFirst || cannotBeFollowed(tx, service, old);
       const options = { ...run, id: this.#newId(), delayMs: 0, restarts: NO_RESTARTS, startFirst, cause: UPDATE_CAUSE };
       if (!replaceTask(tx, { old, service }, options)) return false;
     }
     return true;
-  }
-
-  /** Stops the tasks before of successors that were started first, where that is asked for no more: as many as are in work at once. */
-  #letGo(tx: WriteTx, { busyBeside, held, plan }: UpdateView, run: Run): boolean {
-    const room = Math.max(0, plan.parallelism - busyBeside);
-    return held.slice(0, room).every(({ outgoing }) => outgoing === undefined || stopTask(tx, outgoing, run.limit));
   }
 
   #rollBack(tx: WriteTx, service: WholeService, run: Run): boolean {
@@ -135,6 +142,12 @@ export class UpdatePass implements Pass {
     tx.services.update(addRevision(tx, service, facts));
     return true;
   }
+}
+
+/** Whether a successor could not simply follow the task on its node. It then gets a standby even while a manager is older than 0.3.0. */
+function cannotBeFollowed(tx: ReadTx, service: WholeService, task: WholeTask): boolean {
+  const node = tx.nodes.get(task.nodeId);
+  return (node !== undefined && !isAvailable(node)) || isHeldByVolume(tx, service, task);
 }
 
 /** May what became of the task change what is to be done? In a service that is not being updated, only when the task is outdated. */
@@ -152,7 +165,7 @@ function nextStatus(service: WholeService, view: UpdateView, now: UnixMs): Whole
   const isOut = view.outdated.length === 0;
   const isHeldBack = canary > 0 && view.fresh.length >= canary;
   if (view.returning.length > 0 || !view.isSettled || !(isOut || isHeldBack)) return progressing(service, view.trouble);
-  return isOut ? completed(service, now) : held(service);
+  return isOut ? completed(service, view, now) : held(service);
 }
 
 /** The slots, each task that is as it should be with the newest version. Undefined when the transaction has no room. */

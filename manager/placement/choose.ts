@@ -73,14 +73,10 @@ export type Place =
  */
 export function placeFor(book: LoadBook, wish: Wish, now: UnixMs): Place {
   const { task } = wish;
-  const counted = book.get(task.nodeId)?.task(task.id);
-  if (counted !== undefined) book.drop(counted);
-  try {
+  return book.without(task, (): Place => {
     const filters = filtersFor(wish);
     const load = chooserFor({ book, wish, filters, now }).next();
     if (load === undefined) return { kind: "none", reason: explain(filters, askedNodes(book, wish)) };
     return { kind: "node", nodeId: load.node.id, generic: load.chooseGeneric(task) };
-  } finally {
-    if (counted !== undefined) book.put(counted);
-  }
+  });
 }

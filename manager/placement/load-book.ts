@@ -86,6 +86,18 @@ export class LoadBook {
     this.#order.moved(load);
   }
 
+  /** Runs `action` as if the task had left its node. */
+  without<T>(task: WholeTask | undefined, action: () => T): T {
+    const counted = task === undefined ? undefined : this.#loads.get(task.nodeId)?.task(task.id);
+    if (counted === undefined) return action();
+    this.drop(counted);
+    try {
+      return action();
+    } finally {
+      this.put(counted);
+    }
+  }
+
   drop(task: WholeTask): void {
     const load = this.#loads.get(task.nodeId);
     if (load === undefined) return;

@@ -3,9 +3,9 @@
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import type { GenericResource, PortConfig } from "../../proto/gen/specs.ts";
-import { PortConfig_PublishMode } from "../../proto/gen/specs.ts";
 import { type Affinity, concerns, parseAffinity } from "../../proto/model/affinity.ts";
 import type { WholeNode, WholeTask } from "../../proto/model/objects.ts";
+import { isFixedPort } from "../../proto/model/port.ts";
 import { TaskState, isEnded, isFailed, wantsToRun } from "../../proto/model/task-state.ts";
 import { GenericLoad } from "./generic-load.ts";
 
@@ -226,11 +226,6 @@ function roomOf(total: number | undefined, reserved: number): Room {
 /** Not above 1: a node may come to have less than its tasks reserve. */
 function shareOf(total: number, { reserved }: { readonly reserved: number }): number {
   return total === 0 ? 0 : Math.min(1, reserved / total);
-}
-
-/** A port that only one task of a node can have. */
-export function isFixedPort(port: PortConfig): boolean {
-  return port.publishMode === PortConfig_PublishMode.HOST && port.publishedPort !== 0;
 }
 
 function portKey(port: PortConfig): string {

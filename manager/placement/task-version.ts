@@ -32,7 +32,7 @@ function isHostPort(port: PortConfig): boolean {
   return !isIngressPort(port);
 }
 
-function sameButPlacement(a: WholeTaskSpec, b: WholeTaskSpec): boolean {
+export function sameButPlacement(a: WholeTaskSpec, b: WholeTaskSpec): boolean {
   return a === b || equal({ ...a, placement: undefined }, { ...b, placement: undefined });
 }
 

@@ -3,6 +3,7 @@
 
 import type { WholeTask } from "../../proto/model/objects.ts";
 import { isPerSlot, storageKindOf } from "../../proto/model/storage.ts";
+import { TaskState } from "../../proto/model/task-state.ts";
 
 export interface Group {
   readonly key: string;
@@ -112,8 +113,9 @@ export class Groups {
   }
 }
 
-/** Tasks with per-slot mounts differ by their slot. */
-function keyOf({ serviceId, spec, specVersion, ports, slot, nodeId }: WholeTask): string {
+/** Tasks with per-slot mounts differ by their slot. One that may be a standby has its own predecessor's room to use. */
+function keyOf({ id, desiredState, replaces, serviceId, spec, specVersion, ports, slot, nodeId }: WholeTask): string {
+  if (replaces !== "" && desiredState === TaskState.READY) return id;
   const published = ports.map((port) => `${port.publishedPort}/${port.protocol}`).join();
   return `${serviceId}/${specVersion}/${published}/${slot === 0 ? nodeId : spec.container.mounts.some(isPerSlot) ? slot : ""}`;
 }

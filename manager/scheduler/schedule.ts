@@ -3,14 +3,16 @@
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
-import type { Placement } from "../../proto/gen/specs.ts";
 import type { WholeTask } from "../../proto/model/objects.ts";
 import { TaskState, isEnded, wantsToRun } from "../../proto/model/task-state.ts";
+import { UPDATE_CAUSE } from "../../proto/model/update-plan.ts";
 import type { Pass } from "../pass.ts";
 import { askedNodes, chooserFor } from "../placement/choose.ts";
 import { explain, filtersFor } from "../placement/filters.ts";
 import { LoadBook } from "../placement/load-book.ts";
 import type { NodeLoad } from "../placement/node-load.ts";
+import { givesWayTo, stopsUnprepared } from "../placement/standby.ts";
+import { wishOf } from "../placement/wish.ts";
 import type { StoreEvent } from "../store/events.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
 import { assignVolumes } from "../volumes/assignment.ts";
@@ -57,7 +59,11 @@ export class SchedulePass implements Pass {
     if (!this.#book.sync(tx)) return now;
     const run: Run = { now, limit, tasks: 0, looks: 0 };
     for (const group of this.#groups.dirty()) {
-      if (!this.#place(tx, group, run)) return now;
+      const [first = ""] = group.waiting.size > 0 ? group.waiting : group.parked;
+      const task = tx.tasks.get(first);
+      // A standby is the only task of its group.
+      const leaving = task === undefined ? undefined : givesWayTo(tx, task);
+      if (!this.#book.without(leaving, () => this.#place(tx, group, run))) return now;
       this.#groups.clean(group);
       if (run.tasks >= TASKS_MAX || run.looks >= LOOKS_MAX) break;
     }
@@ -114,7 +120,7 @@ export class SchedulePass implements Pass {
   /** Once for all tasks of a group. */
   #ask(tx: ReadTx, task: WholeTask, run: Run): Asked {
     const book = this.#book;
-    const wish = { task, placement: placementOf(tx, task) };
+    const wish = wishOf(tx, task);
     const general = filtersFor(wish);
     const ofVolumes = volumeFilter({ tx, book, task, filters: general });
     const filters = ofVolumes === undefined ? general : [...general, ofVolumes];
@@ -154,15 +160,11 @@ function* idsOf({ waiting, parked }: Group): Generator<{ readonly id: string; re
   for (const id of waiting) yield { id, isParked: false };
 }
 
-/** As the service says now: where a task may run changes without another task. */
-function placementOf(tx: ReadTx, task: WholeTask): Placement {
-  return tx.services.get(task.serviceId)?.spec.task.placement ?? task.spec.placement;
-}
-
 /** Its place may be held by the task before it, which is stopping: that is how updates go and nothing to complain about. A task
  * before it that runs on, or whose node is down, frees nothing soon. */
 function followsLiving(tx: ReadTx, task: WholeTask): boolean {
   if (task.desiredState !== TaskState.READY) return false;
+  if (task.cause === UPDATE_CAUSE && stopsUnprepared(tx, task)) return true;
   return tx.tasks
     .bySlot(task)
     .some((other) => isLiving(other) && !wantsToRun(other.desiredState) && !isDown(tx, other));

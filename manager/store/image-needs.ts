@@ -1,4 +1,4 @@
-// Which images the cluster needs: those of every service's current and previous spec, whether or not it has tasks, and those that a stack
+// Which images the cluster needs: those of every service's current, previous and last working spec, whether or not it has tasks, and those that a stack
 // deployment in progress is going to use or may roll back to.
 
 import type { HeldImage, NeededImage } from "../../proto/gen/blobs.ts";
@@ -8,8 +8,11 @@ import { hasEnded } from "../../proto/model/stack.ts";
 import type { ReadTx } from "./tx.ts";
 
 export function* imageNeeds(view: ReadTx): Generator<ImageNeed, void, undefined> {
-  for (const { pendingDelete, previousSpec, spec } of view.services.all())
-    if (!pendingDelete) yield* needsOf({ current: spec, earlier: previousSpec });
+  for (const { pendingDelete, previousSpec, spec, workingSpec } of view.services.all()) {
+    if (pendingDelete) continue;
+    yield* needsOf({ current: spec, earlier: previousSpec });
+    yield* needsOf({ current: undefined, earlier: workingSpec });
+  }
   for (const deployment of view.deployments.all()) {
     if (hasEnded(deployment)) continue;
     for (const { service, specBefore } of view.deploymentSteps.byDeployment(deployment.id))

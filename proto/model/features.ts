@@ -150,6 +150,21 @@ const LOCAL_IMAGE: Feature = {
   otherwise: "leave out at first",
 };
 
+/** An older leader would start a standby while its predecessor is still stopping. Nothing is stored. */
+export const STANDBYS: Feature = {
+  level: 3,
+  what: "preparing a task before a stop-first update stops the old one",
+  fields: [],
+  otherwise: "leave out at first",
+};
+
+const WORKING_SPEC: Feature = {
+  level: 3,
+  what: "the last version of a service that ran",
+  fields: ["Service.workingSpec"],
+  otherwise: "leave out at first",
+};
+
 /** One that is asked for by name (`tx.allows`, `tx.require`) is a constant of its own, and stands here too. */
 export const FEATURES: readonly Feature[] = [
   IMAGE_DIGEST,
@@ -168,6 +183,8 @@ export const FEATURES: readonly Feature[] = [
   VOLUME_POLICY,
   HOST_ANSWERS,
   LOCAL_IMAGE,
+  STANDBYS,
+  WORKING_SPEC,
 ];
 
 /** Where specs are in the stored objects, by kind. */
@@ -175,6 +192,7 @@ const PLACES: Readonly<Record<string, readonly (readonly string[])[]>> = {
   ServiceSpec: [
     ["service", "spec"],
     ["service", "previousSpec"],
+    ["service", "workingSpec"],
     ["revision", "spec"],
     ["deploymentStep", "service"],
     ["deploymentStep", "specBefore"],
@@ -183,6 +201,7 @@ const PLACES: Readonly<Record<string, readonly (readonly string[])[]>> = {
     ["task", "spec"],
     ["service", "spec", "task"],
     ["service", "previousSpec", "task"],
+    ["service", "workingSpec", "task"],
     ["revision", "spec", "task"],
   ],
 };

@@ -44,9 +44,10 @@ export type WholeServiceSpec = Omit<
   Whole<ServiceSpec, "endpoint" | "mode" | "update" | "rollback" | "onDisconnect">,
   "task"
 > & { readonly task: WholeTaskSpec };
-export type WholeService = Omit<Whole<Service, "meta">, "spec" | "previousSpec"> & {
+export type WholeService = Omit<Whole<Service, "meta">, "spec" | "previousSpec" | "workingSpec"> & {
   readonly spec: WholeServiceSpec;
   readonly previousSpec: WholeServiceSpec | undefined;
+  readonly workingSpec: WholeServiceSpec | undefined;
 };
 export type WholeTask = Omit<Whole<Task, "meta" | "status">, "spec"> & { readonly spec: WholeTaskSpec };
 export type WholeRevision = Omit<Whole<Revision, "meta">, "spec"> & { readonly spec: WholeServiceSpec };
@@ -89,6 +90,7 @@ export function wholeService(service: Service): WholeService {
     meta: service.meta ?? Meta.create(),
     spec: wholeServiceSpec(service.spec),
     previousSpec: service.previousSpec === undefined ? undefined : wholeServiceSpec(service.previousSpec),
+    workingSpec: service.workingSpec === undefined ? undefined : wholeServiceSpec(service.workingSpec),
   };
 }
 

@@ -33,3 +33,8 @@ export function printPort({ protocol, publishedPort }: Pick<PortConfig, "protoco
 export function isIngressPort({ publishMode }: Pick<PortConfig, "publishMode">): boolean {
   return publishMode === PortConfig_PublishMode.INGRESS;
 }
+
+/** A port that only one task of a node can have. */
+export function isFixedPort(port: PortConfig): boolean {
+  return port.publishMode === PortConfig_PublishMode.HOST && port.publishedPort !== 0;
+}

@@ -39,6 +39,32 @@ export function isPaused(status: Status): status is In<UpdateStatus_State.PAUSED
   return status?.state === UpdateStatus_State.PAUSED || status?.state === UpdateStatus_State.ROLLBACK_PAUSED;
 }
 
+/** Whether slots of an earlier version keep it: the update is paused, or its canary is not promoted. */
+export function holdsBack(status: Status): boolean {
+  return (status?.canary ?? 0) > 0 || isPaused(status);
+}
+
+/** Whether the update or rollback has completed, and not only by giving up on every one of the service's slots. */
+export function hasSucceeded(status: Status, slots: number): boolean {
+  if (status?.state !== UpdateStatus_State.COMPLETED && status?.state !== UpdateStatus_State.ROLLBACK_COMPLETED)
+    return false;
+  return status.failedSlots.length + status.forgivenSlots.length < Math.max(1, slots);
+}
+
+/** Parts of the messages of an update that waits behind its canary, and of one that completed without some slots. */
+export const AFTER_CANARY = "after its canary";
+export const EXCEPT_FOR = "except for";
+
+/** Did failures pause it or roll it back? What a person does leaves no reason. */
+export function stoppedByFailures({ reason }: UpdateStatus): boolean {
+  return reason !== "" && !reason.startsWith(`update paused ${AFTER_CANARY}`);
+}
+
+/** Whether it completed without slots whose tasks cannot be scheduled. Its message names them. */
+export function leftSlotsOut({ completedAtMs, message }: UpdateStatus): boolean {
+  return completedAtMs > 0 && message.includes(EXCEPT_FOR);
+}
+
 /** Is it the way back to an earlier spec? */
 export function isRollback(status: Status): boolean {
   return (

@@ -91,6 +91,25 @@ test("a bad image without a rollback pauses the update, and the next spec takes 
   await lab.remove("bad");
 });
 
+test("a stop-first update keeps a task with a host port until its successor could be created", async () => {
+  const publish = ["--publish", "published=8081,target=80,mode=host"];
+  await lab.create("edge", "--mode", "global", ...publish, ...QUICK, DEMO);
+  const ids = async (): Promise<unknown> => new Set((await lab.untilRunning("edge", 3)).map(({ id }) => id));
+  const before = await ids();
+  for (const bad of [
+    ["--image", NOWHERE],
+    ["--mount-add", "type=bind,source=/nowhere,target=/x"],
+  ]) {
+    const ran = await lab.tsswarm("m1", ["service", "update", "--update-failure-action", "rollback", ...bad, "edge"]);
+    assert.match(ran.stderr, /service rolled back: .*(nosuch|nowhere)/);
+    assert.deepEqual(await ids(), before);
+  }
+  await lab.run("service", "update", "--image", NEW, "edge");
+  for (const node of ["m1", "w1", "w2"] as const)
+    assert.match((await lab.http("m1", `http://${lab.address(node)}:8081/`)) ?? "", /^version: 2$/m);
+  await lab.remove("edge");
+});
+
 test("a canary waits for its promotion", async () => {
   await lab.create("bird", "--replicas", "3", ...QUICK, DEMO);
   await lab.untilRunning("bird", 3);

@@ -52,7 +52,8 @@ function checkAddresses(view: ReadTx): void {
       for (const address of addresses) claim(`task ${task.id}`, { networkId, address });
     // What is told to stop on a lost node may have lost its address to its successor.
     if (task.status.state === TaskState.NEW || !wantsToRun(task.desiredState)) continue;
-    for (const { target } of task.spec.networks) {
+    for (const { addresses, target } of task.spec.networks) {
+      if (addresses.length > 0 && isStandby(task)) continue;
       const attachment = task.networks.find(({ networkId }) => networkId === target);
       const count = spans.get(target)?.length ?? 0;
       assert.equal(attachment?.addresses.length ?? 0, count, `task ${task.id} has its addresses on network ${target}`);
@@ -79,12 +80,37 @@ function checkGeneric(view: ReadTx, nodeId: string, tasks: readonly WholeTask[])
   }
 }
 
+/** It may not start yet, and may have been given what the task before it has. */
+function isStandby(task: WholeTask): boolean {
+  return task.replaces !== "" && task.desiredState === TaskState.READY;
+}
+
 function neverAssigned(task: WholeTask): boolean {
   return task.status.state < TaskState.ASSIGNED;
 }
 
+/** A node has room for its tasks both before and after its standbys take the places of their predecessors. */
 function checkNode(view: ReadTx, nodeId: string): void {
   const tasks = view.tasks.byNode(nodeId).filter((task) => !neverAssigned(task) && !isEnded(task.status.state));
+  // One that was withdrawn has not run either.
+  const pairs = tasks.filter(
+    (task) =>
+      (isStandby(task) || (!wantsToRun(task.desiredState) && task.status.state <= TaskState.READY)) &&
+      tasks.some(({ id }) => id === task.replaces),
+  );
+  checkRoom(
+    view,
+    nodeId,
+    tasks.filter((task) => !pairs.includes(task)),
+  );
+  const waiting = pairs.filter(isStandby);
+  const after = tasks.filter((task) =>
+    pairs.includes(task) ? waiting.includes(task) : !waiting.some(({ replaces }) => replaces === task.id),
+  );
+  if (waiting.length > 0) checkRoom(view, nodeId, after);
+}
+
+function checkRoom(view: ReadTx, nodeId: string, tasks: readonly WholeTask[]): void {
   const { nanoCpus = 0, memoryBytes = 0 } = view.nodes.get(nodeId)?.description.resources ?? {};
   const sum = (of: (task: WholeTask) => number): number => tasks.reduce((total, task) => total + of(task), 0);
   assert.ok(sum((task) => task.spec.reservations.nanoCpus) <= nanoCpus, `the CPUs of node ${nodeId} are not oversold`);

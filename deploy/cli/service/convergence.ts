@@ -5,7 +5,7 @@ import type { WholeService, WholeTask } from "../../../proto/model/objects.ts";
 import { isJob, replicasOf } from "../../../proto/model/service-mode.ts";
 import { taskName } from "../../../proto/model/task-name.ts";
 import { TaskState, wantsToRun } from "../../../proto/model/task-state.ts";
-import { isPaused, isRollback, isUnderWay } from "../../../proto/model/update-plan.ts";
+import { isPaused, isRollback, isUnderWay, leftSlotsOut, stoppedByFailures } from "../../../proto/model/update-plan.ts";
 import { isStandby, volumeObstacleOf } from "../../../proto/model/volume-wait.ts";
 import { jobPicture } from "./convergence-job.ts";
 import { type Outcome, type Picture, type Places, failureOf, placeOf, placesOf, slotViews } from "./picture.ts";
@@ -58,7 +58,7 @@ function outcomeOf(facts: {
   const { service, places, sinceMs, isThere } = facts;
   const { updateStatus: update } = service;
   if (isPaused(update)) {
-    if (update.canary > 0) return { kind: "held", message: update.message };
+    if (update.canary > 0 && !stoppedByFailures(update)) return { kind: "held", message: update.message };
     return {
       kind: "failed",
       reason: `service ${isRollback(update) ? "rollback" : "update"} paused: ${update.message}`,
@@ -68,6 +68,8 @@ function outcomeOf(facts: {
   const ends = isOver ? endsAgain(places, sinceMs) : undefined;
   if (ends !== undefined) return { kind: "failed", reason: ends };
   if (isThere) return { kind: "converged", isOver };
+  if (update !== undefined && leftSlotsOut(update) && update.completedAtMs >= sinceMs)
+    return { kind: "failed", reason: `${update.message}; "tsswarm why ${service.spec.name}" gives the reason` };
   // What is too much of a failure is the update's to say.
   const reason = isOver ? (failureOf(places, sinceMs) ?? endOf(places)) : undefined;
   return reason === undefined ? { kind: "waiting" } : { kind: "failed", reason };

@@ -1,10 +1,9 @@
 // Who uses a secret or a config.
 
-import { UpdateConfig_FailureAction } from "../../../proto/gen/specs.ts";
 import { referencesOf } from "../../../proto/model/files.ts";
 import type { WholeService, WholeTaskSpec } from "../../../proto/model/objects.ts";
 import { isEnded, wantsToRun } from "../../../proto/model/task-state.ts";
-import { isRollback, isUnderWay } from "../../../proto/model/update-plan.ts";
+import { specStillNeeded } from "../../../proto/model/working-spec.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { compareText } from "../text.ts";
 
@@ -35,15 +34,10 @@ export function usersOf(view: ReadTx, fileId: string): readonly string[] {
     .all()
     .filter(({ pendingDelete }) => !pendingDelete)
     .flatMap((service) => {
-      const { spec, previousSpec } = service;
+      const { spec } = service;
       if (has(spec.task)) return [spec.name];
-      const isLeaving = (mayGoBack(service) && has(previousSpec?.task)) || runsWith(service);
+      const isLeaving = has(specStillNeeded(service)?.task) || runsWith(service);
       return isLeaving ? [`${spec.name} (until its update is complete)`] : [];
     })
     .sort(compareText);
-}
-
-function mayGoBack({ spec, updateStatus }: WholeService): boolean {
-  if (spec.update.failureAction !== UpdateConfig_FailureAction.ROLLBACK) return false;
-  return isUnderWay(updateStatus) && !isRollback(updateStatus);
 }

@@ -22,6 +22,8 @@ import { checkHostSysctls } from "../host-sysctls.ts";
 import { serviceWithCounts } from "../service-counts.ts";
 import { checkConflicts, withNetworkIds } from "../service-networks.ts";
 import { resumed } from "../steer-update.ts";
+import { lastWorkingSpec } from "../last-working.ts";
+import { whyNoRollback } from "../rollback-checks.ts";
 import { withEarlierSpec, withSpec } from "../update-service.ts";
 import { liveService, serviceNamed } from "./members.ts";
 
@@ -36,12 +38,14 @@ export function resolved(view: ReadTx, spec: WholeServiceSpec): WholeServiceSpec
   return withNetworkIds(view, withFileVersions(view, spec));
 }
 
-/** The step with what its service is now, unless it knows of an earlier time. */
-export function remembering(view: ReadTx, step: Step): Step {
-  const service = liveService(view, step.objectId);
+/** The step with the version of its service that a failed deploy returns to, unless it has one already. */
+export function remembering(tx: WriteTx, step: Step): Step {
+  const service = liveService(tx, step.objectId);
   if (service === undefined || step.specBefore !== undefined || step.action === Action.CREATE) return step;
-  const { runningTasks, desiredTasks } = serviceWithCounts(view, service);
-  return { ...step, specBefore: service.spec, runningBefore: runningTasks < desiredTasks ? runningTasks : undefined };
+  const { runningTasks, desiredTasks } = serviceWithCounts(tx, service);
+  const to = lastWorkingSpec(tx, service, tx.atMs);
+  const specBefore = to === service.spec || whyNoRollback({}, tx, { service, to }) === undefined ? to : service.spec;
+  return { ...step, specBefore, runningBefore: runningTasks < desiredTasks ? runningTasks : undefined };
 }
 
 /** Answers the step with what it has to remember. */
@@ -50,7 +54,7 @@ export function writeService(writer: Writer, step: Step): Step {
   const spec = resolved(tx, wholeServiceSpec(step.service));
   const before = step.action === Action.CREATE ? undefined : existing(tx, step);
   const remembered = remembering(tx, step);
-  const service = before === undefined ? created(writer, spec) : unpaused(withSpec(before, spec));
+  const service = before === undefined ? created(writer, spec) : unpaused(withSpec(tx, before, spec));
   takePorts(writer, service, ({ state }) => state === StepState.WAITING);
   checkConflicts(tx, service.id, spec);
   checkHostSysctls(tx, spec, before?.spec);
@@ -64,7 +68,7 @@ export function restoreService(writer: Writer, step: Step): string {
   const spec = resolved(tx, wholeServiceSpec(step.specBefore));
   const now = step.action === Action.REMOVE_FIRST ? liveService(tx, step.objectId) : existing(tx, step);
   if (now !== undefined && equalValues(now.spec, spec)) return now.id;
-  const service = halted(now === undefined ? created(writer, spec) : withEarlierSpec(now, spec, tx.atMs));
+  const service = halted(now === undefined ? created(writer, spec) : withEarlierSpec(tx, now, spec));
   takePorts(writer, service, ({ state }) => state < StepState.UNDOING);
   checkConflicts(tx, service.id, spec);
   put(writer, service, "stack rollback");
@@ -122,7 +126,7 @@ function takePorts(writer: Writer, { id, spec }: WholeService, isToCome: (step: 
     if (other === undefined || other.id === id || other.spec.endpoint.ports.every(stays)) continue;
     tx.deploymentSteps.update(remembering(tx, step));
     const endpoint = { ...other.spec.endpoint, ports: other.spec.endpoint.ports.filter(stays) };
-    put(writer, withSpec(other, { ...other.spec, endpoint }), `port moved to ${spec.name}`);
+    put(writer, withSpec(tx, other, { ...other.spec, endpoint }), `port moved to ${spec.name}`);
   }
 }
 

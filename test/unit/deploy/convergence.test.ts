@@ -63,6 +63,25 @@ test("a paused update ends the wait with its message, and one that waits behind 
   assert.deepEqual(paused(UpdateStatus_State.PAUSED, 1), { kind: "held", message: "because" });
 });
 
+test("a canary that failed is a failure", () => {
+  const message = "update paused due to failure or early termination of task t1";
+  const status = UpdateStatus.create({ state: UpdateStatus_State.PAUSED, canary: 1, message, reason: message });
+  assert.deepEqual(picture(service(1, status), [], 0).outcome, {
+    kind: "failed",
+    reason: `service update paused: ${message}`,
+  });
+});
+
+test("an update that completed without a slot ends the wait as a failure, but not the wait for a later change", () => {
+  const message = "update completed except for web.1, which cannot be updated now";
+  const left = service(1, UpdateStatus.create({ state: UpdateStatus_State.COMPLETED, completedAtMs: 10, message }));
+  assert.deepEqual(picture(left, [], 5).outcome, {
+    kind: "failed",
+    reason: `${message}; "tsswarm why ${left.spec.name}" gives the reason`,
+  });
+  assert.equal(picture(left, [], 20).outcome.kind, "waiting");
+});
+
 test("a slot shows why its last attempt ended while the next one waits", () => {
   const failed = task(1, TaskState.FAILED, { error: "task: non-zero exit (1)", desired: TaskState.SHUTDOWN });
   const next = task(1, TaskState.READY, { madeAt: 5 });

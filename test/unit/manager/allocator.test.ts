@@ -280,7 +280,7 @@ test("who waits for the address of its slot has it when the node of the task bef
   fake.stubborn.add("s1");
   const [before] = fake.running("s1");
   newImage(fake, "s1", "db:2");
-  for (let round = 0; round < 10; round += 1) fake.run();
+  while (fake.run() || fake.step());
   assert.match(
     fake.wanted("s1")[0]?.status.error ?? "",
     /^address 10\.0\.0\.9 of slot 1 on network a is still in use by task db\.1 /,

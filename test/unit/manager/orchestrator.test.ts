@@ -231,8 +231,8 @@ test("an update replaces every task, one slot at a time, the old task stopping f
     assert.ok(up.length >= 3, "at most one slot is down");
     for (const task of tasks) {
       const others = tasks.filter((other) => other.slot === task.slot && other !== task);
-      if (task.status.state === TaskState.RUNNING && wantsToRun(task.desiredState))
-        assert.ok(others.every((other) => isEnded(other.status.state)));
+      if (task.desiredState !== TaskState.RUNNING) continue;
+      assert.ok(others.every((other) => isEnded(other.status.state) || other.desiredState === TaskState.READY));
     }
   };
   fake.run();
@@ -286,7 +286,7 @@ test("an update waits at the slot whose new task finds no place, and says why", 
   });
   fake.updateService("s1", reserve(64e9));
   for (let step = 0; step < 20; step += 1) if (!fake.run()) fake.step();
-  assert.equal(fake.running("s1").filter((task) => good.includes(task.id)).length, 2);
+  assert.equal(fake.running("s1").filter((task) => good.includes(task.id)).length, 3);
   const { updateStatus } = fake.service("s1");
   assert.equal(updateStatus?.state, UpdateStatus_State.UPDATING);
   assert.match(updateStatus.message, /^update in progress: web\.1 does not run yet: no suitable node \(/);

@@ -56,14 +56,14 @@ function runningIn(view: ReadTx): number {
   return view.tasks.byService("s1").filter(({ status }) => status.state === TaskState.RUNNING).length;
 }
 
-test("a constraint that no node meets costs as many tasks as are updated at once", () => {
+test("a constraint that no node meets costs no task", () => {
   const fake = web(replicated(3));
   fake.updateService("s1", constrained("node.labels.zone==x"));
   for (let round = 0; round < 20; round += 1) if (!fake.run()) fake.step();
-  assert.equal(fake.running("s1").length, 2);
+  assert.equal(fake.running("s1").length, 3);
   fake.newLeader();
   for (let round = 0; round < 20; round += 1) if (!fake.run()) fake.step();
-  assert.equal(fake.running("s1").length, 2, "a new leader takes no more down");
+  assert.equal(fake.running("s1").length, 3, "a new leader takes none down");
   assert.match(fake.service("s1").updateStatus?.message ?? "", /web\.\d does not run yet: no suitable node \(/);
   fake.updateService("s1", constrained());
   fake.settle();

@@ -134,7 +134,7 @@ test("a task that fails before it runs pauses the update, in Docker's words", ()
     `update paused due to failure or early termination of task ${failed?.id ?? ""}: No such image: web:2`,
   );
   assert.deepEqual(status(fake).failedSlots, ["1"]);
-  assert.equal(images(fake).join(" "), "web:1 web:1 web:1", "the others are left alone");
+  assert.equal(images(fake).join(" "), "web:1 web:1 web:1 web:1", "no task was stopped for it");
 });
 
 test("a task that ends within the monitoring time fails the update, one that ends later does not", () => {
@@ -230,7 +230,7 @@ test("with the action continue every slot is tried once and the update ends", ()
     assert.equal(status(fake).state, UpdateStatus_State.COMPLETED);
     assert.deepEqual(status(fake).failedSlots, ["1", "2", "3", "4"]);
     assert.equal(fake.tasksOf("s1").filter((task) => imageOf(task) === "web:2").length, 4);
-    assert.equal(fake.running("s1").length, order === START_FIRST ? 4 : 0, "start-first leaves what ran");
+    assert.equal(fake.running("s1").length, 4, "what ran is left");
   }
 });
 
@@ -256,7 +256,7 @@ test("an automatic rollback brings the spec before back, keeps what still runs b
   assert.equal(spec.task.container.image, "web:1");
   assert.equal(previousSpec, undefined, "nobody goes forth to what failed by going back once more");
   assert.equal(images(fake).join(" "), "web:1 web:1 web:1 web:1");
-  for (const task of fake.running("s1")) assert.equal(task.id === before.get(task.slot), task.slot !== 1);
+  for (const task of fake.running("s1")) assert.equal(task.id, before.get(task.slot));
   const [written] = fake.view.revisions.byService("s1");
   assert.deepEqual([written?.number, written?.action, written?.author], [revision, "automatic rollback", "tsswarm"]);
 });
@@ -348,7 +348,7 @@ test("an image that takes long is no failure while more of it comes", () => {
   const fake = web({ replicas: 1, update: { progressDeadlineMs: 60_000 } });
   fake.updateService("s1", image("web:2"));
   const pull = (done: number): void => {
-    const [task] = fake.wanted("s1");
+    const task = fake.wanted("s1").at(-1);
     assert.ok(task !== undefined);
     const message = pullingMessage({ done, total: 9_000_000 });
     fake.commit((tx) =>
@@ -356,7 +356,7 @@ test("an image that takes long is no failure while more of it comes", () => {
     );
     fake.run();
   };
-  while (fake.wanted("s1")[0]?.status.state !== TaskState.ASSIGNED) assert.ok(fake.run() || fake.step());
+  while (fake.wanted("s1").at(-1)?.status.state !== TaskState.ASSIGNED) assert.ok(fake.run() || fake.step());
   for (let minute = 0; minute < 8; minute += 1) {
     pull(1_000_000 * minute);
     fake.nowMs += 59_000;

@@ -1,0 +1,35 @@
+// What must hold for a service to return to an earlier spec. Manual and automatic rollbacks both pass these checks.
+
+import { isSwarmError } from "../../proto/base/errors.ts";
+import type { WholeService, WholeServiceSpec } from "../../proto/model/objects.ts";
+import type { ReadTx } from "../store/tx.ts";
+import { withFileVersions } from "./files/references.ts";
+import { checkRollbackImage } from "./service-image.ts";
+import { checkConflicts, withNetworkIds } from "./service-networks.ts";
+import type { ServiceDeps } from "./services.ts";
+
+export type RollbackDeps = Pick<ServiceDeps, "whyImageIsLost">;
+
+interface Rollback {
+  readonly service: WholeService;
+  readonly to: WholeServiceSpec;
+}
+
+/** The spec to store. Throws when a network, secret, config or image of it is gone, or another service has taken a port or name. */
+export function checkedRollback(deps: RollbackDeps, tx: ReadTx, { service, to }: Rollback): WholeServiceSpec {
+  const spec = withNetworkIds(tx, withFileVersions(tx, to, service.spec));
+  checkConflicts(tx, service.id, spec);
+  checkRollbackImage(deps, { from: service.spec, to: spec });
+  return spec;
+}
+
+/** Undefined when the rollback is possible. */
+export function whyNoRollback(deps: RollbackDeps, tx: ReadTx, rollback: Rollback): string | undefined {
+  try {
+    checkedRollback(deps, tx, rollback);
+    return undefined;
+  } catch (error) {
+    if (!isSwarmError(error)) throw error;
+    return error.message;
+  }
+}

@@ -1,0 +1,78 @@
+// Standbys: successors that are placed and prepared while the task they replace runs, and that start only after it has stopped. A
+// standby may be given the node, host ports and reservations of that task. Nothing marks it in the store; it is derived here.
+
+import { STANDBYS } from "../../proto/model/features.ts";
+import { levelOfVersion } from "../../proto/model/levels.ts";
+import type { WholeService, WholeTask } from "../../proto/model/objects.ts";
+import { isFixedPort, printPort } from "../../proto/model/port.ts";
+import { TaskState, isEnded, wantsToRun } from "../../proto/model/task-state.ts";
+import { UPDATE_CAUSE, currentPlan } from "../../proto/model/update-plan.ts";
+import type { ReadTx } from "../store/tx.ts";
+import { isAvailable } from "./filters.ts";
+
+/** The task that this one replaces, while that is still wanted and has not ended. */
+export function predecessorOf(tx: ReadTx, { replaces }: WholeTask): WholeTask | undefined {
+  const task = replaces === "" ? undefined : tx.tasks.get(replaces);
+  return task !== undefined && wantsToRun(task.desiredState) && !isEnded(task.status.state) ? task : undefined;
+}
+
+/** The predecessor, if it has to stop before this task starts. Data is a further reason to wait (volumes/writers.ts). */
+export function stopsBefore(tx: ReadTx, service: WholeService, task: WholeTask): WholeTask | undefined {
+  const predecessor = predecessorOf(tx, task);
+  if (predecessor === undefined) return undefined;
+  const isOrdered = task.cause === UPDATE_CAUSE && !currentPlan(service).startFirst;
+  const mustWait = isOrdered || sharedAddressNetworks(task, predecessor).length > 0 || holdsSame(task, predecessor);
+  return mustWait ? predecessor : undefined;
+}
+
+/** The predecessor that the scheduler leaves out when it places this task. */
+export function givesWayTo(tx: ReadTx, task: WholeTask): WholeTask | undefined {
+  const service = tx.services.get(task.serviceId);
+  if (service === undefined || task.desiredState !== TaskState.READY) return undefined;
+  const predecessor = stopsBefore(tx, service, task);
+  return predecessor === undefined || cannotPrepareBeside(tx, task, predecessor) ? undefined : predecessor;
+}
+
+/** Whether the predecessor is stopped before this standby has a node: only so does an older agent free the host port. */
+export function stopsUnprepared(tx: ReadTx, task: WholeTask): boolean {
+  const predecessor = predecessorOf(tx, task);
+  const node = tx.nodes.get(predecessor?.nodeId ?? "");
+  if (predecessor === undefined || node === undefined) return false;
+  return isAvailable(node) && cannotPrepareBeside(tx, task, predecessor);
+}
+
+/** An agent older than 0.3.0 binds host ports while it prepares a task, so it would reject the standby. */
+function cannotPrepareBeside(tx: ReadTx, task: WholeTask, predecessor: WholeTask): boolean {
+  const version = tx.nodes.get(predecessor.nodeId)?.description.engineVersion ?? "";
+  return sharesHostPort(task, predecessor) && levelOfVersion(version) < STANDBYS.level;
+}
+
+/** Whether both are on one node and were given the same host port or named generic resource. */
+export function holdsSame(task: WholeTask, other: WholeTask): boolean {
+  if (task.nodeId !== other.nodeId || task.status.state < TaskState.ASSIGNED) return false;
+  const names = new Set(other.generic.flatMap((each) => each.names));
+  return sharesHostPort(task, other) || task.generic.some((each) => each.names.some((name) => names.has(name)));
+}
+
+/** IDs of the networks on which both tasks have their slot's static address. The standby is prepared without these. */
+export function sharedAddressNetworks(task: WholeTask, predecessor: WholeTask): readonly string[] {
+  const held = staticNetworks(predecessor);
+  return held.length === 0 ? held : staticNetworks(task).filter((id) => held.includes(id));
+}
+
+/** Whether the task was allocated without its static address. It must never start. */
+export function lacksStaticAddress(task: WholeTask): boolean {
+  if (task.status.state === TaskState.NEW) return false;
+  return staticNetworks(task).some((id) => !task.networks.some(({ networkId }) => networkId === id));
+}
+
+function staticNetworks({ slot, spec }: WholeTask): readonly string[] {
+  return slot === 0
+    ? []
+    : spec.networks.filter(({ addresses }) => addresses.length >= slot).map(({ target }) => target);
+}
+
+function sharesHostPort(a: WholeTask, b: WholeTask): boolean {
+  const held = b.ports.filter(isFixedPort).map(printPort);
+  return a.ports.some((port) => isFixedPort(port) && held.includes(printPort(port)));
+}

@@ -1,0 +1,23 @@
+// The last version of a service that ran, which an automatic rollback returns to. It is the previous spec unless a change was made to
+// a version that had not run yet; only then is it stored.
+
+import { UpdateConfig_FailureAction } from "../gen/specs.ts";
+import type { WholeService, WholeServiceSpec } from "./objects.ts";
+import { isPaused, isRollback, isUnderWay } from "./update-plan.ts";
+
+export function workingSpecOf({ previousSpec, workingSpec }: WholeService): WholeServiceSpec | undefined {
+  return workingSpec ?? previousSpec;
+}
+
+/** Every spec that a manual or an automatic rollback could restore. */
+export function earlierSpecsOf({ previousSpec, workingSpec }: WholeService): readonly WholeServiceSpec[] {
+  return [previousSpec, workingSpec].filter((spec) => spec !== undefined);
+}
+
+/** The earlier version, while an unfinished update may roll back to it or add tasks of it behind a canary. */
+export function specStillNeeded(service: WholeService): WholeServiceSpec | undefined {
+  const { spec, updateStatus: status } = service;
+  if (!(isUnderWay(status) || isPaused(status)) || isRollback(status)) return undefined;
+  const mayReturn = status.canary > 0 || spec.update.failureAction === UpdateConfig_FailureAction.ROLLBACK;
+  return mayReturn ? workingSpecOf(service) : undefined;
+}
