@@ -28,7 +28,8 @@ export function checkReportedTask(task: Task): Task {
     ...entries.flatMap(({ subnets }) => subnets),
   ];
   if (addresses.some((address) => parseIpRange(address) === undefined)) throw invalid("an invalid address");
-  if (service?.ports.some(({ publishedPort, targetPort }) => Math.max(publishedPort, targetPort) > PORT_MAX) === true)
+  const ports = [...task.ports, ...(service?.ports ?? [])];
+  if (ports.some(({ publishedPort, targetPort }) => Math.max(publishedPort, targetPort) > PORT_MAX))
     throw invalid(`a port over ${PORT_MAX}`);
   // An agent that first heard of a task as orphaned repeats that state.
   const state = status.state === TaskState.ORPHANED ? TaskState.SHUTDOWN : status.state;

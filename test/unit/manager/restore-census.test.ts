@@ -11,6 +11,7 @@ import { silentLogger } from "../../../proto/base/log.ts";
 import { seededRandom } from "../../../proto/base/random.ts";
 import type { UpdateTaskStatusRequest } from "../../../proto/gen/dispatcher.ts";
 import { Task, TaskStatus } from "../../../proto/gen/objects.ts";
+import { PortConfig } from "../../../proto/gen/specs.ts";
 import { TaskState } from "../../../proto/model/task-state.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
 import { addCluster, addNode, addService, addTask, memoryStore } from "../../support/cluster-state.ts";
@@ -102,7 +103,8 @@ test("a newer agent's report is complete with its last page, and gives it no sec
   await beat();
   assert.deepEqual(assigned, []);
   const badAddress = { ...task("c"), networks: [{ networkId: "net", addresses: ["nowhere"] }] };
-  for (const bad of [task("../c"), badAddress])
+  const badPort = { ...task("c"), ports: [PortConfig.create({ publishedPort: 80, targetPort: 70_000 })] };
+  for (const bad of [task("../c"), badAddress, badPort])
     await assert.rejects(send({ report: { tasks: [bad], nodes: [], more: true } }), { code: "InvalidArgument" });
   await send({ report: { tasks: [task("saved"), task("s1")], nodes: [], more: false } });
   assert.deepEqual(assigned, [["saved", TaskState.RUNNING, TaskState.RUNNING], kept("a")]);
