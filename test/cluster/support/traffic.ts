@@ -1,0 +1,82 @@
+// Steady requests to a service in a lab, from a node or from a container, and the wait for the end of an update that they run through.
+
+import assert from "node:assert/strict";
+import { type ChildProcessByStdio, spawn } from "node:child_process";
+import { createInterface } from "node:readline";
+import type { Readable, Writable } from "node:stream";
+import { fileURLToPath } from "node:url";
+import { placesOf } from "../../../deploy/lab/lab.ts";
+import { isCurrentVersion } from "../../../manager/placement/task-version.ts";
+import { replicasOf } from "../../../proto/model/service-mode.ts";
+import { TaskState, isEnded } from "../../../proto/model/task-state.ts";
+import { isPaused, isUnderWay } from "../../../proto/model/update-plan.ts";
+import { eventually } from "./bound.ts";
+import type { TestLab } from "./test-lab.ts";
+import type { Outcome } from "./traffic-worker.ts";
+
+const PROGRAM = fileURLToPath(new URL("traffic-worker.ts", import.meta.url));
+/** More than a service has tasks, so that each one is met. */
+const ROUND = 10;
+
+export class Traffic {
+  readonly #url: string;
+  readonly #child: ChildProcessByStdio<Writable, Readable, null>;
+  #lines: Outcome[] = [];
+
+  private constructor(namespace: string, url: string) {
+    this.#url = url;
+    this.#child = spawn("nsenter", [`--net=${namespace}`, process.execPath, PROGRAM, url], {
+      stdio: ["pipe", "pipe", "inherit"],
+    });
+    createInterface(this.#child.stdout).on("line", (line) => this.#lines.push(line as Outcome));
+  }
+
+  static fromNode(lab: TestLab, { node, url }: { readonly node: string; readonly url: string }): Traffic {
+    return new Traffic(`/run/netns/${placesOf(lab.lab.name, node).netns}`, url);
+  }
+
+  static fromContainer(pid: number, url: string): Traffic {
+    return new Traffic(`/proc/${pid}/ns/net`, url);
+  }
+
+  /** Waits for some more requests, and fails if one was lost since the last check. Returns the versions that answered the last ones. */
+  async check(): Promise<readonly string[]> {
+    const count = this.#lines.length + ROUND;
+    await eventually(
+      () => (this.#lines.length >= count ? true : undefined),
+      () => `requests to ${this.#url} go on: ${this.#lines.slice(-ROUND).join(", ")}`,
+    );
+    const lines = this.#lines;
+    this.#lines = [];
+    const lost = lines.filter((line) => !line.startsWith("ok "));
+    assert.deepEqual([...new Set(lost)], [], `${lost.length} of ${lines.length} requests to ${this.#url}: ${lost[0]}`);
+    return [...new Set(lines.slice(-ROUND).map((line) => line.slice("ok ".length)))].sort();
+  }
+
+  stop(): void {
+    this.#child.stdin.end();
+  }
+}
+
+/** Until every task is of the current version and runs, and all others have ended. Fails when the update pauses. */
+export async function untilUpdated(lab: TestLab, name: string): Promise<void> {
+  const status = await lab.until((view) => {
+    const service = view.service(name);
+    if (service === undefined || isUnderWay(service.updateStatus)) return undefined;
+    const live = view.tasks(name).filter((task) => !isEnded(task.status.state));
+    const isDone =
+      live.length === replicasOf(service.spec) &&
+      live.every((task) => task.status.state === TaskState.RUNNING && isCurrentVersion(task, service));
+    return isDone || isPaused(service.updateStatus) ? { of: service.updateStatus } : undefined;
+  });
+  assert.ok(!isPaused(status.of), status.of?.message);
+}
+
+/** Starts a task on the node and on these networks. Returns its first process. */
+export async function startClient(lab: TestLab, node: string, networks: readonly string[]): Promise<number> {
+  const name = `client-${networks.join("-")}`;
+  const flags = networks.flatMap((network) => ["--network", network]);
+  await lab.create(name, "--constraint", `node.hostname==${node}`, ...flags, "tsswarm/demo:1");
+  const [task] = await lab.untilRunning(name, 1);
+  return task?.status.container?.pid ?? assert.fail(`${name} has no process`);
+}

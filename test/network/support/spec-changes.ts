@@ -1,0 +1,235 @@
+// A change of every field of a service's specification, in the order in which one service gets them. Each builds on those before it.
+// test/unit/manager/spec-changes.test.ts compares this list with proto/specs.proto.
+
+import {
+  DisconnectPolicy_Action,
+  EndpointSpec_Mode,
+  Mount_Type,
+  Placement_Strategy,
+  type Platform,
+  PortConfig_Protocol,
+  PortConfig_PublishMode,
+  RestartPolicy_Condition,
+  UpdateConfig_FailureAction,
+  UpdateConfig_Order,
+  VolumePolicy,
+} from "../../../proto/gen/specs.ts";
+import type { Change, Values } from "./spec-steps.ts";
+
+/** What only a running lab can tell. */
+export interface LabFacts {
+  /** Of tsswarm/demo, by tag. */
+  readonly digests: Readonly<Record<1 | 2, string>>;
+  readonly platform: Platform;
+  /** A directory with a subdirectory "sub". */
+  readonly directory: string;
+  /** Of the secret and the config named "second", which have two versions. There are also two named "first". */
+  readonly fileIds: Readonly<Record<"secrets" | "configs", string>>;
+}
+
+export const PUBLISHED_PORT = 8_080;
+/** Clients by name connect to the task itself, so every version listens on this port too. */
+export const NAME_PORT = 8_000;
+/** Of the network "back". There is also one named "front". */
+export const BACK_SUBNET = "10.31.0.0/24";
+
+const SERVE = `/httpd ${NAME_PORT} & exec /httpd`;
+const CHECK = `wget -qO- http://127.0.0.1:${NAME_PORT}/health && wget -qO- http://127.0.0.1:$PORT/health`;
+const MIB = 1_048_576;
+const { START_FIRST, STOP_FIRST } = UpdateConfig_Order;
+
+export const FIRST_VERSION: Values = {
+  name: "web",
+  mode: { $case: "replicated", value: { replicas: 2 } },
+  "task.container": { image: "tsswarm/demo:1", command: ["sh", "-c"], args: [SERVE], env: ["PORT=80"] },
+  "task.container.healthcheck": { test: ["CMD-SHELL", CHECK], intervalMs: 300, retries: 100 },
+  "task.networks.0.target": "front",
+  "endpoint.ports.0": { publishedPort: PUBLISHED_PORT, targetPort: 80 },
+  update: { order: START_FIRST, monitorMs: 0 },
+  rollback: { order: START_FIRST },
+};
+
+export function specChanges(facts: LabFacts): readonly Change[] {
+  return [
+    ...each("", { labels: { tier: "web" }, "mode.value.replicas": 3, minAvailable: 1 }),
+    ...each("", { "mode.value.replicas": 2, onVolumeUnavailable: VolumePolicy.EMPTY, "task.forceUpdate": 1 }),
+    ...containerChanges(facts),
+    ...fileChanges(facts),
+    ...mountChanges(facts),
+    ...resourceChanges(),
+    ...placementChanges(facts),
+    ...policyChanges(),
+    ...refusedChanges(),
+    ...networkChanges(),
+  ];
+}
+
+/** One change for each value, of the field of that name after the prefix. */
+function each(prefix: string, values: Values): readonly Change[] {
+  return Object.entries(values).map(([name, value]) => ({ path: `${prefix}${name}`, value }));
+}
+
+function containerChanges({ digests, platform }: LabFacts): readonly Change[] {
+  const offered = (part: keyof Platform): string => `task.placement.imagePlatforms.1.${part}`;
+  const image = (tag: 1 | 2): Values => ({
+    "task.container.image": `tsswarm/demo:${tag}`,
+    "task.container.imageDigest": digests[tag],
+  });
+  return [
+    { path: "task.container.image", value: "tsswarm/demo:2" },
+    { path: "task.container.imageDigest", value: digests[2], with: { "task.placement.imagePlatforms.0": platform } },
+    // These change only with the image.
+    { path: "task.container.localImage.node", value: "m1", with: image(1) },
+    { path: "task.container.localImage.createdAtMs", value: 1_000, with: image(2) },
+    { path: offered("os"), value: "linux", with: { [offered("architecture")]: "s390x" } },
+    { path: offered("architecture"), value: "riscv64" },
+    ...each("task.container.", {
+      command: ["/bin/sh", "-c"],
+      args: [`true; ${SERVE}`],
+      hostname: "web-{{.Task.Slot}}",
+      env: ["PORT=80", "MODE=test"],
+      dir: "/tmp",
+      user: "nobody",
+      groups: ["root"],
+      tty: true,
+      readOnly: true,
+      stopSignal: "TERM",
+      stopGraceMs: 5_000,
+      hosts: ["127.0.0.2 peer"],
+      dnsServers: ["127.0.0.2"],
+      dnsSearch: ["example.test"],
+      dnsOptions: ["ndots:2"],
+      capabilityAdd: ["CAP_SYS_NICE"],
+      capabilityDrop: ["CAP_NET_RAW"],
+      sysctls: { "net.core.somaxconn": "512" },
+      labels: { role: "server" },
+      noNewPrivileges: true,
+      init: true,
+      oomScoreAdj: 100,
+      logDriver: "local",
+      logOptions: { "max-file": "2" },
+    }),
+    { path: "task.container.ulimits.0.name", value: "core" },
+    ...each("task.container.ulimits.0.", { hard: 2_048, soft: 1_024 }),
+    ...each("task.container.healthcheck.", {
+      test: ["CMD", "sh", "-c", CHECK],
+      intervalMs: 400,
+      timeoutMs: 20_000,
+      retries: 90,
+      startIntervalMs: 200,
+      startPeriodMs: 30_000,
+    }),
+  ];
+}
+
+function fileChanges({ fileIds }: LabFacts): readonly Change[] {
+  return (["secrets", "configs"] as const).flatMap((kind) => {
+    const at = `task.container.${kind}.0.`;
+    return [
+      { path: `${at}name`, value: "first" },
+      { path: `${at}id`, value: fileIds[kind], with: { [`${at}name`]: "second" } },
+      ...each(at, { version: 1, target: `/etc/${kind}`, uid: "65534", gid: "65534", mode: 0o440 }),
+    ];
+  });
+}
+
+function mountChanges({ directory }: LabFacts): readonly Change[] {
+  const [tmpfs, bind, volume] = [0, 1, 2].map((index) => `task.container.mounts.${index}.`) as [string, string, string];
+  return [
+    { path: `${tmpfs}type`, value: Mount_Type.TMPFS, with: { [`${tmpfs}target`]: "/cache" } },
+    ...each(tmpfs, { target: "/scratch", tmpfsSizeBytes: MIB, tmpfsMode: 0o700 }),
+    { path: `${bind}source`, value: directory, with: { [`${bind}target`]: "/host" } },
+    ...each(bind, { readOnly: true, bindPropagation: "private", bindCreateSrc: true, bindNonRecursive: true }),
+    { path: `${volume}type`, value: Mount_Type.VOLUME, with: { [`${volume}target`]: "/data" } },
+    ...each(volume, { volumeNoCopy: true, volumeLabels: { use: "test" }, volumeDriver: "local" }),
+    {
+      path: `${volume}volumeOptions`,
+      value: { type: "none", o: "bind", device: directory },
+      with: { [`${volume}source`]: "shared" },
+    },
+    { path: `${volume}volumeSubpath`, value: "sub" },
+  ];
+}
+
+function resourceChanges(): readonly Change[] {
+  const generic = "task.reservations.generic.0.";
+  return [
+    ...each("task.limits.", { nanoCpus: 1e9, memoryBytes: 128 * MIB, pids: 200 }),
+    ...each("task.limits.", { memorySwapBytes: 128 * MIB, memorySwappiness: 0 }),
+    ...each("task.reservations.", { nanoCpus: 1e7, memoryBytes: 8 * MIB }),
+    { path: `${generic}kind`, value: "gpu", with: { [`${generic}count`]: 1 } },
+    { path: `${generic}count`, value: 2 },
+  ];
+}
+
+function placementChanges({ platform }: LabFacts): readonly Change[] {
+  return [
+    { path: "task.placement.constraints", value: ["node.hostname!=w1"] },
+    ...each("task.placement.", {
+      constraints: [],
+      maxReplicasPerNode: 4,
+      "preferences.0.spread": "node.labels.zone",
+      "platforms.0.os": platform.os,
+      "platforms.0.architecture": platform.architecture,
+      strategy: Placement_Strategy.BINPACK,
+      affinities: ["service!=client-front-back"],
+    }),
+    ...each("task.placement.", { strategy: Placement_Strategy.SPREAD, affinities: [] }),
+  ];
+}
+
+function policyChanges(): readonly Change[] {
+  const rules = { delayMs: 100, monitorMs: 100, maxFailureRatio: 0.1, progressDeadlineMs: 100_000 };
+  const updates = [
+    ...each("update.", { ...rules, failureAction: UpdateConfig_FailureAction.CONTINUE, parallelism: 0 }),
+    ...each("update.", { failureAction: UpdateConfig_FailureAction.PAUSE, parallelism: 1, order: STOP_FIRST }),
+    ...each("update.", { order: START_FIRST }),
+  ];
+  return [
+    ...each("task.restart.", { condition: RestartPolicy_Condition.ON_FAILURE, delayMs: 100, maxAttempts: 9 }),
+    ...each("task.restart.", { windowMs: 60_000, maxDelayMs: 1_000 }),
+    // These take effect only in an update, so each comes with one.
+    ...updates.map((change, index) => ({ ...change, with: { "task.forceUpdate": index + 2 } })),
+    ...each("rollback.", { ...rules, failureAction: UpdateConfig_FailureAction.CONTINUE }),
+    ...each("rollback.", { parallelism: 2, order: STOP_FIRST }),
+    ...each("onDisconnect.", { action: DisconnectPolicy_Action.KEEP }),
+    ...each("onDisconnect.", { action: DisconnectPolicy_Action.REPLACE, replaceAfterMs: 60_000 }),
+    ...each("rebalance.", { automatic: true, movesPerMinute: 60 }),
+    ...each("rebalance.", { automatic: false }),
+  ];
+}
+
+function refusedChanges(): readonly Change[] {
+  const modes = { global: {}, replicatedJob: { totalCompletions: 1 }, globalJob: {} };
+  const changes = [
+    ...Object.entries(modes).map(([$case, value]) => ({ path: "mode", value: { $case, value } })),
+    ...each("", { name: "shop", "task.networks.0.driverOptions": { mtu: "1400" } }),
+    ...each("task.limits.", { generic: [{ kind: "gpu", count: 1 }] }),
+    ...each("task.reservations.", { pids: 1, memorySwapBytes: -1, memorySwappiness: 1, "generic.0.names": ["a"] }),
+  ];
+  return changes.map((change) => ({ ...change, isRefused: true }));
+}
+
+function networkChanges(): readonly Change[] {
+  const [first, second] = ["endpoint.ports.0.", "endpoint.ports.1."];
+  const byName = [
+    { path: "endpoint.ports", value: [] },
+    { path: "endpoint.mode", value: EndpointSpec_Mode.DNSRR },
+    { path: "task.networks.0.target", value: "front" },
+    { path: "endpoint.mode", value: EndpointSpec_Mode.VIP },
+  ];
+  return [
+    { path: `${first}targetPort`, value: 81, with: { "task.container.env": ["PORT=81"] } },
+    { path: `${first}name`, value: "http" },
+    // The clients of a port lose it when its number, protocol or mode changes. Those of the service's other ports must not notice.
+    { path: `${second}publishedPort`, value: 8_081, with: { [`${second}targetPort`]: NAME_PORT } },
+    ...each(second, { publishedPort: 0, protocol: PortConfig_Protocol.UDP, publishMode: PortConfig_PublishMode.HOST }),
+    ...each(second, { publishMode: PortConfig_PublishMode.INGRESS }),
+    ...each("task.networks.", { "0.aliases": ["www"], "1.target": "back" }),
+    { path: "task.networks", value: [{ target: "front" }] },
+    ...each("task.networks.0.", { target: "back", addresses: ["10.31.0.200", "10.31.0.201"] }),
+    ...each("task.networks.0.", { addresses: [] }),
+    // A service in dnsrr mode has no ingress port.
+    ...byName.map((change) => ({ ...change, isUnpublished: true })),
+  ];
+}
