@@ -26,6 +26,8 @@ export function portsOfNewTask(tx: ReadTx, task: WholeTask, service: WholeServic
 /** What other tasks of the same earlier version have; undefined: the version is the current one, or no task tells. */
 function portsOfVersion(tx: ReadTx, task: WholeTask, service: WholeService): readonly PortConfig[] | undefined {
   if (task.specVersion === service.specVersion) return undefined;
+  // It was made from a spec that no task has any more, and was given that spec's ports.
+  if (task.specVersion === 0) return task.ports;
   const same = tx.tasks
     .byService(service.id)
     .filter(({ specVersion, status }) => specVersion === task.specVersion && status.state > TaskState.NEW);

@@ -150,6 +150,23 @@ test("earlier tasks that restart keep their ports when the new version has none,
   assert.deepEqual(opening.mesh(), { "8080/tcp": ["web:2 80"] });
 });
 
+test("tasks that scaling adds during a canary have the ports of the earlier version, also when no task has it any more", () => {
+  for (const ports of [[port(8_080, 80)], []]) {
+    const scene = new Scene({ replicas: 2, ports });
+    const scaled = (replicas: number): readonly string[] | undefined => {
+      scene.fake.scale("web", replicas);
+      scene.fake.settle();
+      assert.equal(scene.fake.running("web").length, replicas);
+      return scene.mesh()["8080/tcp"];
+    };
+    const earlier = ports.length > 0 ? thrice("web:1 80") : [];
+    scene.update({ replicas: 2, image: "web:2", ports: [port(8_080, 81)] }, 1);
+    assert.deepEqual(scaled(4), [...earlier, "web:2 81"]);
+    assert.deepEqual(scaled(0), []);
+    assert.deepEqual(scaled(3), earlier);
+  }
+});
+
 test("a change of ports alone restarts nothing, and is what the tasks keep in the next update", () => {
   const scene = new Scene({ ports: [port(8_080, 80)] });
   const ids = (): readonly string[] => scene.fake.running("web").map(({ id }) => id);
