@@ -29,7 +29,7 @@ const RUN = [...BUILD, "curl", "iproute2", "nftables", "util-linux"];
 const PACKAGES = {
   build: BUILD,
   run: RUN,
-  test: [...RUN, "redis-tools", "git", "xz-utils"],
+  test: [...RUN, "redis-tools", "git", "xz-utils", "python3-docker"],
   network: [...RUN, "wrk"],
   images: RUN,
   stateful: [...RUN, "git", "libpq5", "libicu72", "libxml2", "libreadline8"],

@@ -8,6 +8,7 @@ import { placesOf } from "../../deploy/lab/lab.ts";
 import { BIN_DIR } from "../../deploy/lab/process.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import { bound } from "./support/bound.ts";
+import { lostOutputs } from "./support/python-sdk.ts";
 import { openTestLab } from "./support/test-lab.ts";
 
 const lab = await openTestLab({ name: "exec", workers: 2 });
@@ -96,6 +97,26 @@ test("service logs shows both streams of all replicas, their ends and their time
   assert.match(stamped, /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{9}Z out 1\n/);
   assert.equal(await lab.run("service", "logs", "--since", "2100-01-01T00:00:00Z", "talk"), "");
   await lab.remove("talk");
+});
+
+test("Docker's Python SDK gets the output of every exec and attach", async () => {
+  assert.equal(await lostOutputs(lab, { kind: "exec", count: 20 }), 0);
+  assert.equal(await lostOutputs(lab, { kind: "attach", count: 10 }), 0);
+});
+
+test("the tail of a task that writes without pause has as many lines as asked for, and its whole log ends", async () => {
+  const small = ["--limit-cpu", "0.1", "--log-opt", "max-size=1m", "--constraint", "node.hostname==m1"];
+  await lab.create("flood", ...QUICK, ...small, DEMO, "sh", "-c", "while :; do echo again; done");
+  const [task] = await lab.untilRunning("flood", 1);
+  for (const words of [
+    ["logs", task?.status.container?.containerId ?? ""],
+    ["service", "logs", "--raw", "flood"],
+    ["service", "logs", "--raw", task?.id ?? ""],
+  ]) {
+    assert.deepEqual(new Set((await lab.run(...words)).trim().split("\n")), new Set(["again"]));
+    assert.equal(await lab.run(...words, "--tail", "2"), "again\nagain\n");
+  }
+  await lab.remove("flood");
 });
 
 test("service logs -f goes on with the tasks that follow a restart", async () => {

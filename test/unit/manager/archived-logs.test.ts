@@ -32,6 +32,8 @@ const LIVE = linesAt(10, 20, 30, 40, 50, 60, 70);
 class Bench {
   readonly archive = new MemoryArchive();
   breaks = false;
+  /** Called when the node has given its last line. */
+  onAnswered = (): void => undefined;
 
   constructor() {
     this.keep({ id: "live" }, [...LIVE.slice(0, 2), ...LIVE.slice(0, 4)]);
@@ -48,7 +50,7 @@ class Bench {
   }
 
   async ask(change: Partial<LogsRequest> = {}): Promise<string> {
-    const { archive, breaks } = this;
+    const { archive, breaks, onAnswered } = this;
     const store = memoryStore(clock);
     await addNode(store, "n1");
     await addService(store, "s1", { spec });
@@ -61,6 +63,7 @@ class Bench {
         yield { frame: { $case: "logs", value: { lines: [line] } } };
         if (breaks) await Promise.reject(new SwarmError("Unavailable", "cut"));
       }
+      onAnswered();
     };
     const request = LogsRequest.create({ serviceRef: "web", stdout: true, stderr: true, ...change });
     const context = { caller: { kind: "local" }, signal: new AbortController().signal } as const;
@@ -91,6 +94,26 @@ test("the Archive goes on where a node breaks off", async () => {
   const bench = new Bench();
   bench.breaks = true;
   assert.match(await bench.ask(), /^10 15 20 30 \(logs of task web.1 .*: cut\) 40 45 \(nodes that/);
+});
+
+test("lines that reach the Archive during the call are not added to the answer", async () => {
+  for (const [request, lines] of [
+    [{ tail: 2 }, "50 60"],
+    [{}, "10 15 20 30 40 45 50 60"],
+  ] as const) {
+    const bench = new Bench();
+    bench.onAnswered = () => bench.keep({ id: "live" }, LIVE.slice(4));
+    assert.equal(await bench.ask(request), lines);
+  }
+});
+
+test("in the Archive a line counts once, in parts, around the other stream or without a newline", async () => {
+  const bench = new Bench();
+  const changes = [{}, { partial: true }, { stderr: true }, {}, { stderr: true, partial: true }];
+  const lines = linesAt(1, 2, 3, 4, 5).map((line, index) => ({ ...line, ...changes[index] }));
+  bench.keep({ id: "parts", serviceName: "gone" }, lines);
+  const tails = await Promise.all([1, 2, 3, 4].map((tail) => bench.ask({ serviceRef: "gone", tail, sinceMs: 1 })));
+  assert.deepEqual(tails, ["5", "2 4 5", "2 3 4 5", "1 2 3 4 5"]);
 });
 
 test("lost lines and a Redis that is away are told", async () => {

@@ -136,6 +136,19 @@ test("frames go both ways and the end of input ends the stream", async () => {
   });
 });
 
+// With windows larger than the socket's buffers, two Node peers can each stop reading while they wait to write.
+test("streams that are full in both directions finish, with tiny frames and large ones", async () => {
+  await withServer({}, async (client) => {
+    const echo = async (sizeBytes: number): Promise<number> => {
+      const frames = Array.from({ length: 60 }, () => frame("x".repeat(sizeBytes)));
+      const answers = client.stream(ReadableStream.from(frames), { signal: AbortSignal.timeout(60_000) });
+      return (await Array.fromAsync(answers, () => 0)).length;
+    };
+    const sizes = Array.from({ length: 60 }, (_, index) => (index % 10 === 0 ? 65_536 : 1));
+    assert.deepEqual(new Set(await Promise.all(sizes.map(echo))), new Set([60]));
+  });
+});
+
 test("a producer runs only as far ahead as the transport takes", async () => {
   let produced = 0;
   const payload = new Uint8Array(60_000);
