@@ -2,21 +2,17 @@
 // first day, with the daemon under systemd. The tests are one story, in its order.
 
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
-import { after, test } from "node:test";
+import { test } from "node:test";
 import { eventually } from "../cluster/support/bound.ts";
 import { valuesOf } from "../support/metrics.ts";
-import { programDisk, systemDisk } from "./support/disks.ts";
-import { Machine, PATIENCE_MS } from "./support/machine.ts";
-import { Wire } from "./support/wire.ts";
+import { PATIENCE_MS } from "./support/machine.ts";
+import { INSTALL, bootPair, formCluster, install } from "./support/pair.ts";
+import { type Task, runOnBoth, tasksOf, untilTasks } from "./support/tasks.ts";
 
 const DEMO = "tsswarm/demo:1";
 const PORT = 8080;
 const CALLS = 6;
 const REMOVE = "/usr/local/lib/tsswarm/install.sh --remove";
-const INSTALL = "/root/tsswarm-*/install.sh";
 /** Of a machine that is played in software. */
 const WATCHDOG_S = 30;
 const CONTAINERS = "/sys/fs/cgroup/tsswarm";
@@ -34,78 +30,15 @@ const TRACES = `ip -o link | cut -d: -f2 | cut -d@ -f1; nft list tables; lsns -n
   find /sys/fs/cgroup -path '*/tsswarm/*' -type d; pgrep -l tsswarm-
   find /var/lib/tsswarm/containers /run/tsswarm/s /run/tsswarm/netns -mindepth 1 2>/dev/null; true`;
 
-const folder = mkdtempSync(join(tmpdir(), "tsswarm-vm-"));
-const machines: Machine[] = [];
-let wire: Wire | undefined;
-
-async function close(): Promise<void> {
-  for (const machine of machines.splice(0)) await machine.close();
-  await wire?.close();
-  wire = undefined;
-  rmSync(folder, { recursive: true, force: true });
-}
-after(close);
-for (const signal of ["SIGINT", "SIGTERM"] as const)
-  process.once(signal, () => void close().then(() => process.exit(1)));
-
-const system = await systemDisk();
-const program = await programDisk(folder);
-const net = (wire = await Wire.open(2));
-machines.push(
-  ...(await Promise.all([1, 2].map((number) => Machine.boot({ number, wire: net, system, program, folder })))),
-);
-const [first, second] = machines as [Machine, Machine];
-const both = <T>(work: (machine: Machine) => Promise<T>): Promise<T[]> => Promise.all([first, second].map(work));
+const pair = await bootPair();
+const { net, first, second, both } = pair;
 let traces: readonly string[] = [];
-
-interface Task {
-  readonly ID: string;
-  readonly Name: string;
-  readonly Node: string;
-  readonly CurrentState: string;
-  readonly Error: string;
-}
-
-async function tasksOf(service: string): Promise<readonly Task[]> {
-  const rows = await first.tsswarm("service", "ps", "--no-trunc", "--format", "json", service);
-  return rows
-    .split("\n")
-    .filter((row) => row !== "")
-    .map((row) => JSON.parse(row) as Task);
-}
-
-/** The tasks of a service, once they are as wanted. */
-async function untilTasks(service: string, wanted: (tasks: readonly Task[]) => boolean): Promise<readonly Task[]> {
-  let last: readonly Task[] = [];
-  let refusal = "";
-  return eventually(
-    async () => {
-      try {
-        last = await tasksOf(service);
-        return wanted(last) ? last : undefined;
-      } catch (error) {
-        // A daemon or a network that has just begun anew may have nothing to say yet.
-        refusal = String(error);
-        return undefined;
-      }
-    },
-    () => `${JSON.stringify(last, undefined, 2)}\n${refusal}`,
-    { boundMs: PATIENCE_MS, stepMs: 1000 },
-  );
-}
-
-const runOnBoth = (tasks: readonly Task[]): boolean =>
-  new Set(tasks.filter(({ CurrentState }) => CurrentState.startsWith("Running")).map(({ Node }) => Node)).size === 2;
 
 test("install.sh brings the programs and their service to the machines that people have", async () => {
   await both(async (machine) => {
     assert.match(await machine.must("uname -r"), /^6\.1\..*-cloud-amd64/);
     assert.doesNotMatch(await machine.must("cat /proc/self/mountinfo"), / - cgroup /);
-    await machine.until("mountpoint -q /mnt || mount /dev/vdb /mnt", () => true);
-    assert.match(
-      await machine.must(`tar -C /root -xzf /mnt/tsswarm-*.tar.gz && ${INSTALL}`),
-      /The daemon runs. Next: /,
-    );
+    assert.match(await install(machine), /The daemon runs. Next: /);
     const said = await machine.run("tsswarm doctor");
     assert.equal(said.code, 0, said.stdout);
     assert.match(said.stdout, /^ok +cgroups +v2$/m);
@@ -146,16 +79,7 @@ test("a machine runs containers without a cluster, and they keep Docker's socket
 
 test("a token brings the second machine into the cluster of the first", async () => {
   traces = await both((machine) => machine.must(TRACES));
-  // A machine played in software may take longer than the command waits; nodes of its pace are heard of less often.
-  const inSwarm = "tsswarm info | grep -q 'Swarm: *active'";
-  await first.until(`${inSwarm} || tsswarm swarm init --dispatcher-heartbeat 60s`, () => true);
-  const token = await first.tsswarm("swarm", "join-token", "-q", "worker");
-  await second.until(`${inSwarm} || tsswarm swarm join --token ${token.trim()} ${first.address}:2377`, () => true);
-  await eventually(
-    async () => ((await first.tsswarm("node", "ls")).match(/ Ready /g)?.length === 2 ? true : undefined),
-    () => "two nodes are ready",
-    { boundMs: PATIENCE_MS, stepMs: 1000 },
-  );
+  await formCluster(pair);
 });
 
 test("tasks run on both machines, with their limits held by control groups of version 2", async () => {
@@ -163,7 +87,7 @@ test("tasks run on both machines, with their limits held by control groups of ve
   const limits = ["--init", "--limit-memory", "64M", "--limit-cpu", "0.5", "--limit-pids", "50"];
   const places = ["--replicas", "2", "--replicas-max-per-node", "1", "--network", "app", "--publish", `${PORT}:80`];
   await first.tsswarm("service", "create", "-d", "--name", "web", ...places, ...limits, DEMO);
-  await untilTasks("web", runOnBoth);
+  await untilTasks(first, "web", runOnBoth);
   const files = ["memory.max", "cpu.max", "pids.max"].map((name) => `${CONTAINERS}/*/${name}`).join(" ");
   for (const said of await both((machine) => machine.must(`cat ${files}`)))
     assert.equal(said.trim(), `${64 * 2 ** 20}\n50000 100000\n50`);
@@ -190,13 +114,13 @@ test("a task that takes more memory than it may is ended by the kernel, and says
     "bs=64M",
     "count=1",
   );
-  const [task] = await untilTasks("greedy", ([only]) => only?.CurrentState.startsWith("Failed") === true);
+  const [task] = await untilTasks(first, "greedy", ([only]) => only?.CurrentState.startsWith("Failed") === true);
   assert.match(task?.Error ?? "", /out of memory \(its limit is 16 MiB\)/);
   await first.tsswarm("service", "rm", "greedy");
 });
 
 test("exec and logs reach tasks on either machine", async () => {
-  for (const { Name, Node } of await tasksOf("web")) {
+  for (const { Name, Node } of await tasksOf(first, "web")) {
     const said = await first.tsswarm("exec", Name, "sh", "-c", "echo $TSSWARM_TASK_NAME; echo said >/proc/1/fd/1");
     assert.ok(said.startsWith(`${Name}.`), said);
     await eventually(
@@ -257,7 +181,7 @@ async function untilUsed(): Promise<void> {
 
 test("service stats and metrics show what a task uses, and the calls to its port", async () => {
   const isHere = ({ CurrentState, Node }: Task): boolean => Node === first.name && CurrentState.startsWith("Running");
-  const { Name } = (await tasksOf("web")).find(isHere) ?? assert.fail("no task on the first machine");
+  const { Name } = (await tasksOf(first, "web")).find(isHere) ?? assert.fail("no task on the first machine");
   const using = first.tsswarm("exec", Name, "sh", "-c", USE_DISK);
   try {
     await Promise.race([untilUsed(), using.then(() => assert.fail("the load ended early"))]);
@@ -287,7 +211,7 @@ test("service stats and metrics show what a task uses, and the calls to its port
 test("containers outlive a daemon that is killed, stopped, upgraded and installed in another way", async () => {
   const processes = `cat ${CONTAINERS}/*/cgroup.procs`;
   const before = await both((machine) => machine.must(processes));
-  const tasks = await tasksOf("web");
+  const tasks = await tasksOf(first, "web");
   await both(async (machine) => {
     const pid = await machine.must("systemctl show -P MainPID tsswarmd");
     await machine.must("systemctl kill --kill-who=main -s KILL tsswarmd");
@@ -306,9 +230,9 @@ test("containers outlive a daemon that is killed, stopped, upgraded and installe
     // Its addresses may have been gone for a moment.
     await machine.until("true", (said) => said !== undefined);
   });
-  await untilTasks("web", runOnBoth);
+  await untilTasks(first, "web", runOnBoth);
   assert.deepEqual(
-    (await tasksOf("web")).map(({ ID }) => ID),
+    (await tasksOf(first, "web")).map(({ ID }) => ID),
     tasks.map(({ ID }) => ID),
   );
   assert.deepEqual(await both((machine) => machine.must(processes)), before);

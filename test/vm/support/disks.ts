@@ -71,6 +71,10 @@ export async function programDisk(folder: string): Promise<string> {
   return disk;
 }
 
+export async function copyDisk({ from, to }: { readonly from: string; readonly to: string }): Promise<void> {
+  await must(["cp", "--sparse=always", from, to]);
+}
+
 async function must(words: readonly string[]): Promise<Ran> {
   const ran = await runProgram(words, { timeoutMs: BUILD_MS_MAX });
   if (ran.code !== 0) throw new Error(`${words[0] ?? ""} failed:\n${ran.stdout}${ran.stderr}`);

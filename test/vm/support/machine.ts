@@ -2,13 +2,14 @@
 // run in it through a socket of its own; its daemon can be asked from the host, where the command is twenty times as fast.
 
 import { type ChildProcess, spawn } from "node:child_process";
+import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { type Server, createServer } from "node:net";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { eventually } from "../../cluster/support/bound.ts";
 import { type Ran, runProgram } from "../../cluster/support/program.ts";
-import type { System } from "./disks.ts";
+import { type System, copyDisk } from "./disks.ts";
 import { type Wire, tapOf } from "./wire.ts";
 
 const COMMAND = fileURLToPath(new URL("../../../deploy/bin/tsswarm", import.meta.url));
@@ -23,9 +24,11 @@ export interface MachineOptions {
   readonly wire: Wire;
   readonly system: System;
   readonly program: string;
-  /** For its console and its socket. */
+  /** For its disk, its console and its socket. */
   readonly folder: string;
 }
+
+const diskOf = ({ folder, number }: MachineOptions): string => join(folder, `n${number}.disk`);
 
 export class Machine {
   readonly name: string;
@@ -33,8 +36,9 @@ export class Machine {
   readonly #wire: Wire;
   readonly #console: string;
   readonly #socket: string;
-  readonly #qemu: ChildProcess;
+  readonly #command: readonly [string, ...string[]];
   readonly #door: Server;
+  #qemu: ChildProcess | undefined;
 
   private constructor(options: MachineOptions) {
     const { number, wire, folder } = options;
@@ -44,8 +48,7 @@ export class Machine {
     this.#console = join(folder, `${this.name}.console`);
     this.#socket = join(folder, `${this.name}.sock`);
     // It ends with this process, whatever ends that.
-    const words = wire.within(["setpriv", "--pdeathsig", "KILL", ...this.#qemuWords(options)]);
-    this.#qemu = spawn(words[0], words.slice(1), { stdio: ["ignore", "ignore", "inherit"] });
+    this.#command = wire.within(["setpriv", "--pdeathsig", "KILL", ...this.#qemuWords(options)]);
     this.#door = createServer((client) => {
       const [program, ...args] = wire.within(["busybox", "nc", this.address, `${DAEMON_PORT}`]);
       const way = spawn(program, args, { stdio: ["pipe", "pipe", "ignore"] });
@@ -57,16 +60,26 @@ export class Machine {
     }).listen(this.#socket);
   }
 
-  /** Starts a machine and waits until it takes commands. */
-  static async boot(options: MachineOptions): Promise<Machine> {
-    const machine = new Machine(options);
-    try {
-      await machine.until("true", (said) => said !== undefined);
-      return machine;
-    } catch (error) {
-      await machine.close();
-      throw error;
-    }
+  /** A machine that is switched off, with its own copy of the system disk. */
+  static async create(options: MachineOptions): Promise<Machine> {
+    await copyDisk({ from: options.system.disk, to: diskOf(options) });
+    return new Machine(options);
+  }
+
+  /** Boots the machine and waits until it takes commands. */
+  async powerOn(): Promise<void> {
+    const [program, ...args] = this.#command;
+    this.#qemu = spawn(program, args, { stdio: ["ignore", "ignore", "inherit"] });
+    await this.until("true", (said) => said !== undefined);
+  }
+
+  /** A power cut: what the machine's kernel has not written to its disk is lost. */
+  async powerOff(): Promise<void> {
+    const qemu = this.#qemu;
+    if (qemu?.exitCode !== null || qemu.signalCode !== null) return;
+    const ended = once(qemu, "exit");
+    qemu.kill("SIGKILL");
+    await ended;
   }
 
   /** A shell script, as root on the machine; its output with that of errors in `stdout`. */
@@ -94,7 +107,7 @@ export class Machine {
     let last = "";
     return eventually(
       async () => {
-        if (this.#qemu.exitCode !== null) throw new Error(`${this.name} has ended:\n${this.console()}`);
+        if (this.#qemu?.exitCode !== null) throw new Error(`${this.name} has ended:\n${this.console()}`);
         const said = await this.run(script).catch((error: unknown) => ({ code: -1, stdout: String(error) }));
         last = said.stdout;
         return said.code === 0 && wanted(said.stdout) ? said.stdout : undefined;
@@ -121,22 +134,20 @@ export class Machine {
 
   async close(): Promise<void> {
     this.#door.close();
-    if (this.#qemu.exitCode !== null || this.#qemu.signalCode !== null) return;
-    const ended = new Promise((resolve) => this.#qemu.once("exit", resolve));
-    this.#qemu.kill("SIGKILL");
-    await ended;
+    await this.powerOff();
   }
 
-  #qemuWords({ number, wire, system, program }: MachineOptions): readonly string[] {
+  #qemuWords(options: MachineOptions): readonly string[] {
+    const { number, wire, system, program } = options;
     const kernel = [
       ...["console=ttyS0", "root=/dev/vda", "rw", "panic=-1", "net.ifnames=0", `systemd.hostname=${this.name}`],
       `ip=${this.address}::${wire.address}:255.255.255.0:${this.name}:eth0:none`,
       // A processor in software keeps no time that others could be measured against, and has nothing to be protected from.
       ...["tsc=unstable", "no_timer_check", "mitigations=off", "fsck.mode=skip"],
     ];
-    // What a machine writes goes to files without a name, and with it.
-    const disks = [system.disk, program].flatMap((file, index) => [
-      ...["-drive", `file=${file},if=none,id=d${index},format=raw,snapshot=on,cache=unsafe`],
+    // Both machines share the program's disk, so writes to it are discarded.
+    const disks = [diskOf(options), `${program},snapshot=on`].flatMap((file, index) => [
+      ...["-drive", `file=${file},if=none,id=d${index},format=raw,cache=unsafe`],
       ...["-device", `virtio-blk-pci,drive=d${index}`],
     ]);
     return [
