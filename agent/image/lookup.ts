@@ -120,8 +120,9 @@ export class ImageLookup {
     if (held === undefined || held.digest === "") return unpinned;
     if (current === undefined) {
       // Older commands do not say what a service runs, and this node's copy must not replace that.
-      const used = this.#options.pinnedAs(tagOfImage(name) ?? "").find(({ digest }) => digest !== held.digest);
-      if (used !== undefined) return { ...answerWith(used), warning: say.usedInCluster(used, failure) };
+      const used = this.#options.pinnedAs(tagOfImage(name) ?? "")[0];
+      if (used !== undefined && used.digest !== held.digest)
+        return { ...answerWith(used), warning: say.usedInCluster(used, failure) };
     } else if (!(await this.#isNoStepBack(held, current)))
       throw new SwarmError("FailedPrecondition", say.mayBeOlder(name, { digest: held.digest, failure }));
     return { ...UNPINNED, digest: held.digest, warning: say.pulledEarlier(name, { digest: held.digest, failure }) };

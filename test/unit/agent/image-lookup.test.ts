@@ -274,6 +274,12 @@ test("other managers' tags say whether a name is local, rebuilt or pushed", asyn
   assert.equal(await means(running(), on("m2", true)), PUBLISHED);
 });
 
+test("after a failed lookup the most recently pinned digest counts, also when it is this node's copy", async () => {
+  const pinnedAs = (): PinnedImage[] => [running({ digest: LOCAL, serviceId: "s2" }), running()];
+  const found = await lookup(DOWN, STALE, { pinnedAs }).resolve(WEB, signal);
+  assert.equal(found.digest, LOCAL);
+});
+
 test("naming an image on a manager that has an earlier build of it comes with a warning", async () => {
   const current = running({ local: { node: "m2", createdAtMs: 5 } });
   const found = await lookup(SILENT, { ...STALE, from: "here" }).resolve({ ...WEB, current }, signal);
