@@ -22,13 +22,14 @@ export async function localElsewhere(
   const tag = tagOfImage(name);
   if (tag === undefined) return [];
   const isOwn = current !== undefined && current.digest !== "" && isSameTag(current.image, name);
-  // A service that has the name from a registry keeps to that.
-  if (isOwn && current.local === undefined) return [];
   const found = await cluster.findTag(tag, signal);
   const published = new Set(found.filter((each) => each.tag?.isLocal === false).map(({ hostname }) => hostname));
   const pinned = isOwn ? [current] : cluster.pinnedAs(tag);
-  const recorded = pinned.filter(({ local }) => local !== undefined);
   const held = found.flatMap((each) => localImageAt(name, each));
+  // Services that an older release pinned do not record where their image came from.
+  const recorded = pinned
+    .map((image) => ({ ...image, local: image.local ?? held.find(({ digest }) => digest === image.digest)?.local }))
+    .filter(({ local }) => local !== undefined);
   if (recorded.length > 0)
     return recorded
       .filter(({ local }) => !published.has(local?.node ?? ""))
@@ -36,6 +37,7 @@ export async function localElsewhere(
         (image) =>
           held.find(({ digest, local }) => local?.node === image.local?.node && digest !== image.digest) ?? image,
       );
+  // A name that a service or a manager has from a registry keeps that meaning.
   if (published.size > 0 || pinned.length > 0) return [];
   return held.sort((a, b) => (b.local?.createdAtMs ?? 0) - (a.local?.createdAtMs ?? 0));
 }

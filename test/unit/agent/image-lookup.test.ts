@@ -280,6 +280,21 @@ test("after a failed lookup the most recently pinned digest counts, also when it
   assert.equal(found.digest, LOCAL);
 });
 
+/** Manager m2 reports that it gave the name to a local image with this digest. */
+function localOnM2(digest: string): Pick<ImageLookupOptions, "findTag"> {
+  const tag = { ...AMD64, tag: "web:1", digest, isLocal: true, createdAtMs: 5 };
+  return { findTag: () => Promise.resolve([{ hostname: "m2", tag }]) };
+}
+
+test("a service that an older release pinned to a manager's local image stays on that image", async () => {
+  const stranger = { ...registryOf(INDEX), origin: failing(new SwarmError("NotFound", "none")).origin.bind(undefined) };
+  const own = lookup(stranger, undefined, { ...localOnM2(RUNNING), pinnedAs: () => [running()] });
+  const local = { node: "m2", createdAtMs: 5 };
+  for (const request of [{ ...WEB, current: running() }, WEB])
+    assert.partialDeepStrictEqual(await own.resolve(request, signal), { digest: RUNNING, local });
+  assert.deepEqual(await own.localImageOf("web:1", RUNNING, signal), local);
+});
+
 test("naming an image on a manager that has an earlier build of it comes with a warning", async () => {
   const current = running({ local: { node: "m2", createdAtMs: 5 } });
   const found = await lookup(SILENT, { ...STALE, from: "here" }).resolve({ ...WEB, current }, signal);
