@@ -13,12 +13,17 @@ export interface ClusterNames {
   readonly findTag: (tag: string, signal: AbortSignal) => Promise<readonly TagOnNode[]>;
 }
 
+export interface LocalCandidate extends PinnedImage {
+  /** A manager reports that the name means this local image now. Otherwise only a service records it, and it may have been pushed since. */
+  readonly isReported: boolean;
+}
+
 /** The local images that the name may mean, the best first; none: its registry decides. `current` is what the service runs. */
 export async function localElsewhere(
   cluster: ClusterNames,
   { current, name }: { readonly name: string; readonly current?: PinnedImage | undefined },
   signal: AbortSignal,
-): Promise<readonly PinnedImage[]> {
+): Promise<readonly LocalCandidate[]> {
   const tag = tagOfImage(name);
   if (tag === undefined) return [];
   const isOwn = current !== undefined && current.digest !== "" && isSameTag(current.image, name);
@@ -28,7 +33,10 @@ export async function localElsewhere(
   const held = found.flatMap((each) => localImageAt(name, each));
   // Services that an older release pinned do not record where their image came from.
   const recorded = pinned
-    .map((image) => ({ ...image, local: image.local ?? held.find(({ digest }) => digest === image.digest)?.local }))
+    .map((image) => {
+      const reported = held.find(({ digest }) => digest === image.digest);
+      return { ...image, local: image.local ?? reported?.local, isReported: reported !== undefined };
+    })
     .filter(({ local }) => local !== undefined);
   if (recorded.length > 0)
     return recorded
@@ -42,9 +50,9 @@ export async function localElsewhere(
   return held.sort((a, b) => (b.local?.createdAtMs ?? 0) - (a.local?.createdAtMs ?? 0));
 }
 
-function localImageAt(image: string, { hostname: node, tag }: TagOnNode): readonly PinnedImage[] {
+function localImageAt(image: string, { hostname: node, tag }: TagOnNode): readonly LocalCandidate[] {
   if (tag?.isLocal !== true) return [];
   const { architecture, createdAtMs, digest, os } = tag;
   const platforms = architecture === "" ? [] : [{ architecture, os }];
-  return [{ image, digest, platforms, local: { node, createdAtMs }, serviceId: "" }];
+  return [{ image, digest, platforms, local: { node, createdAtMs }, serviceId: "", isReported: true }];
 }

@@ -39,7 +39,7 @@ image ${name} could not be looked up, and this node's copy may be older than the
 }
 
 export function localElsewhere({ digest, image, local }: PinnedImage): string {
-  return `image ${image} was built, loaded or tagged on ${local?.node ?? ""} and was not found in a registry: using that image (${digest}).
+  return `image ${image} was built, loaded or tagged on ${local?.node ?? ""}: using that image (${digest}).
 To use a registry's image of that name, run "tsswarm pull ${image}" on this node first.`;
 }
 

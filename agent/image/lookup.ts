@@ -50,16 +50,15 @@ export class ImageLookup {
     }
     const [elsewhere] = held === undefined ? await localElsewhere(this.#options, { name, current }, signal) : [];
     if (elsewhere !== undefined) {
+      // A digest in the repository does not prove that this tag was pushed: the image may have been pulled under another one.
+      if (elsewhere.isReported) return { ...answerWith(elsewhere), warning: say.localElsewhere(elsewhere) };
       const { isPublished, failure } = await this.#registry.check(request, elsewhere.digest, signal);
       if (!isPublished) return { ...answerWith(elsewhere), warning: say.localElsewhere(elsewhere), failure };
     }
     try {
       const found = await this.#registry.ask(request, { heldDigest: held?.digest }, signal);
       if (found === undefined) return UNPINNED;
-      return {
-        ...found,
-        warning: elsewhere === undefined ? leavesLocalImage(current, { image: name, digest: found.digest }) : "",
-      };
+      return { ...found, warning: leavesLocalImage(elsewhere ?? current, { image: name, digest: found.digest }) };
     } catch (error) {
       signal.throwIfAborted();
       const failure = errorText(error);

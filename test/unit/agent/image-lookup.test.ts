@@ -239,7 +239,7 @@ test("a name that another node built means that image until it is pushed, or pul
   ] as const) {
     const found = await lookup(stranger, undefined, { pinnedAs }).resolve(request, signal);
     assert.deepEqual([found.digest, found.local, found.failure], [RUNNING, built.local, undefined]);
-    assert.match(found.warning, /built, loaded or tagged on m2 .*tsswarm pull web:1/s);
+    assert.match(found.warning, /built, loaded or tagged on m2: using that image .*tsswarm pull web:1/s);
   }
   const offline = await lookup(DOWN).resolve({ ...WEB, current: built }, signal);
   assert.deepEqual([offline.digest, offline.kept], [RUNNING, undefined]);
@@ -248,7 +248,10 @@ test("a name that another node built means that image until it is pushed, or pul
   assert.match(pulled.warning, /now comes from its registry: the service moves from the local image of m2/);
   const current = { ...built, digest: sha256('{"built":true}') };
   const pushed = await lookup(registryOf({ built: true }, INDEX)).resolve({ ...WEB, current }, signal);
-  assert.deepEqual([pushed.digest, pushed.local, pushed.warning], [PUBLISHED, undefined, ""]);
+  assert.deepEqual([pushed.digest, pushed.local], [PUBLISHED, undefined]);
+  assert.match(pushed.warning, /now comes from its registry: the service moves from the local image of m2/);
+  const same = await lookup(registryOf(INDEX)).resolve({ ...WEB, current: { ...built, digest: PUBLISHED } }, signal);
+  assert.deepEqual([same.digest, same.local, same.warning], [PUBLISHED, undefined, ""]);
   const unrelated = await lookup(stranger, undefined, { pinnedAs: () => [built] }).resolve(
     { ...WEB, current: running() },
     signal,
@@ -293,6 +296,14 @@ test("a service that an older release pinned to a manager's local image stays on
   for (const request of [{ ...WEB, current: running() }, WEB])
     assert.partialDeepStrictEqual(await own.resolve(request, signal), { digest: RUNNING, local });
   assert.deepEqual(await own.localImageOf("web:1", RUNNING, signal), local);
+});
+
+test("a pulled image that a manager tagged stays local, although the repository has its digest", async () => {
+  const digest = sha256('{"pulled":true}');
+  const local = { node: "m2", createdAtMs: 5 };
+  const own = lookup(registryOf({ pulled: true }, INDEX), undefined, localOnM2(digest));
+  for (const current of [running({ digest, local }), undefined])
+    assert.partialDeepStrictEqual(await own.resolve({ ...WEB, current }, signal), { digest, local });
 });
 
 test("naming an image on a manager that has an earlier build of it comes with a warning", async () => {
