@@ -6,7 +6,7 @@
 import { SwarmError, errorText } from "../../proto/base/errors.ts";
 import type { PinnedImage, ResolveImageResponse } from "../../proto/gen/local.ts";
 import type { LocalImage } from "../../proto/gen/specs.ts";
-import { parseImageReference, tagOfImage } from "../../proto/model/image-reference.ts";
+import { parseImageReference, registryOfImage, tagOfImage } from "../../proto/model/image-reference.ts";
 import { isSameTag, leavesLocalImage } from "../../proto/model/service-image.ts";
 import type { Descriptor } from "./content.ts";
 import type { ImageStore } from "./image-store.ts";
@@ -53,7 +53,8 @@ export class ImageLookup {
       // A digest in the repository does not prove that this tag was pushed: the image may have been pulled under another one.
       if (elsewhere.isReported) return { ...answerWith(elsewhere), warning: say.localElsewhere(elsewhere) };
       const { isPublished, failure } = await this.#registry.check(request, elsewhere.digest, signal);
-      if (!isPublished) return { ...answerWith(elsewhere), warning: say.localElsewhere(elsewhere), failure };
+      if (failure !== undefined) return unconfirmed(elsewhere, request, failure);
+      if (!isPublished) return { ...answerWith(elsewhere), warning: say.localElsewhere(elsewhere) };
     }
     try {
       const found = await this.#registry.ask(request, { heldDigest: held?.digest }, signal);
@@ -146,6 +147,20 @@ function mayBeEarlierBuild({ digest, local: now }: ResolveImageResponse, current
   const { local: before } = current;
   if (now === undefined || before === undefined || digest === current.digest) return false;
   return now.node !== before.node && now.createdAtMs <= before.createdAtMs;
+}
+
+/** The answer for an image that was local once, when neither a manager nor the registry says whether it has been pushed since. */
+function unconfirmed(
+  image: PinnedImage,
+  { current, reference: name }: LookupRequest,
+  failure: string,
+): ResolveImageResponse {
+  const answer = { ...answerWith(image), failure };
+  const isOwn = current?.digest === image.digest && isSameTag(current.image, name);
+  // Docker Hub refuses names that it does not have, and offline clusters never reach it: neither fails a deploy.
+  if (isOwn && registryOfImage(name) !== "docker.io")
+    return { ...answer, warning: say.kept(image, failure), kept: true };
+  return { ...answer, warning: `${failure}\n${say.localElsewhere(image)}` };
 }
 
 function answerWith({ digest, local, platforms }: PinnedImage): ResolveImageResponse {

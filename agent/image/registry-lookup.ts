@@ -2,7 +2,7 @@
 
 import { withDeadline } from "../../proto/base/abort.ts";
 import type { Clock } from "../../proto/base/clock.ts";
-import { SwarmError, errorText, isSwarmError } from "../../proto/base/errors.ts";
+import { SwarmError, errorText } from "../../proto/base/errors.ts";
 import type { ResolveImageRequest, ResolveImageResponse } from "../../proto/gen/local.ts";
 import type { RegistryLogin } from "../../proto/gen/specs.ts";
 import { type ImageReference, fullReference, parseImageReference } from "../../proto/model/image-reference.ts";
@@ -73,7 +73,7 @@ export class RegistryLookup {
     }
   }
 
-  /** Whether the image with this digest has been pushed to the name's repository. `failure`: the registry could not be reached. */
+  /** Whether the image with this digest has been pushed to the name's repository. `failure`: the registry did not say. */
   async check(
     question: LookupRequest,
     digest: string,
@@ -88,8 +88,7 @@ export class RegistryLookup {
     } catch (error) {
       parent.throwIfAborted();
       if (!(error instanceof SwarmError)) throw error;
-      const isUnreachable = isSwarmError(error, "Unavailable", "DeadlineExceeded");
-      return isUnreachable ? { isPublished: false, failure: errorText(error) } : { isPublished: false };
+      return error.code === "NotFound" ? { isPublished: false } : { isPublished: false, failure: errorText(error) };
     }
   }
 

@@ -306,6 +306,28 @@ test("a pulled image that a manager tagged stays local, although the repository 
     assert.partialDeepStrictEqual(await own.resolve({ ...WEB, current }, signal), { digest, local });
 });
 
+test("a local image that no manager reports is not up to date unless the registry says that it lacks it", async () => {
+  const resolve = (image: string, registries: Registries, more = {}): Promise<LookupAnswer> => {
+    const current = running({ image, local: { node: "m2", createdAtMs: 5 } });
+    return lookup(registries, undefined, more).resolve({ ...WEB, reference: image, current }, signal);
+  };
+  const outcome = ({ digest, failure, kept }: LookupAnswer): unknown[] => [digest, failure, kept];
+  const hosted = "example.com/web:1";
+  for (const code of ["Unauthenticated", "PermissionDenied", "Unavailable"] as const) {
+    const registries = failing(new SwarmError(code, "no answer"));
+    const found = await resolve(hosted, registries);
+    assert.deepEqual(outcome(found), [RUNNING, "no answer", true], code);
+    assert.match(found.warning, /^no answer\nimage example\.com\/web:1 was not updated/);
+    assert.deepEqual(outcome(await resolve("web:1", registries)), [RUNNING, "no answer", undefined], code);
+    assert.deepEqual(outcome(await resolve(hosted, registries, localOnM2(RUNNING))), [RUNNING, undefined, undefined]);
+  }
+  const absent = await resolve(hosted, failing(new SwarmError("NotFound", "none")));
+  assert.deepEqual(outcome(absent), [RUNNING, undefined, undefined]);
+  const pinnedAs = (): PinnedImage[] => [running({ image: hosted, local: { node: "m2", createdAtMs: 5 } })];
+  const created = await lookup(DOWN, undefined, { pinnedAs }).resolve({ ...WEB, reference: hosted }, signal);
+  assert.deepEqual(outcome(created), [RUNNING, "docker.io is down", undefined], "a new service keeps nothing");
+});
+
 test("naming an image on a manager that has an earlier build of it comes with a warning", async () => {
   const current = running({ local: { node: "m2", createdAtMs: 5 } });
   const found = await lookup(SILENT, { ...STALE, from: "here" }).resolve({ ...WEB, current }, signal);
