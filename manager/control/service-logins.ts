@@ -7,11 +7,15 @@ import { RegistryCredential } from "../../proto/gen/objects.ts";
 import type { RegistryLogin } from "../../proto/gen/specs.ts";
 import { newId } from "../../proto/model/ids.ts";
 import { registryOfImage } from "../../proto/model/image-reference.ts";
-import { LoginState, hasSucceeded } from "../../proto/model/logins.ts";
+import { LoginState, hasSucceeded, isSameLogin, newestFirst } from "../../proto/model/logins.ts";
 import { type WholeRegistryCredential, type WholeService, wholeRegistryCredential } from "../../proto/model/objects.ts";
 import type { WriteTx } from "../store/tx.ts";
 import { REGISTRIES_MAX, checkLogin } from "./registry-logins.ts";
 import { refused } from "./validate.ts";
+
+/** How many earlier logins a service keeps for a registry, by the outcome of their deploys. Each can cost a refused request per pull. */
+const SUCCEEDED_KEPT = 2;
+const OTHERS_KEPT = 1;
 
 /** The logins of a request as objects that have no owner yet. Throws InvalidArgument. */
 export function checkedLogins(logins: readonly RegistryLogin[], random: Random): readonly WholeRegistryCredential[] {
@@ -25,7 +29,7 @@ export function checkedLogins(logins: readonly RegistryLogin[], random: Random):
   );
 }
 
-/** Stores the login for the registry of the service's image, if there is one. The login of its last successful deploy stays behind it. */
+/** Stores the login for the registry of the service's image, if there is one. A few earlier logins stay behind it. */
 export function addServiceLogin(tx: WriteTx, service: WholeService, logins: readonly WholeRegistryCredential[]): void {
   const registry = registryOfImage(service.spec.task.container.image);
   const login = logins.find(({ spec }) => spec.registry === registry);
@@ -35,10 +39,19 @@ export function addServiceLogin(tx: WriteTx, service: WholeService, logins: read
     ...earlierSpecsOf(service),
     ...tx.revisions.byService(service.id).map(({ spec }) => spec),
   ];
-  const registries = new Set(specs.map((spec) => spec && registryOfImage(spec.task.container.image)));
-  for (const other of tx.registryCredentials.byService(service.id)) {
-    const isKept = other.spec.registry === registry ? hasSucceeded(other) : registries.has(other.spec.registry);
+  const registries = new Set(specs.map((spec) => registryOfImage(spec.task.container.image)));
+  const stored = tx.registryCredentials.byService(service.id);
+  const earlier = newestFirst(stored.filter(({ spec }) => spec.registry === registry));
+  const kept = new Set([
+    ...earlier.filter(hasSucceeded).slice(0, SUCCEEDED_KEPT),
+    ...earlier.filter((other) => !hasSucceeded(other) && !isSameLogin(other.spec, login.spec)).slice(0, OTHERS_KEPT),
+  ]);
+  for (const other of stored) {
+    const isKept = other.spec.registry === registry ? kept.has(other) : registries.has(other.spec.registry);
     if (!isKept) tx.registryCredentials.remove(other.id);
+    // Its deploy is superseded, so it must not share the outcome of this one.
+    else if (kept.has(other) && other.state === LoginState.PENDING)
+      tx.registryCredentials.update({ ...other, state: LoginState.FAILED });
   }
   tx.registryCredentials.create({ ...login, serviceId: service.id });
 }

@@ -7,7 +7,7 @@ import { RedisSetting } from "../../proto/gen/redis.ts";
 import { REDIS, REGISTRY_LOGINS, SERVICE_LOGINS } from "../../proto/model/features.ts";
 import { registryOfImage } from "../../proto/model/image-reference.ts";
 import { levelOfVersion } from "../../proto/model/levels.ts";
-import { fallbackAmong, isClusterLogin } from "../../proto/model/logins.ts";
+import { credentialsInOrder, fallbacksAmong, isClusterLogin } from "../../proto/model/logins.ts";
 import type { WholeRegistryCredential, WholeTask } from "../../proto/model/objects.ts";
 import { TaskState, isEnded, wantsToRun } from "../../proto/model/task-state.ts";
 import type { ReadTx } from "../store/tx.ts";
@@ -65,33 +65,41 @@ export class LoginSet {
     // Most clusters keep none, and this is asked at each change of a task.
     if (view.registryCredentials.count() === 0) return wanted;
     if (this.#level(view) < REGISTRY_LOGINS.level) return wanted;
-    const tasks = view.tasks.byNode(this.#nodeId);
     const knowsServices = this.#level(view) >= SERVICE_LOGINS.level;
-    const byImage = Map.groupBy(tasks.filter(mayPull), ({ spec }) => spec.container.image);
+    const byImage = Map.groupBy(view.tasks.byNode(this.#nodeId).filter(mayPull), ({ spec }) => spec.container.image);
     for (const [registry, images] of Map.groupBy(byImage, ([image]) => registryOfImage(image))) {
       const pulling = images.flatMap(([, each]) => each);
       const logins = registry === undefined ? [] : view.registryCredentials.byRegistry(registry);
       const services = new Set(pulling.map(({ serviceId }) => serviceId));
       const own = logins.filter(({ serviceId }) => serviceId !== "" && services.has(serviceId));
-      const shared = [logins.find(isClusterLogin), fallbackAmong(logins)].filter((login) => login !== undefined);
-      const sent = knowsServices ? [...own, ...shared] : [...untried(own, tasks), ...shared, ...own].slice(0, 1);
+      const shared = [...logins.filter(isClusterLogin), ...fallbacksAmong(logins)];
+      const sent = knowsServices
+        ? [...own, ...shared]
+        : [...inTurn([...own, ...shared], pulling), ...shared, ...own].slice(0, 1);
       for (const login of sent) wanted.set(login.id, login);
     }
     return wanted;
   }
 }
 
-/** An older node uses one login for a registry. It gets that of a task that is about to pull, unless the node has failed with it. */
-function untried(logins: readonly WholeRegistryCredential[], tasks: readonly WholeTask[]): WholeRegistryCredential[] {
-  return logins
-    .filter(({ meta, serviceId }) => {
-      const own = tasks.filter((task) => task.serviceId === serviceId);
-      const hasFailed = own.some(
-        (task) => task.status.state === TaskState.REJECTED && task.meta.createdAtMs >= meta.createdAtMs,
-      );
-      return !hasFailed && own.some((task) => mayPull(task) && task.status.state < TaskState.READY);
-    })
-    .sort((a, b) => b.meta.createdAtMs - a.meta.createdAtMs);
+/**
+ * An older node uses one login for a registry. It gets one for the task that is about to pull and has failed least, a task with a login
+ * of its own first. Each failure moves on to the next login, in a cycle: the service's latest, the cluster's, then the others.
+ */
+function inTurn(logins: readonly WholeRegistryCredential[], tasks: readonly WholeTask[]): WholeRegistryCredential[] {
+  const owners = new Set(logins.map(({ serviceId }) => serviceId));
+  const lacksLogin = ({ serviceId }: WholeTask): number => Number(!owners.has(serviceId));
+  const [task] = tasks
+    .filter(({ status }) => status.state < TaskState.READY)
+    .sort(
+      (a, b) =>
+        a.quickFailures - b.quickFailures || lacksLogin(a) - lacksLogin(b) || b.meta.createdAtMs - a.meta.createdAtMs,
+    );
+  if (task === undefined) return [];
+  const [first, ...rest] = credentialsInOrder(logins, task.serviceId);
+  if (first === undefined) return [];
+  const cycle = [first, ...rest.filter(isClusterLogin), ...rest.filter((login) => !isClusterLogin(login))];
+  return [cycle[task.quickFailures % cycle.length] ?? first];
 }
 
 function mayPull({ desiredState, kept, status }: WholeTask): boolean {

@@ -3,7 +3,7 @@
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { registryOfImage } from "../../proto/model/image-reference.ts";
-import { LoginState } from "../../proto/model/logins.ts";
+import { LoginState, isSameLogin } from "../../proto/model/logins.ts";
 import type { WholeRegistryCredential, WholeService } from "../../proto/model/objects.ts";
 import { Action, DeploymentState, StepKind, hasEnded } from "../../proto/model/stack.ts";
 import { isPaused, isRollback, isUnderWay } from "../../proto/model/update-plan.ts";
@@ -91,8 +91,12 @@ export class LoginPass implements Pass {
         if (login.deploymentId === "") this.#waiting.add(id);
         continue;
       }
+      // Success does not show that the login works: pulls may have used another one. So it replaces only its own copies.
       const isReplaced = (other: WholeRegistryCredential): boolean =>
-        state === LoginState.SUCCEEDED && other.id !== login.id && other.spec.registry === login.spec.registry;
+        state === LoginState.SUCCEEDED &&
+        other.id !== login.id &&
+        other.spec.registry === login.spec.registry &&
+        isSameLogin(other.spec, login.spec);
       const replaced = logins.filter(isReplaced);
       if (!tx.fits(limit, [login, ...idsOf(replaced)])) return "full";
       for (const other of replaced) tx.registryCredentials.remove(other.id);

@@ -23,20 +23,36 @@ export function fallbackAmong(credentials: readonly WholeRegistryCredential[]): 
   return latest;
 }
 
-/** The service's own logins, the newer first; then the cluster's; then the registry's fallback. */
+/** The fallback, then the different login before it: a deploy can succeed with a login that does not work. */
+export function fallbacksAmong(credentials: readonly WholeRegistryCredential[]): readonly WholeRegistryCredential[] {
+  const latest = fallbackAmong(credentials);
+  if (latest === undefined) return [];
+  const earlier = fallbackAmong(credentials.filter(({ spec }) => !isSameLogin(spec, latest.spec)));
+  return earlier === undefined ? [latest] : [latest, earlier];
+}
+
+export function newestFirst(credentials: readonly WholeRegistryCredential[]): readonly WholeRegistryCredential[] {
+  return credentials.toSorted((a, b) => (isLater(a, b) ? -1 : 1));
+}
+
+/** Among the logins for one registry: the service's own, the newer first; then the cluster's; then the fallbacks. */
+export function credentialsInOrder(
+  credentials: readonly WholeRegistryCredential[],
+  serviceId: string,
+): readonly WholeRegistryCredential[] {
+  const own = newestFirst(credentials.filter((each) => serviceId !== "" && each.serviceId === serviceId));
+  const all = [...own, ...credentials.filter(isClusterLogin), ...fallbacksAmong(credentials)];
+  return all.filter(({ spec }, at) => all.findIndex((other) => isSameLogin(spec, other.spec)) === at);
+}
+
+/** The logins that a pull from the registry tries. */
 export function loginsInOrder(
   credentials: Iterable<WholeRegistryCredential>,
   { registry, serviceId = "" }: { readonly registry: string; readonly serviceId?: string | undefined },
 ): readonly RegistryLogin[] {
   const name = registry.toLowerCase();
   const all = [...credentials].filter(({ spec }) => spec.registry === name);
-  const own = all
-    .filter((each) => serviceId !== "" && each.serviceId === serviceId)
-    .sort((a, b) => Number(hasSucceeded(a)) - Number(hasSucceeded(b)));
-  const logins = [...own, all.find(isClusterLogin), fallbackAmong(all)].flatMap((each) => each?.spec ?? []);
-  return logins
-    .filter((login, at) => logins.findIndex((other) => isSameLogin(login, other)) === at)
-    .map((login) => ({ ...login, registry }));
+  return credentialsInOrder(all, serviceId).map(({ spec }) => ({ ...spec, registry }));
 }
 
 /** Registries lock accounts after repeated failures, so a login is tried once. */

@@ -109,8 +109,38 @@ test("a service's login serves that service first, and others behind the cluster
   assert.deepEqual(cluster.order("web"), ["job2", "job1", "admin"]);
   assert.deepEqual(cluster.order(), ["admin", "job1"]);
   cluster.wait();
-  assert.deepEqual(cluster.order("web"), ["job2", "admin"]);
+  assert.deepEqual(cluster.order("web"), ["job2", "job1", "admin"]);
   assert.deepEqual(await cluster.listed(), ["admin"]);
+});
+
+test("a deploy that succeeds with a wrong login leaves the earlier ones behind it, up to a limit", async () => {
+  const cluster = new Logins();
+  await cluster.create(specOf("web"), "good");
+  cluster.wait();
+  const deploy = async (users: readonly string[]): Promise<unknown> => {
+    for (const user of users) {
+      await cluster.update(specOf("web"), user);
+      cluster.wait();
+    }
+    return [cluster.order("web"), cluster.order()];
+  };
+  assert.deepEqual(await deploy(["wrong", "wrong", "wrong", "wrong"]), [
+    ["wrong", "good"],
+    ["wrong", "good"],
+  ]);
+  assert.deepEqual(await deploy(["a", "b", "c"]), [
+    ["c", "b", "a"],
+    ["c", "b"],
+  ]);
+});
+
+test("the login of an unfinished deploy stays behind the next one, and does not become a fallback", async () => {
+  const cluster = new Logins();
+  await cluster.create(specOf("web", { tag: "bad" }), "good");
+  cluster.wait();
+  await cluster.update(specOf("web"), "wrong");
+  cluster.wait();
+  assert.deepEqual([cluster.order("web"), cluster.order()], [["wrong", "good"], ["wrong"]]);
 });
 
 test("a refused or failed change replaces no login, and failed ones do not pile up", async () => {
@@ -120,11 +150,11 @@ test("a refused or failed change replaces no login, and failed ones do not pile 
   await assert.rejects(cluster.create(specOf("web"), "twice"), { code: "AlreadyExists" });
   await assert.rejects(cluster.create(specOf("api"), ""), { code: "InvalidArgument" });
   await cluster.create(specOf("db", { tag: "bad" }), "never");
-  for (const user of ["bad1", "bad2"]) {
+  for (const [user = "", ...earlier] of [["bad1"], ["bad2", "bad1"], ["bad3", "bad2"]]) {
     await cluster.update(specOf("web", { tag: "bad" }), user);
     cluster.wait();
     assert.match(cluster.service("web").spec.task.container.image, /:1$/);
-    assert.deepEqual([cluster.order("web"), cluster.order()], [[user, "good"], ["good"]]);
+    assert.deepEqual([cluster.order("web"), cluster.order()], [[user, ...earlier, "good"], ["good"]]);
   }
 });
 
@@ -145,8 +175,14 @@ test("a stack's login reaches its services before their tasks, and is the fallba
   assert.deepEqual([cluster.order("shop_web"), cluster.order()], [["job2", "job1"], ["job1"]]);
   await cluster.deployWith("job3", [web, api]);
   cluster.wait();
-  assert.deepEqual([cluster.order("shop_web"), cluster.order("shop_api")], [["job3"], ["job3"]]);
-  assert.equal(cluster.fake.view.registryCredentials.count(), 2);
+  assert.deepEqual(
+    [cluster.order("shop_web"), cluster.order("shop_api")],
+    [
+      ["job3", "job2", "job1"],
+      ["job3", "job2", "job1"],
+    ],
+  );
+  assert.equal(cluster.fake.view.registryCredentials.count(), 6);
   await cluster.remove();
   assert.equal(cluster.fake.view.registryCredentials.count(), 0);
 });
@@ -165,28 +201,33 @@ test("the fallback is listed, passes on when its service is removed, and ends wi
   assert.deepEqual([await cluster.listed(), cluster.order(), cluster.order("web")], [[], [], ["web"]]);
 });
 
-test("a node gets the logins of its own services and the fallback, and none without a task of that registry", async () => {
+test("a node gets the logins of its own services and the fallbacks, and none without a task of that registry", async () => {
   const cluster = new Logins();
+  await cluster.create(specOf("db"), "db");
+  cluster.wait();
   await cluster.create(specOf("web"), "web");
   cluster.wait();
   await cluster.create(specOf("api", { node: "n2" }), "api");
   cluster.wait();
   assert.deepEqual(
-    ["n1", "n2", "n3"].map((id) => cluster.sentTo(id)),
-    [["web", "api"], ["api"], []],
+    ["n1", "n2", "n3"].map((id) => cluster.sentTo(id).toSorted()),
+    [["api", "db", "web"], ["api", "web"], []],
   );
 });
 
-test("an older node gets one login: the service's while it pulls, and the cluster's after that has failed", async () => {
+test("an older node gets one login: the service's and the cluster's in turn while its tasks fail", async () => {
   const cluster = new Logins();
   cluster.downgrade("n1", NodeRole.WORKER);
   await cluster.logIn("admin");
   await cluster.create(specOf("web", { tag: "bad" }), "job");
-  const tasks = (): readonly TaskState[] => cluster.fake.view.tasks.byNode("n1").map(({ status }) => status.state);
-  cluster.until(() => tasks().includes(TaskState.ASSIGNED));
-  assert.deepEqual(cluster.sentTo("n1"), ["job"]);
-  cluster.until(() => tasks().includes(TaskState.REJECTED) && tasks().includes(TaskState.ASSIGNED));
-  assert.deepEqual(cluster.sentTo("n1"), ["admin"]);
+  for (const [failures, user] of ["job", "admin", "job", "admin"].entries()) {
+    cluster.until(() =>
+      cluster.fake.view.tasks
+        .byNode("n1")
+        .some(({ quickFailures, status }) => quickFailures === failures && status.state === TaskState.ASSIGNED),
+    );
+    assert.deepEqual(cluster.sentTo("n1"), [user]);
+  }
 });
 
 test("with an older manager a login is stored only for a registry that has none", async () => {
