@@ -55,12 +55,20 @@ export class ServiceChecks {
           isComingOrUp(task) &&
           task.status.state < TaskState.RUNNING &&
           (task.slot !== 0 || view.nodes.get(task.nodeId)?.status.state !== NodeStatus_State.DOWN) &&
+          !cannotRunAnyway(view, task) &&
           !failed.has(task.slot === 0 ? task.nodeId : String(task.slot)),
       ).length;
     return inWork > parallelism
       ? `the update of ${service.spec.name} has taken ${inWork} slots at once, its parallelism is ${parallelism}`
       : undefined;
   }
+}
+
+/** The other slots do not wait for a successor that has no node while its predecessor's node takes no tasks. */
+function cannotRunAnyway(view: ReadTx, { replaces, status }: WholeTask): boolean {
+  const node = view.nodes.get(view.tasks.get(replaces)?.nodeId ?? "");
+  if (node === undefined || status.state >= TaskState.ASSIGNED) return false;
+  return node.spec.availability !== NodeSpec_Availability.ACTIVE || node.status.state === NodeStatus_State.DOWN;
 }
 
 function tooManyOfJob(view: ReadTx, service: WholeService): string | undefined {

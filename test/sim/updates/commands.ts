@@ -91,6 +91,8 @@ export class Commands {
         return this.#update(store, id, { spec: { ...spec, mode }, version: service.meta.version });
       }
       case "rollback":
+        // After `secret set` it may lead to the canary's own image, and then the user has asked for that everywhere.
+        this.#checks.canaries.delete(spec.task.container.image);
         return this.#update(store, id, { rollbackTo: 0 });
       case "rotate":
         for (const secret of spec.task.container.secrets) await rotateSecret(this.#deps(store), secret.id);
