@@ -37,13 +37,21 @@ const PACKAGES = {
   bench: [...RUN, "crun", "etcd-server", "iperf3", "nginx-light", "wrk"],
 };
 
-/** Unpacked and not installed, by folder: installing the registry, Docker or PostgreSQL would start a server. */
+const erlang = (name) => `erlang-${name}`;
+
+/** Unpacked and not installed, by folder: installing the registry, Docker or a database would start a server. */
 const UNPACKED = {
   "registry-tools": ["docker-registry", "skopeo", "libgpgme11", "libassuan0", "libdevmapper1.02.1"],
   "image-peers": ["docker.io", "containerd", "runc", "umoci"],
   "build-peers": ["podman", "buildah", "conmon", "runc", "libsubid4", "libglib2.0-0"],
   prometheus: ["prometheus"],
   postgresql: ["postgresql-15", "postgresql-client-15"],
+  etcd: ["etcd-server", "etcd-client"],
+  rabbitmq: [
+    "rabbitmq-server",
+    ...["base", "asn1", "crypto", "eldap", "inets", "mnesia", "os-mon", "parsetools", "public-key"].map(erlang),
+    ...["runtime-tools", "ssl", "syntax-tools", "tools", "xmerl"].map(erlang),
+  ],
 };
 
 /** The last line undoes what the npm that runs us ("prepare") was told for itself: `npm pack --dry-run`, `npm install --global`. */
@@ -212,5 +220,5 @@ step({
 });
 if (["images", "bench"].includes(profile)) for (const name of ["registry-tools", "build-peers"]) unpackTools(name);
 if (profile === "test") unpackTools("prometheus");
-if (profile === "stateful") unpackTools("postgresql");
+if (profile === "stateful") for (const name of ["postgresql", "etcd", "rabbitmq"]) unpackTools(name);
 if (["network", "bench"].includes(profile)) unpackTools("image-peers");
