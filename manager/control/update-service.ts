@@ -165,7 +165,8 @@ function changedService(
   const sameTasks = makesSameTasks(service.spec, spec);
   const isMidUpdate = sameTasks && !isRollback && (isUnderWay(status) || isPaused(status));
   const previousSpec = isMidUpdate ? (withTasksOf(spec, service.previousSpec) ?? service.spec) : service.spec;
-  const working = isMidUpdate ? withTasksOf(spec, service.workingSpec) : lastWorkingSpec(tx, service, tx.atMs);
+  const ran = isMidUpdate ? service.workingSpec : lastWorkingSpec(tx, service, tx.atMs);
+  const working = sameTasks && !isRollback ? withTasksOf(spec, ran) : ran;
   return {
     ...service,
     // An unchanged template stays the same object: tasks made from it need no look.

@@ -45,7 +45,7 @@ function waitsFor(view: ReadTx, task: WholeTask, now: UnixMs): string {
   if (writer !== undefined) return waitingFor(view, writer);
   const predecessor = predecessorOf(view, task);
   if (predecessor !== undefined && task.status.state === TaskState.READY)
-    return `it is prepared, and task ${predecessor.id} before it stops when the update's parallelism allows`;
+    return `it is prepared, and task ${predecessor.id} before it stops when the update reaches it`;
   const before = view.tasks
     .bySlot(task)
     .find(

@@ -14,6 +14,7 @@ import { meetsPlacement } from "../placement/filters.ts";
 import type { StoreEvent } from "../store/events.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
 import { isHeldByVolume } from "../volumes/obstacle.ts";
+import { isSuspended } from "./held-back.ts";
 import { hasOwnAddress, isServing, replaceTask, stopTask } from "./new-task.ts";
 import { type Slot, slotOf } from "./slots.ts";
 
@@ -85,7 +86,7 @@ export class DrainPass implements Pass {
     run: Run,
   ): StepResult {
     // Its successor is on the way: the succeed pass does the rest.
-    if (slot.outgoing?.id === task.id) return 1;
+    if (slot.outgoing?.id === task.id && !isSuspended(slot, service)) return 1;
     const waitsForSuccessor = usesStandby(service.spec) || isHeldByVolume(tx, service, task);
     const stopFirst = !waitsForSuccessor && (movesStopFirst(service.spec) || hasOwnAddress(service, task));
     const looks = stopFirst ? tx.tasks.byService(service.id).length : 1;

@@ -7,7 +7,7 @@ import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import { DRAIN_CAUSE } from "../../proto/model/move-plan.ts";
 import type { WholeService, WholeTask } from "../../proto/model/objects.ts";
 import { TaskState, wantsToRun } from "../../proto/model/task-state.ts";
-import { UPDATE_CAUSE, currentPlan, isUnderWay } from "../../proto/model/update-plan.ts";
+import { UPDATE_CAUSE, currentPlan, isPaused, isUnderWay } from "../../proto/model/update-plan.ts";
 import { type NewId, type Pass, type StepResult, earlier, visit } from "../pass.ts";
 import { predecessorOf, stopsBefore, stopsUnprepared } from "../placement/standby.ts";
 import type { StoreEvent } from "../store/events.ts";
@@ -95,7 +95,8 @@ function isPrepared(tx: ReadTx, { service, standby, outgoing }: Handover): boole
 function mayStopNow(tx: ReadTx, { service, standby, outgoing }: Handover): boolean {
   if (tx.nodes.get(outgoing.nodeId)?.status.state === NodeStatus_State.DOWN) return true;
   if (standby.cause === DRAIN_CAUSE) return maySpare(tx, service);
-  return standby.cause !== UPDATE_CAUSE || isWithinParallelism(tx, service, standby);
+  if (standby.cause !== UPDATE_CAUSE) return true;
+  return !isPaused(service.updateStatus) && isWithinParallelism(tx, service, standby);
 }
 
 /**

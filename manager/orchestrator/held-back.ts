@@ -3,18 +3,26 @@
 
 import type { WholeService, WholeTask } from "../../proto/model/objects.ts";
 import { isIngressPort } from "../../proto/model/port.ts";
-import { wantsToRun } from "../../proto/model/task-state.ts";
-import { holdsBack, isRollback } from "../../proto/model/update-plan.ts";
+import { TaskState, wantsToRun } from "../../proto/model/task-state.ts";
+import { UPDATE_CAUSE, holdsBack, isPaused, isRollback } from "../../proto/model/update-plan.ts";
 import { workingSpecOf } from "../../proto/model/working-spec.ts";
 import { sameButPlacement } from "../placement/task-version.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { isOutdated } from "./outdated.ts";
+import type { Slot } from "./slots.ts";
 
 export type TaskVersion = Pick<WholeTask, "spec" | "specVersion" | "ports">;
 
 /** For the successor of `old`. Undefined: the newest. */
 export function versionAfter(tx: ReadTx, service: WholeService, old: WholeTask): TaskVersion | undefined {
   return holdsBack(service.updateStatus) && isOutdated(tx, old, service) ? old : undefined;
+}
+
+/** Whether the slot's successor is withdrawn when the old task has to go: a paused update brings no slot to its version. */
+export function isSuspended({ current, outgoing }: Slot, service: WholeService): boolean {
+  if (outgoing === undefined || current.cause !== UPDATE_CAUSE || current.status.state === TaskState.RUNNING)
+    return false;
+  return isPaused(service.updateStatus) && !isRollback(service.updateStatus);
 }
 
 /** For a slot that is added. Undefined: the newest. */

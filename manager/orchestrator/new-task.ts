@@ -13,7 +13,7 @@ import { stopsBefore } from "../placement/standby.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
 import { isHeldByVolume } from "../volumes/obstacle.ts";
 import { earlierWriters } from "../volumes/writers.ts";
-import { type TaskVersion, versionAfter } from "./held-back.ts";
+import { type TaskVersion, isSuspended, versionAfter } from "./held-back.ts";
 import { isOutdated } from "./outdated.ts";
 import { type Slot, isOutOfTheWay, isOver, slotOf } from "./slots.ts";
 import { isInterrupted } from "./update-failure.ts";
@@ -97,6 +97,8 @@ export function replaceTask(
 ): boolean {
   const { old, service } = pair;
   const slot = slotOf(tx, old);
+  if (slot?.outgoing?.id === old.id && isSuspended(slot, service))
+    return stopTask(tx, slot.current, options.limit) && replaceTask(tx, pair, options);
   if (slot?.outgoing?.id === old.id || (slot !== undefined && isReturning(tx, slot, service)))
     return stopTask(tx, old, options.limit);
   const like = options.cause === UPDATE_CAUSE ? undefined : versionAfter(tx, service, old);

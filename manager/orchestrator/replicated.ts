@@ -89,11 +89,11 @@ function surplus(
   count: number,
 ): readonly WholeTask[] {
   const ranked = held
-    .map((slot) => ({ slot, running: slot.current.status.state === TaskState.RUNNING, crowd: 0 }))
+    .map((slot) => ({ slot, running: (slot.outgoing ?? slot.current).status.state === TaskState.RUNNING, crowd: 0 }))
     .sort((a, b) => Number(b.running) - Number(a.running) || a.slot.slot - b.slot.slot);
   const crowds = new Map<string, number>();
   for (const each of ranked) {
-    const { nodeId } = each.slot.current;
+    const { nodeId } = each.slot.outgoing ?? each.slot.current;
     each.crowd = crowds.get(nodeId) ?? 0;
     crowds.set(nodeId, each.crowd + 1);
   }

@@ -7,6 +7,7 @@ import { type Pass, type StepResult, visit } from "../pass.ts";
 import type { StoreEvent } from "../store/events.ts";
 import { slotKey } from "../store/slot-name.ts";
 import type { WriteTx } from "../store/tx.ts";
+import { isSuspended } from "./held-back.ts";
 import { isReturning, isServing, stopTask } from "./new-task.ts";
 import { slotOf } from "./slots.ts";
 
@@ -28,9 +29,9 @@ export class SucceedPass implements Pass {
     if (slot?.outgoing !== undefined) {
       const { current, outgoing } = slot;
       if (!isServing(current) && !isEnded(outgoing.status.state)) return 1;
-      // After a rollback it is the successor that has to go, even if it has just come up.
+      // After a rollback it is the successor that has to go, even if it has just come up; in a paused update the old task is restarted.
       const service = tx.services.get(current.serviceId);
-      const isBack = service !== undefined && isReturning(tx, slot, service);
+      const isBack = service !== undefined && (isReturning(tx, slot, service) || isSuspended(slot, service));
       if (!stopTask(tx, isBack ? current : outgoing, limit)) return "full";
     }
     return 1;

@@ -6,9 +6,10 @@ import { never } from "../../proto/base/assert.ts";
 import { UpdateStatus, UpdateStatus_State } from "../../proto/gen/objects.ts";
 import { UpdateConfig_FailureAction } from "../../proto/gen/specs.ts";
 import type { WholeService, WholeServiceSpec } from "../../proto/model/objects.ts";
-import { AFTER_CANARY, EXCEPT_FOR, hasSucceeded, isRollback, isUnderWay } from "../../proto/model/update-plan.ts";
+import { AFTER_CANARY, EXCEPT_FOR, isRollback, isUnderWay } from "../../proto/model/update-plan.ts";
 import { workingSpecOf } from "../../proto/model/working-spec.ts";
 import { shortList } from "../../proto/base/short-list.ts";
+import { isServing } from "./new-task.ts";
 import { type UpdateView, slotLabel } from "./update-view.ts";
 
 export type Verdict =
@@ -76,7 +77,7 @@ export function held(service: WholeService): WholeService {
   return paused(service, reason);
 }
 
-export function completed(service: WholeService, { slotCount, waiting }: UpdateView, now: UnixMs): WholeService {
+export function completed(service: WholeService, { fresh, waiting }: UpdateView, now: UnixMs): WholeService {
   const { updateStatus: status } = service;
   if (!isUnderWay(status)) return service;
   const back = isRollback(status);
@@ -89,8 +90,13 @@ export function completed(service: WholeService, { slotCount, waiting }: UpdateV
     message: `${back ? "rollback" : "update"} completed${except}`,
     canary: 0,
   };
-  const hasRun = slotCount > 0 && hasSucceeded(updateStatus, slotCount);
-  return { ...service, updateStatus, workingSpec: hasRun ? undefined : service.workingSpec };
+  const failed = new Set([...status.failedSlots, ...status.forgivenSlots]);
+  const hasRun = fresh.some(({ current }) => isServing(current) && !failed.has(slotLabel(current)));
+  return {
+    ...service,
+    updateStatus,
+    workingSpec: hasRun ? undefined : (service.workingSpec ?? (back ? undefined : service.previousSpec)),
+  };
 }
 
 /** Says what the update waits for when a new task has trouble. A rollback goes on saying why it is one. */

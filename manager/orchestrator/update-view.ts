@@ -9,7 +9,9 @@ import { taskName } from "../../proto/model/task-name.ts";
 import { isGlobal } from "../../proto/model/service-mode.ts";
 import { TaskState, isFailed, wantsToRun } from "../../proto/model/task-state.ts";
 import { type UpdatePlan, currentPlan } from "../../proto/model/update-plan.ts";
+import { workingSpecOf } from "../../proto/model/working-spec.ts";
 import { earlier } from "../pass.ts";
+import { sameButPlacement } from "../placement/task-version.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { isReturning, isServing } from "./new-task.ts";
 import { isExcluded, isOutdated } from "./outdated.ts";
@@ -29,9 +31,9 @@ export interface UpdateView {
   readonly fresh: readonly Slot[];
   /** Their successor is unwanted, the task before it is what is wanted and runs. */
   readonly returning: readonly Slot[];
-  /** Names of the new tasks that the update does not wait for, because their slots cannot run one anyway. */
+  /** Names of the tasks in slots that the update would leave behind: they cannot run a new task anyway, or it has failed. */
   readonly waiting: readonly string[];
-  /** Labels of such slots that would count as failures. The status does not have them yet. */
+  /** Labels of slots that would count as failures, but only had to wait. The status does not have them yet. */
   readonly excused: readonly string[];
   /** Failures that the status does not have yet. */
   readonly failures: readonly Failure[];
@@ -82,16 +84,19 @@ export function lookAt(
     const failure = isAway ? undefined : failureOf(slot, { service, plan, now });
     const isKnown = known.has(slotLabel(slot.current));
     if (failure !== undefined && !isKnown) {
-      if (stranded.has(slot)) view.excused.push(slotLabel(slot.current));
+      if (stranded.has(slot) || awaitsHandover(slot)) view.excused.push(slotLabel(slot.current));
       else view.failures.push(failure);
     }
     if (isOutdated(tx, slot.current, service)) {
       if (isReturning(tx, slot, service)) view.returning.push(slot);
-      else if (!isKnown && failure === undefined && isReachable(tx, slot.current)) view.outdated.push(slot);
+      else if (isKnown ? isDueAgain(slot, service) : failure === undefined) {
+        if (isReachable(tx, slot.current)) view.outdated.push(slot);
+      } else view.waiting.push(taskName(slot.current));
       continue;
     }
     view.fresh.push(slot);
-    if (stranded.has(slot)) view.waiting.push(taskName(slot.current));
+    if (stranded.has(slot) || (slot.outgoing !== undefined && !isServing(slot.current)))
+      view.waiting.push(taskName(slot.current));
     if (isAway) continue;
     const stage = stageOf(slot, { service, plan, now, failure });
     waits.push(stage.until);
@@ -100,7 +105,7 @@ export function lookAt(
     if (stage.isWatched) isSettled = false;
     if (stage.isBusy && trouble === "") trouble = troubleOf(slot.current);
   }
-  view.outdated.sort((a, b) => turnOf(tx, a, canary) - turnOf(tx, b, canary));
+  view.outdated.sort((a, b) => turnOf(tx, a, service) - turnOf(tx, b, service));
   return { ...view, plan, slotCount: slots.length, busy, isSettled, trouble, wake: earlier(waits) };
 }
 
@@ -109,9 +114,20 @@ export function lookAt(
  * that task's node takes no new ones or has a full disk. Without standbys a stopped healthy task cannot be told from none.
  */
 function cannotRunAnyway(tx: ReadTx, { current, outgoing, tasks }: Slot, hasStandbys: boolean): boolean {
-  if (outgoing !== undefined && isRejectedForSpace(tx, current, tasks)) return true;
+  if (hasStandbys && isRejectedForSpace(tx, current, tasks)) return true;
   if (current.status.state !== TaskState.PENDING || current.status.error === "") return false;
   return outgoing === undefined ? hasStandbys && current.replaces === "" : isOnClosedNode(tx, outgoing);
+}
+
+/** A prepared standby waits for the update, for example while that is paused, and not the other way round. */
+function awaitsHandover({ current, outgoing }: Slot): boolean {
+  return outgoing !== undefined && current.status.state === TaskState.READY && current.desiredState === TaskState.READY;
+}
+
+/** Whether the slot failed, went back to its earlier version while the update was paused, and has not been tried since. */
+function isDueAgain({ current, tasks }: Slot, { updateStatus: status }: WholeService): boolean {
+  if (status === undefined || !status.forgivenSlots.includes(slotLabel(current))) return false;
+  return current === tasks.at(-1) && current.meta.createdAtMs > status.startedAtMs;
 }
 
 /** The scheduler uses a node whose disk is nearly full only when there is no other. */
@@ -128,10 +144,12 @@ function isOnClosedNode(tx: ReadTx, task: WholeTask): boolean {
   return availability !== NodeSpec_Availability.ACTIVE || !isReachable(tx, task);
 }
 
-/** Slots without traffic are replaced first, but a canary goes to a slot that can run it. */
-function turnOf(tx: ReadTx, { current }: Slot, canary: number): number {
-  if (canary > 0 && (!wasAssigned(current) || isOnClosedNode(tx, current))) return 2;
-  return isServing(current) ? 1 : 0;
+/** Slots without traffic are replaced first, but a canary goes to a slot that can run it, and first to one that had a canary. */
+function turnOf(tx: ReadTx, { current }: Slot, service: WholeService): number {
+  const turn = isServing(current) ? 1 : 0;
+  if ((service.updateStatus?.canary ?? 0) === 0) return turn;
+  if (!sameButPlacement(current.spec, workingSpecOf(service)?.task ?? current.spec)) return -1;
+  return !wasAssigned(current) || isOnClosedNode(tx, current) ? 2 : turn;
 }
 
 /**

@@ -44,11 +44,8 @@ export function holdsBack(status: Status): boolean {
   return (status?.canary ?? 0) > 0 || isPaused(status);
 }
 
-/** Whether the update or rollback has completed, and not only by giving up on every one of the service's slots. */
-export function hasSucceeded(status: Status, slots: number): boolean {
-  if (status?.state !== UpdateStatus_State.COMPLETED && status?.state !== UpdateStatus_State.ROLLBACK_COMPLETED)
-    return false;
-  return status.failedSlots.length + status.forgivenSlots.length < Math.max(1, slots);
+export function isCompleted(status: Status): boolean {
+  return status?.state === UpdateStatus_State.COMPLETED || status?.state === UpdateStatus_State.ROLLBACK_COMPLETED;
 }
 
 /** Parts of the messages of an update that waits behind its canary, and of one that completed without some slots. */
@@ -60,7 +57,7 @@ export function stoppedByFailures({ reason }: UpdateStatus): boolean {
   return reason !== "" && !reason.startsWith(`update paused ${AFTER_CANARY}`);
 }
 
-/** Whether it completed without slots whose tasks cannot be scheduled. Its message names them. */
+/** Whether it completed without some slots. Its message names them. */
 export function leftSlotsOut({ completedAtMs, message }: UpdateStatus): boolean {
   return completedAtMs > 0 && message.includes(EXCEPT_FOR);
 }

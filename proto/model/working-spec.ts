@@ -1,9 +1,9 @@
 // The last version of a service that ran, which an automatic rollback returns to. It is the previous spec unless a change was made to
-// a version that had not run yet; only then is it stored.
+// a version that had not run yet. It is stored then, and as the mark of an update that completed without a task that ran.
 
 import { UpdateConfig_FailureAction } from "../gen/specs.ts";
 import type { WholeService, WholeServiceSpec } from "./objects.ts";
-import { isPaused, isRollback, isUnderWay } from "./update-plan.ts";
+import { holdsBack, isRollback, isUnderWay } from "./update-plan.ts";
 
 export function workingSpecOf({ previousSpec, workingSpec }: WholeService): WholeServiceSpec | undefined {
   return workingSpec ?? previousSpec;
@@ -17,7 +17,7 @@ export function earlierSpecsOf({ previousSpec, workingSpec }: WholeService): rea
 /** The earlier version, while an unfinished update may roll back to it or add tasks of it behind a canary. */
 export function specStillNeeded(service: WholeService): WholeServiceSpec | undefined {
   const { spec, updateStatus: status } = service;
-  if (!(isUnderWay(status) || isPaused(status)) || isRollback(status)) return undefined;
-  const mayReturn = status.canary > 0 || spec.update.failureAction === UpdateConfig_FailureAction.ROLLBACK;
+  if (!(isUnderWay(status) || holdsBack(status)) || isRollback(status)) return undefined;
+  const mayReturn = (status?.canary ?? 0) > 0 || spec.update.failureAction === UpdateConfig_FailureAction.ROLLBACK;
   return mayReturn ? workingSpecOf(service) : undefined;
 }

@@ -172,8 +172,10 @@ test("an update ends whatever fails, start-first never takes down what runs, and
       promote(fake);
       play(fake);
       const { updateStatus } = fake.service("s1");
+      const left = fake.running("s1").filter((task) => task.spec.container.image !== NEW);
+      const isAnyLeft = left.length > 0;
       const words = new Map<UpdateStatus_State | undefined, RegExp>([
-        [UpdateStatus_State.COMPLETED, /^update completed$/],
+        [UpdateStatus_State.COMPLETED, isAnyLeft ? /^update completed except for web\./ : /^update completed$/],
         [UpdateStatus_State.PAUSED, /^update paused (due to failure or early termination of task|because task) /],
         [UpdateStatus_State.ROLLBACK_COMPLETED, /^rollback completed$/],
       ]);

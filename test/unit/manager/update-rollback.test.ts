@@ -96,14 +96,14 @@ test("scaling between two bad updates is not undone by the rollback", async () =
 
 test("a version that ran everywhere after its update paused is the one to return to", async () => {
   const cluster = await running(replicas(1));
-  await cluster.update([image("missing:1")]);
+  await cluster.update([image("good:2")]);
   cluster.pass(2);
-  cluster.missing.clear();
+  for (const task of cluster.fake.running(cluster.web.id)) cluster.fake.report(task, TaskState.FAILED);
   cluster.pass(60);
   assert.equal(cluster.web.updateStatus?.state, PAUSED);
   await cluster.update([rollsBack, image("sick:1")]);
   cluster.pass(30);
-  assert.equal(cluster.web.spec.task.container.image, "missing:1");
+  assert.equal(cluster.web.spec.task.container.image, "good:2");
 });
 
 test("an update that succeeds after a bad one becomes the version to return to", async () => {
@@ -192,4 +192,37 @@ test("replicas added to an update that failed and paused get the version that ru
   await cluster.update([replicas(4)]);
   cluster.pass(5);
   assert.equal(cluster.images(), "good:1 good:1 good:1 good:1");
+});
+
+test("a version that was set at zero replicas and has run since is the one to return to", async () => {
+  const cluster = await running(replicas(0), rollsBack);
+  await cluster.update([image("good:2")]);
+  await cluster.update([replicas(3)]);
+  cluster.pass(60);
+  cluster.fake.report(cluster.fake.running(cluster.web.id)[0] ?? assert.fail(), TaskState.FAILED);
+  cluster.pass(6);
+  await cluster.update([image("sick:1")]);
+  cluster.pass(60);
+  assert.equal(cluster.images(), "good:2 good:2 good:2");
+});
+
+test("a version whose update completed because the service was scaled to zero has not run", async () => {
+  const cluster = await running(rollsBack);
+  for (const change of [image("stuck:2"), replicas(0), replicas(3), image("sick:1")]) {
+    await cluster.update([change]);
+    cluster.pass(10);
+  }
+  cluster.pass(30);
+  assert.equal(cluster.images(), "good:1 good:1 good:1");
+});
+
+test("a second canary replaces the first instead of joining it", async () => {
+  const cluster = await running();
+  await cluster.update([image("good:2")], { canary: 1 });
+  cluster.pass(10);
+  cluster.fake.report(cluster.fake.running(cluster.web.id)[2] ?? assert.fail(), TaskState.FAILED);
+  cluster.pass(1);
+  await cluster.update([image("good:3")], { canary: 1 });
+  cluster.pass(20);
+  assert.equal(cluster.images(), "good:1 good:1 good:3");
 });

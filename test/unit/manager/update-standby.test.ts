@@ -215,3 +215,47 @@ test("why does not suggest stop-first where that would not help", async () => {
   assert.match(reason, /^no suitable node/);
   assert.doesNotMatch(remedies.join(), /stop-first/);
 });
+
+test("a paused update stops no task for a standby that becomes ready, and goes on when resumed", async () => {
+  const cluster = await running();
+  await cluster.update([image("missing:1")]);
+  cluster.pass(5);
+  cluster.missing.clear();
+  cluster.pass(700);
+  assert.equal(cluster.images(), "good:1 good:1 good:1");
+  await cluster.update([]);
+  cluster.pass(30);
+  assert.equal(cluster.images(), "missing:1 missing:1 missing:1");
+});
+
+for (const what of ["crashes", "is drained", "loses its node"])
+  test(`an old task that ${what} in a paused update is replaced by its own version, and updated on resume`, async () => {
+    const cluster = await running(replicas(1));
+    const [old = assert.fail()] = cluster.fake.running(cluster.web.id);
+    await cluster.update([image("missing:1")]);
+    cluster.pass(5);
+    if (what === "crashes") cluster.fake.report(old, TaskState.FAILED);
+    else if (what === "is drained") cluster.fake.setAvailability(old.nodeId, NodeSpec_Availability.DRAIN);
+    else cluster.fake.removeNode(old.nodeId);
+    cluster.pass(30);
+    assert.equal(cluster.images(), "good:1");
+    assert.notDeepEqual(cluster.ids(), [old.id]);
+    cluster.missing.clear();
+    await cluster.update([]);
+    cluster.pass(30);
+    assert.equal(cluster.images(), "missing:1");
+  });
+
+test("scaling down keeps the slot whose old task still serves", async () => {
+  const cluster = await running(
+    replicas(2),
+    updating({ parallelism: 2, failureAction: UpdateConfig_FailureAction.CONTINUE }),
+  );
+  await cluster.update([image("missing:1")]);
+  cluster.pass(5);
+  cluster.fake.report(cluster.fake.running(cluster.web.id)[0] ?? assert.fail(), TaskState.FAILED);
+  cluster.pass(1);
+  await cluster.update([replicas(1)]);
+  cluster.pass(5);
+  assert.equal(cluster.images(), "good:1");
+});
