@@ -46,8 +46,8 @@ async function running(...changes: Change[]) {
 }
 
 const AFTER_THE_FIRST_BAD_UPDATE = {
-  "at once": async () => undefined,
-  "after a while": async (cluster: UpdateCluster) => cluster.pass(20),
+  "at once": () => Promise.resolve(),
+  "after a while": (cluster: UpdateCluster) => Promise.resolve(cluster.pass(20)),
   "after more changes than there are revisions": async (cluster: UpdateCluster) => {
     for (let number = 2; number < 15; number += 1) await cluster.update([image(`stuck:${number}`)]);
   },
@@ -139,7 +139,7 @@ test("an update pauses and says why when another service has taken the earlier p
   cluster.pass(20);
   assert.equal(cluster.web.updateStatus?.state, PAUSED);
   assert.match(
-    cluster.web.updateStatus?.message ?? "",
+    cluster.web.updateStatus.message,
     /; it cannot be rolled back: .*port '8080' is already in use by service 'other'/,
   );
   assert.equal(cluster.images(), "good:2");
