@@ -47,7 +47,10 @@ async function running(...changes: Change[]) {
 
 const AFTER_THE_FIRST_BAD_UPDATE = {
   "at once": () => Promise.resolve(),
-  "after a while": (cluster: UpdateCluster) => Promise.resolve(cluster.pass(20)),
+  "after a while": (cluster: UpdateCluster) => {
+    cluster.pass(20);
+    return Promise.resolve();
+  },
   "after more changes than there are revisions": async (cluster: UpdateCluster) => {
     for (let number = 2; number < 15; number += 1) await cluster.update([image(`stuck:${number}`)]);
   },

@@ -61,8 +61,11 @@ for (const { level, version } of RELEASES)
     for (const { title, steps } of fields)
       assert.ok(later.has(steps), `${title} is new since ${version}: list ${steps} in proto/model/features.ts`);
     const known = new Set(fields.map((field) => field.steps));
+    // A feature of specs is also listed below a new field that holds a spec.
+    const isNew = (steps: string): boolean =>
+      known.has(steps) || [...known].some((field) => field.endsWith("Spec") && steps.startsWith(`${field}.`));
     for (const steps of placesAt((each) => each === level + 1))
-      assert.ok(known.has(steps), `proto/model/features.ts lists ${steps}, which is no new field since ${version}`);
+      assert.ok(isNew(steps), `proto/model/features.ts lists ${steps}, which is no new field since ${version}`);
   });
 
 test("each level but the current one has a release, and each feature a level", () => {
