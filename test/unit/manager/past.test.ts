@@ -133,7 +133,7 @@ service app2: unchanged
 `,
   );
   assert.equal(
-    await must(cluster, "diff --since 7m --until 6m --format {{.Name}}:{{.Change}}"),
+    await must(cluster, "diff --since 6m57s --until 6m --format {{.Name}}:{{.Change}}"),
     "app0:unchanged\napp1:removed\n",
   );
 });
