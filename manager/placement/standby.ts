@@ -9,6 +9,7 @@ import { TaskState, isEnded, wantsToRun } from "../../proto/model/task-state.ts"
 import { UPDATE_CAUSE, currentPlan } from "../../proto/model/update-plan.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { isAvailable } from "./filters.ts";
+import { NodeLoad } from "./node-load.ts";
 
 /** The task that this one replaces, while that is still wanted and has not ended. */
 export function predecessorOf(tx: ReadTx, { replaces }: WholeTask): WholeTask | undefined {
@@ -22,7 +23,18 @@ export function stopsBefore(tx: ReadTx, service: WholeService, task: WholeTask):
   if (predecessor === undefined) return undefined;
   const isOrdered = task.cause === UPDATE_CAUSE && !currentPlan(service).startFirst;
   const mustWait = isOrdered || sharedAddressNetworks(task, predecessor).length > 0 || holdsSame(task, predecessor);
-  return mustWait ? predecessor : undefined;
+  return mustWait || hasBorrowedRoom(tx, task, predecessor) ? predecessor : undefined;
+}
+
+/** Whether the task was placed in its predecessor's room. It then stays a standby even if the order changes to start-first. */
+function hasBorrowedRoom(tx: ReadTx, task: WholeTask, predecessor: WholeTask): boolean {
+  const node = task.nodeId === predecessor.nodeId ? tx.nodes.get(task.nodeId) : undefined;
+  if (node === undefined || task.desiredState !== TaskState.READY || task.status.state < TaskState.ASSIGNED)
+    return false;
+  const load = new NodeLoad(node, tx.tasks.byNode(node.id));
+  load.drop(task.id);
+  const most = task.spec.placement.maxReplicasPerNode;
+  return !load.hasRoomFor(task) || (most > 0 && load.tasksOf(task.serviceId) >= most);
 }
 
 /** The predecessor that the scheduler leaves out when it places this task. */

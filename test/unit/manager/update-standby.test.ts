@@ -259,3 +259,17 @@ test("scaling down keeps the slot whose old task still serves", async () => {
   cluster.pass(5);
   assert.equal(cluster.images(), "good:1");
 });
+
+test("a standby in its predecessor's room does not start beside it when the order changes to start-first", async () => {
+  const cluster = await running(reserving(5e9));
+  const { fate } = cluster.fake;
+  cluster.fake.fate = ({ status }) => (status.state === TaskState.PREPARING ? status.state : undefined);
+  await cluster.update([image("good:2")]);
+  cluster.pass(1);
+  await cluster.update([startFirst]);
+  cluster.pass(1);
+  assert.equal(cluster.fake.wanted(cluster.web.id)[1]?.desiredState, TaskState.READY);
+  cluster.fake.fate = fate;
+  cluster.pass(1);
+  assert.equal(cluster.images(), "good:1 good:1 good:2");
+});
