@@ -132,10 +132,13 @@ function isDueAgain({ current, tasks }: Slot, { updateStatus: status }: WholeSer
 
 /** The scheduler uses a node whose disk is nearly full only when there is no other. */
 function isRejectedForSpace(tx: ReadTx, current: WholeTask, tasks: readonly WholeTask[]): boolean {
-  const isFull = (task: WholeTask): boolean => tx.nodes.get(task.nodeId)?.description.diskNearlyFull === true;
   const ended = tasks.filter((task) => task.specVersion === current.specVersion && isFailed(task.status.state));
   if (ended.length === 0 || isServing(current)) return false;
-  return ended.every((task) => task.status.state === TaskState.REJECTED && isFull(task));
+  return ended.every((task) => task.status.state === TaskState.REJECTED && isOnFullDisk(tx, task));
+}
+
+function isOnFullDisk(tx: ReadTx, { nodeId }: WholeTask): boolean {
+  return tx.nodes.get(nodeId)?.description.diskNearlyFull === true;
 }
 
 /** Its node is paused, drained or down. One that has yet to report to a new leader is not. */
@@ -149,7 +152,7 @@ function turnOf(tx: ReadTx, { current }: Slot, service: WholeService): number {
   const turn = isServing(current) ? 1 : 0;
   if ((service.updateStatus?.canary ?? 0) === 0) return turn;
   if (!sameButPlacement(current.spec, workingSpecOf(service)?.task ?? current.spec)) return -1;
-  return !wasAssigned(current) || isOnClosedNode(tx, current) ? 2 : turn;
+  return !wasAssigned(current) || isOnClosedNode(tx, current) || isOnFullDisk(tx, current) ? 2 : turn;
 }
 
 /**

@@ -99,6 +99,8 @@ export class ProgressChecks {
     const blamed = [...before.tasks.values()].find(({ id }) => reason.includes(id));
     if (blamed === undefined || (this.#blocked.has(blamed.id) && isStartFirst(before))) return;
     if (!isUnplaced(blamed) && !(this.#doomed.has(blamed.id) && blamed.status.state === TaskState.REJECTED)) return;
+    // Behind a canary the other slots are meant to wait.
+    if ((before.service.updateStatus?.canary ?? 0) > 0) return;
     const waiting = wanted(before).find(
       (task) =>
         isHealthy(change, task) &&
