@@ -112,6 +112,12 @@ export const PARTS: readonly Part[] = [
     isQuick: false,
   },
   {
+    kind: "tool",
+    name: "sim-updates",
+    command: ["node", "test/sim/main.ts", "--updates", "--seeds", "24"],
+    isQuick: false,
+  },
+  {
     kind: "files",
     name: "container",
     patterns: ["test/container/**/*.test.ts"],
