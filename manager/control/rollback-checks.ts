@@ -1,7 +1,8 @@
 // What must hold for a service to return to an earlier spec. Manual and automatic rollbacks both pass these checks.
 
-import { isSwarmError } from "../../proto/base/errors.ts";
+import { SwarmError, isSwarmError } from "../../proto/base/errors.ts";
 import type { WholeService, WholeServiceSpec } from "../../proto/model/objects.ts";
+import { workingSpecOf } from "../../proto/model/working-spec.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { withFileVersions } from "./files/references.ts";
 import { checkRollbackImage } from "./service-image.ts";
@@ -31,5 +32,20 @@ export function whyNoRollback(deps: RollbackDeps, tx: ReadTx, rollback: Rollback
   } catch (error) {
     if (!isSwarmError(error)) throw error;
     return error.message;
+  }
+}
+
+/** Tasks that are added behind a canary get the last version that ran. Throws FailedPrecondition when that cannot be made any more. */
+export function checkCanaryBase(tx: ReadTx, service: WholeService): void {
+  const earlier = (service.updateStatus?.canary ?? 0) > 0 ? workingSpecOf(service) : undefined;
+  try {
+    if (earlier !== undefined) withNetworkIds(tx, withFileVersions(tx, earlier));
+  } catch (error) {
+    if (!isSwarmError(error)) throw error;
+    throw new SwarmError(
+      "FailedPrecondition",
+      `service ${service.spec.name} cannot have a canary, because its last working version can no longer start (${error.message}): update without --canary`,
+      { cause: error },
+    );
   }
 }

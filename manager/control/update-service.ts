@@ -17,7 +17,7 @@ import { equalValues } from "./equal.ts";
 import { withFileVersions, withKeptFiles } from "./files/references.ts";
 import { checkHostSysctls } from "./host-sysctls.ts";
 import { lastWorkingSpec } from "./last-working.ts";
-import { checkedRollback } from "./rollback-checks.ts";
+import { checkCanaryBase, checkedRollback } from "./rollback-checks.ts";
 import { type ServiceDeps, checkedSpec, findService, warningsOf } from "./services.ts";
 import { withKeptDigest, withKnownDigest } from "./service-image.ts";
 import { checkConflicts, withNetworkIds } from "./service-networks.ts";
@@ -77,6 +77,7 @@ export async function updateService(
           ),
     );
     const changed = changedService(tx, service, { ...change, spec, canary: request.canary ?? 0 });
+    if (request.canary !== undefined) checkCanaryBase(tx, changed);
     addServiceLogin(tx, changed, logins);
     if (changed === service) return;
     if (equalValues(changed.spec, service.spec)) tx.services.update(changed);

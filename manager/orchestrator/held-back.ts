@@ -1,12 +1,11 @@
 // Which version a new task gets while an update waits for a person. Neither a paused update nor a canary goes further because a task
 // crashed, a node came or went, or the service was scaled.
 
-import { referencesOf, versionId } from "../../proto/model/files.ts";
-import type { WholeService, WholeTask, WholeTaskSpec } from "../../proto/model/objects.ts";
+import type { WholeService, WholeTask } from "../../proto/model/objects.ts";
 import { isIngressPort } from "../../proto/model/port.ts";
 import { TaskState, wantsToRun } from "../../proto/model/task-state.ts";
 import { UPDATE_CAUSE, holdsBack, isPaused, isRollback } from "../../proto/model/update-plan.ts";
-import { earlierSpecsOf } from "../../proto/model/working-spec.ts";
+import { workingSpecOf } from "../../proto/model/working-spec.ts";
 import { sameButPlacement } from "../placement/task-version.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { isOutdated } from "./outdated.ts";
@@ -29,9 +28,8 @@ export function isSuspended({ current, outgoing }: Slot, service: WholeService):
 /** For a slot that is added. Undefined: the newest. */
 export function versionForNewSlot(tx: ReadTx, service: WholeService): TaskVersion | undefined {
   const { updateStatus: status } = service;
-  if (!holdsBack(status) || isRollback(status)) return undefined;
-  const earlier = earlierSpecsOf(service).findLast(({ task }) => hasReferences(tx, task));
-  if (earlier === undefined) return undefined;
+  const earlier = workingSpecOf(service);
+  if (earlier === undefined || !holdsBack(status) || isRollback(status)) return undefined;
   const spec = earlier.task;
   const peer = tx.tasks
     .byService(service.id)
@@ -43,12 +41,4 @@ export function versionForNewSlot(tx: ReadTx, service: WholeService): TaskVersio
   // A number that the cluster chose for an ingress port went with the version's last task.
   const ports = earlier.endpoint.ports.filter((port) => !isIngressPort(port) || port.publishedPort !== 0);
   return sameButPlacement(spec, service.spec.task) ? undefined : { spec, specVersion: 0, ports };
-}
-
-/** A network, secret or config of an earlier version may have been removed before the update began. */
-function hasReferences(tx: ReadTx, { container, networks }: WholeTaskSpec): boolean {
-  return (
-    networks.every(({ target }) => tx.networks.get(target) !== undefined) &&
-    referencesOf(container).every((reference) => tx.fileVersions.get(versionId(reference)) !== undefined)
-  );
 }

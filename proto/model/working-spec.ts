@@ -9,7 +9,7 @@ export function workingSpecOf({ previousSpec, workingSpec }: WholeService): Whol
   return workingSpec ?? previousSpec;
 }
 
-/** Every spec that a manual or an automatic rollback could restore; the last one that ran comes last. */
+/** Every spec that a manual or an automatic rollback could restore. */
 export function earlierSpecsOf({ previousSpec, workingSpec }: WholeService): readonly WholeServiceSpec[] {
   return [previousSpec, workingSpec].filter((spec) => spec !== undefined);
 }

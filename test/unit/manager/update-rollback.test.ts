@@ -229,3 +229,16 @@ test("a second canary replaces the first instead of joining it", async () => {
   cluster.pass(20);
   assert.equal(cluster.images(), "good:1 good:1 good:3");
 });
+
+test("a canary is refused when the version for the other tasks has lost its network", async () => {
+  const cluster = await running(on("old"));
+  for (const change of [replicas(0), on("new")]) {
+    await cluster.update([change]);
+    cluster.pass(15);
+  }
+  await cluster.client.removeNetwork({ ref: "old" }, LOCAL);
+  await assert.rejects(
+    cluster.update([image("good:2")], { canary: 1 }),
+    /cannot have a canary.*: update without --canary/,
+  );
+});
