@@ -6,6 +6,7 @@ import type { WholeNetwork, WholeService } from "../../proto/model/objects.ts";
 import { taskName } from "../../proto/model/task-name.ts";
 import { TaskState, isEnded, wantsToRun } from "../../proto/model/task-state.ts";
 import { offsetOf, spanOf } from "../addresses/span.ts";
+import { holdsBack } from "../../proto/model/update-plan.ts";
 import { specStillNeeded } from "../../proto/model/working-spec.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { compareText } from "./text.ts";
@@ -43,12 +44,7 @@ export function userOf(view: ReadTx, networkId: string): string | undefined {
     .all()
     .find(({ pendingDelete, spec }) => !pendingDelete && spec.task.networks.some(({ target }) => target === networkId));
   if (service !== undefined) return `service ${service.spec.name}`;
-  const updating = view.services
-    .all()
-    .find(
-      (each) =>
-        !each.pendingDelete && specStillNeeded(each)?.task.networks.some(({ target }) => target === networkId) === true,
-    );
+  const updating = view.services.all().find((each) => !each.pendingDelete && mayNeedAgain(view, each, networkId));
   if (updating !== undefined) return `service ${updating.spec.name} (until its update is complete)`;
   const [task] = networkTasks(view, networkId);
   if (task?.serviceId === "")
@@ -59,6 +55,15 @@ export function userOf(view: ReadTx, networkId: string): string | undefined {
     .all()
     .find(({ endpoint }) => endpoint?.virtualAddresses.some((each) => each.networkId === networkId) === true);
   return holder === undefined ? undefined : `service ${holder.spec.name}, which still has an address there`;
+}
+
+/** Whether an unfinished update may still create a task of an earlier version that is on the network. */
+function mayNeedAgain(view: ReadTx, service: WholeService, networkId: string): boolean {
+  const heldBack = holdsBack(service.updateStatus) ? view.tasks.byService(service.id) : [];
+  const specs = heldBack.filter((task) => wantsToRun(task.desiredState)).map(({ spec }) => spec);
+  return [specStillNeeded(service)?.task, ...specs].some(
+    (spec) => spec?.networks.some(({ target }) => target === networkId) === true,
+  );
 }
 
 /** For each of its subnets. */

@@ -2,7 +2,7 @@
 
 import { referencesOf } from "../../../proto/model/files.ts";
 import type { WholeService, WholeTaskSpec } from "../../../proto/model/objects.ts";
-import { isEnded, wantsToRun } from "../../../proto/model/task-state.ts";
+import { wantsToRun } from "../../../proto/model/task-state.ts";
 import { specStillNeeded } from "../../../proto/model/working-spec.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { compareText } from "../text.ts";
@@ -26,10 +26,9 @@ export function servicesWith(view: ReadTx, fileId: string): readonly WholeServic
 /** Names of the services that keep it from being removed: those that have it, or are not yet through an update that takes it away. */
 export function usersOf(view: ReadTx, fileId: string): readonly string[] {
   const has = (spec: WholeTaskSpec | undefined): boolean => versionsIn(spec, fileId).length > 0;
+  // A wanted task that has ended is about to be restarted, behind a canary with the same spec.
   const runsWith = ({ id }: WholeService): boolean =>
-    view.tasks
-      .byService(id)
-      .some((task) => wantsToRun(task.desiredState) && !isEnded(task.status.state) && has(task.spec));
+    view.tasks.byService(id).some((task) => wantsToRun(task.desiredState) && has(task.spec));
   return view.services
     .all()
     .filter(({ pendingDelete }) => !pendingDelete)
