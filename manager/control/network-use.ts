@@ -7,7 +7,7 @@ import { taskName } from "../../proto/model/task-name.ts";
 import { TaskState, isEnded, wantsToRun } from "../../proto/model/task-state.ts";
 import { offsetOf, spanOf } from "../addresses/span.ts";
 import { holdsBack } from "../../proto/model/update-plan.ts";
-import { specStillNeeded } from "../../proto/model/working-spec.ts";
+import { UNTIL_UPDATED, specStillNeeded } from "../../proto/model/working-spec.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { compareText } from "./text.ts";
 
@@ -45,7 +45,7 @@ export function userOf(view: ReadTx, networkId: string): string | undefined {
     .find(({ pendingDelete, spec }) => !pendingDelete && spec.task.networks.some(({ target }) => target === networkId));
   if (service !== undefined) return `service ${service.spec.name}`;
   const updating = view.services.all().find((each) => !each.pendingDelete && mayNeedAgain(view, each, networkId));
-  if (updating !== undefined) return `service ${updating.spec.name} (until its update is complete)`;
+  if (updating !== undefined) return `service ${updating.spec.name} ${UNTIL_UPDATED}`;
   const [task] = networkTasks(view, networkId);
   if (task?.serviceId === "")
     return `container ${task.name} on node ${view.nodes.get(task.nodeId)?.description.hostname ?? task.nodeId}`;

@@ -5,6 +5,9 @@ import { UpdateConfig_FailureAction } from "../gen/specs.ts";
 import type { WholeService, WholeServiceSpec } from "./objects.ts";
 import { holdsBack, isRollback, isUnderWay } from "./update-plan.ts";
 
+/** Follows the name of a service that keeps a network, secret or config only for an earlier version. */
+export const UNTIL_UPDATED = "(until its update is complete)";
+
 export function workingSpecOf({ previousSpec, workingSpec }: WholeService): WholeServiceSpec | undefined {
   return workingSpec ?? previousSpec;
 }

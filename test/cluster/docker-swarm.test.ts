@@ -119,6 +119,27 @@ test("a login goes to its own registry, and with a service to the managers; what
   assert.partialDeepStrictEqual(credentials, [{ spec: { registry: registry.host, username: "ann" } }]);
 });
 
+test("a network that an update may roll back to is refused at once, not waited for", async () => {
+  for (const name of ["before", "after"]) await lab.run("network", "create", "-d", "overlay", name);
+  await lab.create(
+    "mover",
+    "--network",
+    "before",
+    "--update-failure-action",
+    "rollback",
+    "--update-monitor",
+    "20s",
+    DEMO,
+  );
+  await lab.untilRunning("mover", 1);
+  await lab.run("service", "update", "-d", "--network-rm", "before", "--network-add", "after", "mover");
+  assert.match(
+    await api.refusal("DELETE /networks/before"),
+    /in use by service mover \(until its update is complete\)/,
+  );
+  await lab.remove("mover");
+});
+
 test("bad requests are refused with a sentence", async () => {
   const cases: readonly (readonly [string, unknown, RegExp])[] = [
     ["POST /services/create", {}, /^400 .*image/],

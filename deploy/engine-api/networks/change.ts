@@ -6,6 +6,7 @@ import { isPredefined, networkPruneFilters } from "../../../proto/model/network-
 import { readNetwork } from "../../docker/read-network.ts";
 import { type Answer, empty, json } from "../http/answer.ts";
 import type { ApiRequest } from "../http/request.ts";
+import { UNTIL_UPDATED } from "../../../proto/model/working-spec.ts";
 import type { Backend } from "../route.ts";
 import { type KnownNetwork, findNetwork, noneWithoutLeader, ownNetworks, sharedNetworks } from "./known.ts";
 
@@ -83,6 +84,7 @@ async function removeShared(
       return;
     } catch (error) {
       if (!isSwarmError(error, "FailedPrecondition") || tries === STOPPING.tries) throw error;
+      if (error.message.endsWith(UNTIL_UPDATED)) throw error;
       const { services, tasks } = await control.getNetwork({ ref }, request);
       if (services.length > 0 || tasks.some(({ serviceId }) => serviceId === "")) throw error;
     }

@@ -3,7 +3,7 @@
 import { referencesOf } from "../../../proto/model/files.ts";
 import type { WholeService, WholeTaskSpec } from "../../../proto/model/objects.ts";
 import { wantsToRun } from "../../../proto/model/task-state.ts";
-import { specStillNeeded } from "../../../proto/model/working-spec.ts";
+import { UNTIL_UPDATED, specStillNeeded } from "../../../proto/model/working-spec.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { compareText } from "../text.ts";
 
@@ -36,7 +36,7 @@ export function usersOf(view: ReadTx, fileId: string): readonly string[] {
       const { spec } = service;
       if (has(spec.task)) return [spec.name];
       const isLeaving = has(specStillNeeded(service)?.task) || runsWith(service);
-      return isLeaving ? [`${spec.name} (until its update is complete)`] : [];
+      return isLeaving ? [`${spec.name} ${UNTIL_UPDATED}`] : [];
     })
     .sort(compareText);
 }
