@@ -103,10 +103,10 @@ test("Docker's API makes, shows and removes them, and a service that it hands ba
     ["secret", {}],
     ["config", { Data: "aGk=" }],
   ] as const) {
-    await api.ok(`POST /${noun}s/create`, { Name: "x", Data: "aGk=" });
-    assert.deepEqual((await update(`/${noun}s/x`)).Spec, { Name: "x", Labels: { a: "b" }, ...shown });
-    await api.ok(`DELETE /${noun}s/x`);
-    assert.equal(await api.refusal(`GET /${noun}s/x`), `404 ${noun} x not found`);
+    await api.ok(`POST /${noun}s/create`, { Name: "x-1", Data: "aGk=" });
+    assert.deepEqual((await update(`/${noun}s/x-1`)).Spec, { Name: "x-1", Labels: { a: "b" }, ...shown });
+    await api.ok(`DELETE /${noun}s/x-1`);
+    assert.equal(await api.refusal(`GET /${noun}s/x-1`), `404 ${noun} x-1 not found`);
   }
   assert.match(
     JSON.stringify(await update("/services/app")),
