@@ -4,9 +4,9 @@ import { SwarmError, isSwarmError } from "../../proto/base/errors.ts";
 import type { WholeService, WholeServiceSpec } from "../../proto/model/objects.ts";
 import { workingSpecOf } from "../../proto/model/working-spec.ts";
 import type { ReadTx } from "../store/tx.ts";
-import { withFileVersions } from "./files/references.ts";
 import { checkRollbackImage } from "./service-image.ts";
-import { checkConflicts, withNetworkIds } from "./service-networks.ts";
+import { checkConflicts } from "./service-networks.ts";
+import { resolved } from "./service-references.ts";
 import type { ServiceDeps } from "./services.ts";
 
 export type RollbackDeps = Pick<ServiceDeps, "whyImageIsLost">;
@@ -18,7 +18,7 @@ interface Rollback {
 
 /** The spec to store. Throws when a network, secret, config or image of it is gone, or another service has taken a port or name. */
 export function checkedRollback(deps: RollbackDeps, tx: ReadTx, { service, to }: Rollback): WholeServiceSpec {
-  const spec = withNetworkIds(tx, withFileVersions(tx, to, service.spec));
+  const spec = resolved(tx, to, service.spec);
   checkConflicts(tx, service.id, spec);
   checkRollbackImage(deps, { from: service.spec, to: spec });
   return spec;
@@ -39,7 +39,7 @@ export function whyNoRollback(deps: RollbackDeps, tx: ReadTx, rollback: Rollback
 export function checkCanaryBase(tx: ReadTx, service: WholeService): void {
   const earlier = (service.updateStatus?.canary ?? 0) > 0 ? workingSpecOf(service) : undefined;
   try {
-    if (earlier !== undefined) withNetworkIds(tx, withFileVersions(tx, earlier));
+    if (earlier !== undefined) resolved(tx, earlier);
   } catch (error) {
     if (!isSwarmError(error)) throw error;
     throw new SwarmError(

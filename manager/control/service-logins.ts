@@ -1,7 +1,7 @@
 // Stores the logins that come with a service or a stack (`--with-registry-auth`), in the transaction that accepts the change. They never
 // touch the cluster's login. What becomes of them afterwards is in manager/stacks/login-pass.ts.
 
-import { earlierSpecsOf } from "../../proto/model/working-spec.ts";
+import { specsOf } from "../../proto/model/working-spec.ts";
 import type { Random } from "../../proto/base/random.ts";
 import { RegistryCredential } from "../../proto/gen/objects.ts";
 import type { RegistryLogin } from "../../proto/gen/specs.ts";
@@ -34,11 +34,7 @@ export function addServiceLogin(tx: WriteTx, service: WholeService, logins: read
   const registry = registryOfImage(service.spec.task.container.image);
   const login = logins.find(({ spec }) => spec.registry === registry);
   if (login === undefined) return;
-  const specs = [
-    service.spec,
-    ...earlierSpecsOf(service),
-    ...tx.revisions.byService(service.id).map(({ spec }) => spec),
-  ];
+  const specs = [...specsOf(service), ...tx.revisions.byService(service.id).map(({ spec }) => spec)];
   const registries = new Set(specs.map((spec) => registryOfImage(spec.task.container.image)));
   const stored = tx.registryCredentials.byService(service.id);
   const earlier = newestFirst(stored.filter(({ spec }) => spec.registry === registry));

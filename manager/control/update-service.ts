@@ -14,13 +14,14 @@ import { addRevision, revisionsOf } from "../store/revisions.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
 import { authorOf } from "./author.ts";
 import { equalValues } from "./equal.ts";
-import { withFileVersions, withKeptFiles } from "./files/references.ts";
+import { withKeptFiles } from "./files/references.ts";
 import { checkHostSysctls } from "./host-sysctls.ts";
 import { lastWorkingSpec } from "./last-working.ts";
 import { checkCanaryBase, checkedRollback } from "./rollback-checks.ts";
 import { type ServiceDeps, checkedSpec, findService, warningsOf } from "./services.ts";
 import { withKeptDigest, withKnownDigest } from "./service-image.ts";
-import { checkConflicts, withNetworkIds } from "./service-networks.ts";
+import { checkConflicts } from "./service-networks.ts";
+import { resolved } from "./service-references.ts";
 import { addServiceLogin, checkedLogins } from "./service-logins.ts";
 import { resumed } from "./steer-update.ts";
 import { checkImageVolumes } from "./storage-warnings.ts";
@@ -103,7 +104,7 @@ export function withEarlierSpec(tx: TimedTx, service: WholeService, spec: WholeS
 }
 
 function checkedUpdate(tx: ReadTx, service: WholeService, asked: WholeServiceSpec): WholeServiceSpec {
-  const spec = withNetworkIds(tx, withFileVersions(tx, asked, service.spec));
+  const spec = resolved(tx, asked, service.spec);
   checkConflicts(tx, service.id, spec);
   checkHostSysctls(tx, spec, service.spec);
   return spec;

@@ -5,7 +5,7 @@ import type { UnixMs } from "../../proto/base/clock.ts";
 import { referencesOf } from "../../proto/model/files.ts";
 import type { WholeFileVersion, WholeService, WholeTaskSpec } from "../../proto/model/objects.ts";
 import { isEnded } from "../../proto/model/task-state.ts";
-import { earlierSpecsOf } from "../../proto/model/working-spec.ts";
+import { specsOf } from "../../proto/model/working-spec.ts";
 import { versionsIn } from "../control/files/use.ts";
 import { needsVersions } from "../control/stack/deployments.ts";
 import { type Pass, type StepResult, visit } from "../pass.ts";
@@ -47,7 +47,7 @@ function givenUp(event: StoreEvent): readonly WholeTaskSpec[] {
 }
 
 function taskSpecsOf(service: WholeService): readonly WholeTaskSpec[] {
-  return [service.spec, ...earlierSpecsOf(service)].map(({ task }) => task);
+  return specsOf(service).map(({ task }) => task);
 }
 
 function sweep(tx: WriteTx, fileId: string, limit: number): StepResult {

@@ -9,7 +9,7 @@ import { type WholeService, type WholeTask, wholeTask } from "../../proto/model/
 import { usesStandby } from "../../proto/model/move-plan.ts";
 import { TaskState, wantsToRun } from "../../proto/model/task-state.ts";
 import { UPDATE_CAUSE, isUnderWay } from "../../proto/model/update-plan.ts";
-import { stopsBefore } from "../placement/standby.ts";
+import { staticNetworks, stopsBefore } from "../placement/standby.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
 import { isHeldByVolume } from "../volumes/obstacle.ts";
 import { earlierWriters } from "../volumes/writers.ts";
@@ -127,7 +127,7 @@ export function replaceTask(
 
 /** Was its slot given an address by the user? Only one task at a time can have it. */
 export function hasOwnAddress({ spec }: WholeService, { slot }: WholeTask): boolean {
-  return slot > 0 && spec.task.networks.some(({ addresses }) => addresses.length >= slot);
+  return staticNetworks({ slot, spec: spec.task }).length > 0;
 }
 
 /** Whoever brings a slot to the newest spec while an update is under way does the update's work, and is watched as its own. */

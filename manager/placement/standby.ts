@@ -78,7 +78,8 @@ export function lacksStaticAddress(task: WholeTask): boolean {
   return staticNetworks(task).some((id) => !task.networks.some(({ networkId }) => networkId === id));
 }
 
-function staticNetworks({ slot, spec }: WholeTask): readonly string[] {
+/** IDs of the networks on which the spec gives the slot an address of its own. */
+export function staticNetworks({ slot, spec }: Pick<WholeTask, "slot" | "spec">): readonly string[] {
   return slot === 0
     ? []
     : spec.networks.filter(({ addresses }) => addresses.length >= slot).map(({ target }) => target);

@@ -6,7 +6,7 @@ import { type WholeNode, type WholeService, wholeServiceSpec } from "../../proto
 import { hasEnded } from "../../proto/model/stack.ts";
 import { taskName } from "../../proto/model/task-name.ts";
 import { type TemplateFacts, fillIn, isTemplate } from "../../proto/model/task-template.ts";
-import { earlierSpecsOf } from "../../proto/model/working-spec.ts";
+import { specsOf } from "../../proto/model/working-spec.ts";
 import type { ReadTx } from "../store/tx.ts";
 
 /** Stands for any slot while a template is filled in. */
@@ -68,7 +68,7 @@ export class VolumeNames {
 
 /** The mounts that a service has now, and those that a rollback would give it. */
 export function currentAndPreviousMounts(service: WholeService): readonly Mount[] {
-  return [service.spec, ...earlierSpecsOf(service)].flatMap(({ task }) => task.container.mounts);
+  return specsOf(service).flatMap(({ task }) => task.container.mounts);
 }
 
 /** The services that stack deployments in progress are going to write, or would put back if they failed. */

@@ -12,9 +12,9 @@ export function workingSpecOf({ previousSpec, workingSpec }: WholeService): Whol
   return workingSpec ?? previousSpec;
 }
 
-/** Every spec that a manual or an automatic rollback could restore. */
-export function earlierSpecsOf({ previousSpec, workingSpec }: WholeService): readonly WholeServiceSpec[] {
-  return [previousSpec, workingSpec].filter((spec) => spec !== undefined);
+/** The current spec, and every one that a manual or an automatic rollback could restore. */
+export function specsOf({ previousSpec, spec, workingSpec }: WholeService): readonly WholeServiceSpec[] {
+  return [spec, previousSpec, workingSpec].filter((each) => each !== undefined);
 }
 
 /** The earlier version, while an unfinished update may roll back to it or add tasks of it behind a canary. */

@@ -97,8 +97,7 @@ async function requestFor(
 
 async function imageAfter(context: Context, ref: string, { image }: Given): Promise<string> {
   if (typeof image === "string") return image;
-  const control = await context.control();
-  return wholeService(await control.getService({ ref }, { signal: context.signal })).spec.task.container.image;
+  return (await serviceNow(context, ref)).spec.task.container.image;
 }
 
 async function planUpdate(context: Context, ref: string, given: Given): Promise<void> {

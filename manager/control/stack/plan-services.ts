@@ -17,7 +17,7 @@ import type { Draft } from "./draft.ts";
 import { belongsTo, serviceNamed } from "./members.ts";
 import { inOrder, runsOnce } from "./order.ts";
 import { type ServiceChange, changeOf, differencesOf } from "./service-change.ts";
-import { resolved } from "./write-service.ts";
+import { resolved } from "../service-references.ts";
 
 const kind = StepKind.SERVICE;
 

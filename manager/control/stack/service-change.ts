@@ -22,7 +22,7 @@ import { refused } from "../validate.ts";
 import type { Draft } from "./draft.ts";
 import { belongsTo, labelled, ownerText, serviceNamed } from "./members.ts";
 import type { Ordered } from "./order.ts";
-import { resolved } from "./write-service.ts";
+import { resolved } from "../service-references.ts";
 
 export interface ServiceChange extends Ordered {
   readonly action: Action;

@@ -17,10 +17,10 @@ import { isPaused } from "../../../proto/model/update-plan.ts";
 import { addRevision } from "../../store/revisions.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { equalValues } from "../equal.ts";
-import { withFileVersions } from "../files/references.ts";
 import { checkHostSysctls } from "../host-sysctls.ts";
 import { serviceWithCounts } from "../service-counts.ts";
-import { checkConflicts, withNetworkIds } from "../service-networks.ts";
+import { checkConflicts } from "../service-networks.ts";
+import { resolved } from "../service-references.ts";
 import { resumed } from "../steer-update.ts";
 import { lastWorkingSpec } from "../last-working.ts";
 import { whyNoRollback } from "../rollback-checks.ts";
@@ -31,11 +31,6 @@ export interface Writer {
   readonly tx: WriteTx;
   readonly deployment: WholeDeployment;
   readonly newId: () => string;
-}
-
-/** With the ids of its networks, and the current versions of its secrets and configs where it names none. */
-export function resolved(view: ReadTx, spec: WholeServiceSpec): WholeServiceSpec {
-  return withNetworkIds(view, withFileVersions(view, spec));
 }
 
 /** The step with the version of its service that a failed deploy returns to, unless it has one already. */
