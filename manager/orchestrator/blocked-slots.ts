@@ -1,0 +1,47 @@
+// Slots that cannot run a new task, whatever its version. An update leaves them out, so that they do not hold up the others.
+
+import { NodeStatus_State } from "../../proto/gen/objects.ts";
+import { NodeSpec_Availability } from "../../proto/gen/specs.ts";
+import type { WholeTask } from "../../proto/model/objects.ts";
+import { TaskState, isFailed } from "../../proto/model/task-state.ts";
+import type { ReadTx } from "../store/tx.ts";
+import { isServing } from "./new-task.ts";
+import type { Slot } from "./slots.ts";
+
+/** None if all are blocked: with no other slot to prove the new version, the update waits for them as usual. */
+export function blockedSlots(tx: ReadTx, slots: readonly Slot[], hasStandbys: boolean): ReadonlySet<Slot> {
+  const blocked = slots.filter((slot) => cannotRunAnyway(tx, slot, hasStandbys));
+  return new Set(blocked.length === slots.length ? [] : blocked);
+}
+
+/**
+ * Whether the slot's task finds no node for a reason that is not the new version's: the slot had no healthy task before the update, or
+ * that task's node takes no new ones or has a full disk. Without standbys a stopped healthy task cannot be told from none.
+ */
+function cannotRunAnyway(tx: ReadTx, { current, outgoing, tasks }: Slot, hasStandbys: boolean): boolean {
+  if (hasStandbys && isRejectedForSpace(tx, current, tasks)) return true;
+  if (current.status.state !== TaskState.PENDING || current.status.error === "") return false;
+  return outgoing === undefined ? hasStandbys && current.replaces === "" : isOnClosedNode(tx, outgoing);
+}
+
+/** The scheduler uses a node whose disk is nearly full only when there is no other. */
+function isRejectedForSpace(tx: ReadTx, current: WholeTask, tasks: readonly WholeTask[]): boolean {
+  const ended = tasks.filter((task) => task.specVersion === current.specVersion && isFailed(task.status.state));
+  if (ended.length === 0 || isServing(current)) return false;
+  return ended.every((task) => task.status.state === TaskState.REJECTED && isOnFullDisk(tx, task));
+}
+
+export function isOnFullDisk(tx: ReadTx, { nodeId }: WholeTask): boolean {
+  return tx.nodes.get(nodeId)?.description.diskNearlyFull === true;
+}
+
+/** Its node is paused, drained or down. One that has yet to report to a new leader is not. */
+export function isOnClosedNode(tx: ReadTx, task: WholeTask): boolean {
+  const availability = tx.nodes.get(task.nodeId)?.spec.availability ?? NodeSpec_Availability.ACTIVE;
+  return availability !== NodeSpec_Availability.ACTIVE || !isReachable(tx, task);
+}
+
+/** What is on a node that is down is another pass's: it is replaced there, or waited for until the node is back. */
+export function isReachable(tx: ReadTx, task: WholeTask): boolean {
+  return tx.nodes.get(task.nodeId)?.status.state !== NodeStatus_State.DOWN;
+}
