@@ -230,7 +230,7 @@ export class AllocatePass implements Pass {
       tx.tasks.update(each);
       this.#addresses.wrote(tx, each.id);
     }
-    // One of its earlier ports may have become a host port while it waited.
+    // One of its earlier ports may have gone to another service, or become a host port, while it waited.
     if (ports.length > 0 && ports !== service.endpoint?.ports) this.#services.add(service.id);
     return 1;
   }

@@ -5,7 +5,6 @@ import type { UnixMs } from "../../proto/base/clock.ts";
 import type { VirtualAddress } from "../../proto/gen/networks.ts";
 import { EndpointSpec_Mode } from "../../proto/gen/specs.ts";
 import type { WholeService, WholeTask } from "../../proto/model/objects.ts";
-import { isIngressPort } from "../../proto/model/port.ts";
 import { earlier } from "../pass.ts";
 import type { StoreEvent } from "../store/events.ts";
 import { holdsAddresses } from "./address-book.ts";
@@ -21,8 +20,7 @@ export class Leftovers {
 
   /** Ids of the services whose leftovers the change may end. */
   concerned(event: StoreEvent): readonly string[] {
-    if (event.kind === "service")
-      return event.object.spec.endpoint.ports.every(isIngressPort) ? [] : [...this.#serviceIds];
+    if (event.kind === "service") return event.object.spec.endpoint.ports.length === 0 ? [] : [...this.#serviceIds];
     if (event.kind !== "task") return [];
     const { action, object: task, old } = event;
     // A task that a restore adopts has the ports that its node knew.

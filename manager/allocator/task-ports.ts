@@ -37,14 +37,13 @@ function portsOfVersion(tx: ReadTx, task: WholeTask, service: WholeService): rea
 /** Those of the tasks whose ingress ports have to change, as they are to be written. */
 export function withChangedPorts(tx: ReadTx, service: WholeService, tasks: readonly WholeTask[]): readonly WholeTask[] {
   const current = (service.endpoint?.ports ?? []).filter(isIngressPort);
-  let hostPorts: ReadonlySet<string> | undefined;
+  let claimed: ReadonlySet<string> | undefined;
   return tasks.flatMap((task) => {
     const own = task.ports.filter(isIngressPort);
     if (task.status.state === TaskState.NEW || isSame(own, current)) return [];
-    // While the routing mesh holds a port, no task can bind it in host mode.
     const wanted = isCurrentVersion(task, service)
       ? current
-      : own.filter((port) => !(hostPorts ??= hostPortsOf(tx)).has(printPort(port)));
+      : own.filter((port) => !(claimed ??= claimedPorts(tx, service.id)).has(printPort(port)));
     if (isSame(own, wanted)) return [];
     return [{ ...task, ports: [...wanted, ...task.ports.filter((port) => !isIngressPort(port))] }];
   });
@@ -60,9 +59,16 @@ export function earlierPorts({ endpoint }: WholeService, tasks: readonly WholeTa
   return [...earlier.values()];
 }
 
-function hostPortsOf(tx: ReadTx): ReadonlySet<string> {
-  const ports = tx.services.all().flatMap(({ pendingDelete, spec }) => (pendingDelete ? [] : spec.endpoint.ports));
-  return new Set(ports.filter((port) => !isIngressPort(port)).map(printPort));
+/**
+ * The ports that earlier tasks of the service must give up: those of other services, whose clients must not reach them, and its own host
+ * ports, which no task can bind while the routing mesh holds them.
+ */
+function claimedPorts(tx: ReadTx, serviceId: string): ReadonlySet<string> {
+  const ports = tx.services
+    .all()
+    .filter(({ pendingDelete }) => !pendingDelete)
+    .flatMap(({ id, spec }) => spec.endpoint.ports.filter((port) => id !== serviceId || !isIngressPort(port)));
+  return new Set(ports.map(printPort));
 }
 
 function isSame(a: readonly PortConfig[], b: readonly PortConfig[]): boolean {

@@ -128,24 +128,22 @@ interface Placed {
 type Backend = MeshPort["backends"][number];
 
 /**
- * Each task gets the ports that it has itself, so a port stays published while a task of an earlier version serves it. When the port has
- * moved to another service, that one takes over with its first serving task. `turn`: where this node's first client goes, so that the first
- * ones of all nodes do not meet.
+ * Each task gets the ports that it has itself, so a port stays published while a task of an earlier version serves it. A port leads to
+ * one service only: the one that publishes it, if any. `turn`: where this node's first client goes, so that the first ones of all nodes
+ * do not meet.
  */
 function portsOf(from: {
   readonly services: NetworkTable["services"];
   readonly endpoints: readonly Placed[];
   readonly turn: number;
 }): readonly MeshPort[] {
-  /** Backends by service; the service that publishes the port now is the first. */
-  const ports = new Map<string, Omit<MeshPort, "backends"> & { readonly byService: Map<string, Backend[]> }>();
-  const backendsOf = (config: PortConfig, serviceId: string): Backend[] => {
+  const ports = new Map<string, MeshPort & { readonly serviceId: string; readonly backends: Backend[] }>();
+  /** Undefined: the port is another service's. */
+  const backendsOf = (config: PortConfig, serviceId: string): Backend[] | undefined => {
     const port = { protocol: protocolName(config.protocol), port: config.publishedPort };
-    const known = ports.get(portKey(port)) ?? { ...port, byService: new Map<string, Backend[]>() };
-    const backends = known.byService.get(serviceId) ?? [];
-    known.byService.set(serviceId, backends);
+    const known = ports.get(portKey(port)) ?? { ...port, serviceId, backends: [] };
     ports.set(portKey(port), known);
-    return backends;
+    return known.serviceId === serviceId ? known.backends : undefined;
   };
   for (const service of from.services.values())
     for (const port of service.ports.filter(isMeshPort)) backendsOf(port, service.id);
@@ -153,13 +151,10 @@ function portsOf(from: {
     if (!entry.serving) continue;
     const own = (entry.routes ?? from.services.get(entry.serviceId))?.ports ?? [];
     for (const port of own.filter(isMeshPort))
-      backendsOf(port, entry.serviceId).push({ address, port: port.targetPort });
+      backendsOf(port, entry.serviceId)?.push({ address, port: port.targetPort });
   }
   return [...ports.values()]
-    .map(({ byService, protocol, port }) => {
-      const backends = [...byService.values()].find((each) => each.length > 0) ?? [];
-      return { protocol, port, backends: rotated(backends, from.turn) };
-    })
+    .map(({ backends, protocol, port }) => ({ protocol, port, backends: rotated(backends, from.turn) }))
     .sort((a, b) => compareNumbers(a.port, b.port) || (a.protocol < b.protocol ? -1 : 1));
 }
 

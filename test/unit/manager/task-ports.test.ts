@@ -190,14 +190,35 @@ test("a chosen port keeps its number when the target changes, and is kept for a 
   assert.deepEqual(scene.mesh(), { "30000/tcp": thrice("web:2 81"), "30001/tcp": ["shop:1 80"] });
 });
 
-test("a port that moves to another service changes over with that service's first serving task", () => {
+test("a port that another service has taken never leads to the earlier tasks of the first one", () => {
+  const scene = new Scene({ ports: [port(8_080, 80), port(9_090, 90)] });
+  const { fake } = scene;
+  const kept = { "9090/tcp": ["web:1 90", "web:1 90"] };
+  scene.update({ image: "web:2" }, 1);
+  scene.create("shop", { image: "shop:1", replicas: 1, ports: [port(8_080, 81)] });
+  assert.deepEqual(scene.mesh(), { "8080/tcp": ["shop:1 81"], ...kept });
+  fake.updateService("shop", () => specOf("shop", { image: "shop:1", replicas: 0, ports: [port(8_080, 81)] }));
+  fake.settle();
+  assert.deepEqual(scene.mesh(), { "8080/tcp": [], ...kept });
+  fake.scale("shop", 2);
+  fake.settle();
+  fake.updateService("shop", () => specOf("shop", { image: "shop:2", replicas: 2 }), 1);
+  fake.settle();
+  assert.deepEqual(scene.mesh(), { "8080/tcp": ["shop:1 81"], ...kept });
+  fake.removeService("shop");
+  fake.settle();
+  assert.deepEqual(scene.mesh(), kept);
+});
+
+test("a node sends a port only to the service that publishes it, also before it hears that other tasks have lost the port", () => {
   const scene = new Scene({ ports: [port(8_080, 80)] });
   scene.update({ image: "web:2" }, 1);
-  scene.create("shop", { image: "shop:1", replicas: 0, ports: [port(8_080, 81)] });
-  assert.deepEqual(scene.mesh(), { "8080/tcp": ["web:1 80", "web:1 80"] });
-  scene.fake.scale("shop", 1);
-  scene.fake.settle();
-  assert.deepEqual(scene.mesh(), { "8080/tcp": ["shop:1 81"] });
+  const endpoints = new Map(scene.table.endpoints);
+  scene.create("shop", { replicas: 0, ports: [port(8_080, 81)] });
+  const { networks, nodes, services } = scene.table;
+  assert.deepEqual(planMesh({ networks, nodes, services, endpoints }, "n1")?.ports, [
+    { protocol: "tcp", port: 8_080, backends: [] },
+  ]);
 });
 
 test("the mesh releases an earlier port that a service wants in host mode, and a rollback publishes it again", () => {
