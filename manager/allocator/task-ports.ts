@@ -30,7 +30,9 @@ function portsOfVersion(tx: ReadTx, task: WholeTask, service: WholeService): rea
   if (task.specVersion === 0) return task.ports;
   const same = tx.tasks
     .byService(service.id)
-    .filter(({ specVersion, status }) => specVersion === task.specVersion && status.state > TaskState.NEW);
+    .filter(({ specVersion, status }) => specVersion === task.specVersion && status.state > TaskState.NEW)
+    // A task that ended earlier may have missed a change of ports.
+    .sort((a, b) => b.status.atMs - a.status.atMs);
   return (same.find(holdsAddresses) ?? same.find(({ nodeId }) => nodeId !== ""))?.ports;
 }
 

@@ -150,6 +150,16 @@ test("earlier tasks that restart keep their ports when the new version has none,
   assert.deepEqual(opening.mesh(), { "8080/tcp": ["web:2 80"] });
 });
 
+test("an earlier task that restarts does not get back a port that was removed from its version", () => {
+  const scene = new Scene({ replicas: 2, ports: [port(8_080, 80)] });
+  scene.crash("web:1");
+  scene.update({ replicas: 2 });
+  scene.update({ replicas: 2, image: "web:2" }, 1);
+  scene.crash("web:1");
+  assert.equal(scene.fake.running("web").length, 2);
+  assert.deepEqual(scene.mesh(), {});
+});
+
 test("tasks that scaling adds during a canary have the ports of the earlier version, also when no task has it any more", () => {
   for (const ports of [[port(8_080, 80)], []]) {
     const scene = new Scene({ replicas: 2, ports });
