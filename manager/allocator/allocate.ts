@@ -160,14 +160,13 @@ export class AllocatePass implements Pass {
       if (!tx.fits(run.limit, [changed])) return "full";
       tx.services.update(changed);
       this.#addresses.wrote(tx, id);
-      this.#ports.wrote(tx, id);
     }
+    this.#ports.wrote(tx, id, tasks);
     const hasPorts = !service.pendingDelete && ![PORTS, RESTORE].includes(outcome.trouble?.waitsFor ?? "");
     for (const task of hasPorts ? withChangedPorts(tx, changed, tasks) : []) {
       if (!tx.fits(run.limit, [task])) return "full";
       tx.tasks.update(task);
     }
-    this.#ports.wrote(tx, id);
     this.#leftovers.note(changed, { tasks, now: run.now });
     return 1 + tasks.length * TASK_LOOKS;
   }
@@ -185,7 +184,7 @@ export class AllocatePass implements Pass {
       return { endpoint: before, trouble: { error: gate.awaitedNodes, waitsFor: RESTORE } };
     const virtual = virtualAddressesFor(tx, this.#addresses, service);
     const kept = this.#leftovers.keptAddresses(service, tasks, now);
-    const ports = this.#ports.portsFor(tx, service);
+    const ports = this.#ports.portsFor(tx, service, tasks);
     const endpoint = {
       virtualAddresses: virtual.kind === "found" ? [...virtual.value, ...kept] : before.virtualAddresses,
       ports: ports.kind === "found" ? ports.ports : before.ports,

@@ -5,6 +5,7 @@ import type { UnixMs } from "../../proto/base/clock.ts";
 import type { VirtualAddress } from "../../proto/gen/networks.ts";
 import { EndpointSpec_Mode } from "../../proto/gen/specs.ts";
 import type { WholeService, WholeTask } from "../../proto/model/objects.ts";
+import { isOnNetwork } from "../../proto/model/task-networks.ts";
 import { earlier } from "../pass.ts";
 import type { StoreEvent } from "../store/events.ts";
 import { holdsAddresses } from "./address-book.ts";
@@ -43,7 +44,8 @@ export class Leftovers {
     const { endpoint, id, spec } = service;
     const isVip = spec.endpoint.mode === EndpointSpec_Mode.VIP;
     const kept = (endpoint?.virtualAddresses ?? []).filter(
-      ({ networkId }) => !(isVip && isOn(spec.task, networkId)) && tasks.some((task) => isOn(task.spec, networkId)),
+      ({ networkId }) =>
+        !(isVip && isOnNetwork(spec.task, networkId)) && tasks.some((task) => isOnNetwork(task.spec, networkId)),
     );
     if (isVip || kept.length === 0) {
       this.#releaseAt.delete(id);
@@ -58,7 +60,8 @@ export class Leftovers {
   note(service: WholeService, { tasks, now }: { readonly tasks: readonly WholeTask[]; readonly now: UnixMs }): void {
     const { endpoint, id, spec } = service;
     if ((this.#releaseAt.get(id) ?? Infinity) <= now) this.#releaseAt.delete(id);
-    const hasAddresses = endpoint?.virtualAddresses.some(({ networkId }) => !isOn(spec.task, networkId)) === true;
+    const hasAddresses =
+      endpoint?.virtualAddresses.some(({ networkId }) => !isOnNetwork(spec.task, networkId)) === true;
     if (hasAddresses || earlierPorts(service, tasks).length > 0) this.#serviceIds.add(id);
     else this.#serviceIds.delete(id);
   }
@@ -67,8 +70,4 @@ export class Leftovers {
     this.#serviceIds.delete(serviceId);
     this.#releaseAt.delete(serviceId);
   }
-}
-
-function isOn({ networks }: WholeTask["spec"], networkId: string): boolean {
-  return networks.some(({ target }) => target === networkId);
 }

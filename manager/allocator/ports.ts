@@ -3,7 +3,7 @@
 
 import { type PortConfig, PortConfig_PublishMode } from "../../proto/gen/specs.ts";
 import { printPort } from "../../proto/model/port.ts";
-import type { WholeService } from "../../proto/model/objects.ts";
+import type { WholeService, WholeTask } from "../../proto/model/objects.ts";
 import { ownPortsOf } from "../addresses/own-ports.ts";
 import type { StoreEvent } from "../store/events.ts";
 import type { ReadTx } from "../store/tx.ts";
@@ -33,11 +33,11 @@ export class PortBook {
   sync(tx: ReadTx): void {
     if (!this.#isRead) for (const { id } of tx.services.all()) this.#stale.add(id);
     this.#isRead = true;
-    for (const id of this.#stale) this.wrote(tx, id);
+    for (const id of this.#stale) this.wrote(tx, id, liveTasks(tx, id));
   }
 
-  /** Counts a service as it was just written. */
-  wrote(tx: ReadTx, id: string): void {
+  /** Counts a service as it was just written, with its live tasks. */
+  wrote(tx: ReadTx, id: string, tasks: readonly WholeTask[]): void {
     this.#stale.delete(id);
     const before = this.#byService.get(id);
     for (const key of before?.asked ?? []) this.#count(key, -1);
@@ -46,7 +46,7 @@ export class PortBook {
     const asked =
       service === undefined || service.pendingDelete
         ? []
-        : fixedKeys([...service.spec.endpoint.ports, ...earlierPorts(service, liveTasks(tx, id))]);
+        : fixedKeys([...service.spec.endpoint.ports, ...earlierPorts(service, tasks)]);
     const inForce = fixedKeys(service?.endpoint?.ports ?? []);
     if (before?.inForce.some((key) => !inForce.includes(key)) === true) this.#released = true;
     for (const key of asked) this.#count(key, 1);
@@ -63,10 +63,10 @@ export class PortBook {
   }
 
   /** The ports of the service with a number each; those that were chosen for it stay. */
-  portsFor(tx: ReadTx, service: WholeService): PortsOutcome {
+  portsFor(tx: ReadTx, service: WholeService, tasks: readonly WholeTask[]): PortsOutcome {
     const inForce = service.endpoint?.ports ?? [];
     // A rollback returns to the numbers that the earlier tasks still have.
-    const earlier = earlierPorts(service, liveTasks(tx, service.id));
+    const earlier = earlierPorts(service, tasks);
     const before = [...inForce, ...earlier.filter((port) => !this.#holders.has(printPort(port)))];
     const unused = inForce.filter((old) => !service.spec.endpoint.ports.some((port) => isAskedBy(old, port)));
     const ports: PortConfig[] = [];

@@ -4,6 +4,7 @@ import type { NetworkTask, SubnetUse } from "../../proto/gen/control.ts";
 import { isIngressPort } from "../../proto/model/port.ts";
 import type { WholeNetwork, WholeService } from "../../proto/model/objects.ts";
 import { taskName } from "../../proto/model/task-name.ts";
+import { isOnNetwork } from "../../proto/model/task-networks.ts";
 import { TaskState, isEnded, wantsToRun } from "../../proto/model/task-state.ts";
 import { offsetOf, spanOf } from "../addresses/span.ts";
 import { holdsBack } from "../../proto/model/update-plan.ts";
@@ -19,7 +20,7 @@ export function servicesOn(view: ReadTx, { id, spec }: WholeNetwork): readonly W
   return view.services.all().filter((service) => {
     if (service.pendingDelete) return false;
     if (spec.ingress) return service.spec.endpoint.ports.some(isIngressPort);
-    return service.spec.task.networks.some(({ target }) => target === id);
+    return isOnNetwork(service.spec.task, id);
   });
 }
 
@@ -42,7 +43,7 @@ export function networkTasks(view: ReadTx, networkId: string): readonly NetworkT
 export function userOf(view: ReadTx, networkId: string): string | undefined {
   const service = view.services
     .all()
-    .find(({ pendingDelete, spec }) => !pendingDelete && spec.task.networks.some(({ target }) => target === networkId));
+    .find(({ pendingDelete, spec }) => !pendingDelete && isOnNetwork(spec.task, networkId));
   if (service !== undefined) return `service ${service.spec.name}`;
   const updating = view.services.all().find((each) => !each.pendingDelete && mayNeedAgain(view, each, networkId));
   if (updating !== undefined) return `service ${updating.spec.name} ${UNTIL_UPDATED}`;
@@ -61,9 +62,7 @@ export function userOf(view: ReadTx, networkId: string): string | undefined {
 function mayNeedAgain(view: ReadTx, service: WholeService, networkId: string): boolean {
   const heldBack = holdsBack(service.updateStatus) ? view.tasks.byService(service.id) : [];
   const specs = heldBack.filter((task) => wantsToRun(task.desiredState)).map(({ spec }) => spec);
-  return [specStillNeeded(service)?.task, ...specs].some(
-    (spec) => spec?.networks.some(({ target }) => target === networkId) === true,
-  );
+  return [specStillNeeded(service)?.task, ...specs].some((spec) => spec !== undefined && isOnNetwork(spec, networkId));
 }
 
 /** For each of its subnets. */

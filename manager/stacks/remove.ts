@@ -2,6 +2,7 @@
 // what a failed deploy has created.
 
 import { Action, DeploymentState, type Step, StepKind, StepState, stepTitle } from "../../proto/model/stack.ts";
+import { isOnNetwork } from "../../proto/model/task-networks.ts";
 import { isEnded, wantsToRun } from "../../proto/model/task-state.ts";
 import { removeObject } from "../control/stack/apply.ts";
 import { isOutOfTheWay } from "../orchestrator/slots.ts";
@@ -49,7 +50,7 @@ export function release(turn: Turn, step: Step): void {
 /** Is it a network that services have left, or are leaving, and that none wants? */
 function isComingFree(tx: ReadTx, { objectId }: Step): boolean {
   const services = tx.services.all();
-  const users = services.filter(({ spec }) => spec.task.networks.some(({ target }) => target === objectId));
+  const users = services.filter(({ spec }) => isOnNetwork(spec.task, objectId));
   if (users.length > 0) return users.every(({ pendingDelete }) => pendingDelete);
   const isThere = ({ networkId }: { readonly networkId: string }): boolean => networkId === objectId;
   return services.some(
