@@ -29,6 +29,8 @@ export async function findContainer(parts: ContainerParts, id: string, signal: A
     case "running":
       return { existing: { kind: made ? adopted.kind : "half", container: adopted.container }, record, health };
     case "exited":
+      // It was killed before it was complete, so its program never ran.
+      if (record?.made === false) return { existing: { kind: "half", container: undefined }, record, health };
       return { existing: { kind: "ended", exit: adopted.exit }, record, health };
     case "lost":
       return { existing: made ? { kind: "lost" } : { kind: "half", container: undefined }, record, health };

@@ -73,7 +73,7 @@ export async function makeContainer(options: MakeOptions, signal: AbortSignal): 
   );
   options.onProgress(record, container);
   await parts.network.attach({ containerId: id, pid: container.pid, network }, signal);
-  await note({ made: true }, container);
+  if (request.isTrial !== true) await note({ made: true }, container);
   return { container, check };
 }
 

@@ -23,6 +23,8 @@ export interface ContainerRequest {
   readonly prefersMachineDocker?: boolean;
   /** Its writable layer is used again after a restart of the machine. */
   readonly isLasting?: boolean;
+  /** It only shows that it can be made. It never counts as made, so it is not listed, adopted or started. */
+  readonly isTrial?: boolean;
   /** Of its terminal at first. */
   readonly size?: { readonly columns: number; readonly rows: number } | undefined;
   /** The running containers whose namespaces it has. */

@@ -207,6 +207,7 @@ export class ContainerUnit {
         },
         signal,
       );
+      if (request.isTrial === true) return check;
       this.#pid = container.pid;
       this.#existing = { kind: "created", container };
       this.#options.onStep?.();

@@ -44,6 +44,7 @@ const WITHDRAW_MS_MAX = 30_000;
 interface Making {
   readonly task: WholeTask;
   readonly say: (message: string) => void;
+  readonly isTrial?: boolean;
 }
 
 export class ContainerController implements Controller {
@@ -132,15 +133,13 @@ export class ContainerController implements Controller {
 
   async prepare(signal: AbortSignal, say: (message: string) => void = ignored): Promise<void> {
     const { kind } = this.#unit.existing;
-    // A trial container may be left from a daemon that was killed during the trial.
-    const isMade = kind === "created" && !mayHaveTrial(this.#task);
-    if (isMade || kind === "running" || kind === "ended") {
+    if (kind === "created" || kind === "running" || kind === "ended") {
       throw new SwarmError("AlreadyExists", `the container of task ${this.#task.id} was made before`);
     }
     const image = await this.#image(say, signal);
     if (usesBlockDevice(this.#parts, this.#task)) this.#readyImage = image;
     else if (needsTrial(this.#task)) {
-      await this.#make(image, { task: withoutNetworks(this.#task), say }, signal);
+      await this.#make(image, { task: withoutNetworks(this.#task), say, isTrial: true }, signal);
       this.#readyImage = image;
       await this.#unit.discard(signal);
     } else await this.#make(image, { task: this.#task, say }, signal);
@@ -216,10 +215,10 @@ export class ContainerController implements Controller {
     }
   }
 
-  async #make(image: ContainerImage, { task, say }: Making, signal: AbortSignal): Promise<void> {
+  async #make(image: ContainerImage, { task, say, isTrial = false }: Making, signal: AbortSignal): Promise<void> {
     const check = await this.#files.provide(
       task,
-      { make: (request) => this.#unit.make(request, image, signal), say },
+      { make: (request) => this.#unit.make({ ...request, isTrial }, image, signal), say },
       signal,
     );
     this.#health = check === undefined ? undefined : { check, startedAtMs: 0 };

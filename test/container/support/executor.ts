@@ -4,7 +4,8 @@ import { join } from "node:path";
 import { CapsuleFolder } from "../../../agent/task/capsules.ts";
 import { createCompose } from "../../../agent/container/compose.ts";
 import { ContainerExecutor } from "../../../agent/task/executor.ts";
-import type { ContainerImage, ContainerNetwork, ContainerVolumes } from "../../../agent/container/parts.ts";
+import type { ContainerImage, ContainerNetwork } from "../../../agent/container/parts.ts";
+import type { TaskParts } from "../../../agent/task/parts.ts";
 import { openContainerRuntime } from "../../../native/index.ts";
 import { systemClock } from "../../../proto/base/clock.ts";
 import { silentLogger } from "../../../proto/base/log.ts";
@@ -23,13 +24,12 @@ export const noNetwork: ContainerNetwork = {
 /** As a daemon that starts on this machine has it; `image` is what every name stands for. */
 export function makeExecutor(
   bed: TestBed,
-  parts: { readonly image: ContainerImage; readonly volumes: ContainerVolumes },
+  { image, ...parts }: { readonly image: ContainerImage } & Pick<TaskParts, "volumes"> & Partial<TaskParts>,
 ): ContainerExecutor {
   return new ContainerExecutor({
     runtime: openContainerRuntime({ clock: systemClock }),
-    images: { provide: () => Promise.resolve(parts.image) },
+    images: { provide: () => Promise.resolve(image) },
     network: noNetwork,
-    volumes: parts.volumes,
     compose: createCompose({}),
     capsules: new CapsuleFolder({ dir: join(bed.base, "capsules"), clock: systemClock, logger: silentLogger }),
     hostname: "w1",
@@ -40,5 +40,6 @@ export function makeExecutor(
     clock: systemClock,
     logger: silentLogger,
     describe: () => Promise.resolve(NodeDescription.create()),
+    ...parts,
   });
 }
