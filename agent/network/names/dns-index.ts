@@ -69,7 +69,8 @@ export class NameIndex {
 
   /** What there is under these names and addresses, and beside it whatever the same entries have. */
   #namesAt(keys: readonly string[]): ReadonlyMap<string, NetworkNames> {
-    const cached = this.#answers.get(keys.join());
+    const question = JSON.stringify(keys);
+    const cached = this.#answers.get(question);
     if (cached !== undefined || this.#table === undefined) return cached ?? new Map();
     const { endpoints, services } = this.#table;
     const serviceIds = new Set(keys.flatMap((key) => this.#services.at(key)));
@@ -82,7 +83,7 @@ export class NameIndex {
       this.#nodeId,
     );
     if (this.#answers.size >= ANSWERS_MAX) this.#answers.clear();
-    this.#answers.set(keys.join(), names);
+    this.#answers.set(question, names);
     return names;
   }
 }

@@ -110,3 +110,9 @@ test("a dnsrr service without a serving task yields to its own tasks of that hos
 test("a template that an older manager sends is not a name", () => {
   assert.equal(find(indexOf([task(1, { hostname: "db-{{.Task.Slot}}" })]), "db-{{.Task.Slot}}"), undefined);
 });
+
+test("a question with a comma in it does not change later answers", () => {
+  const index = indexOf([task(1)]);
+  assert.equal(find(index, "db.front,db"), undefined);
+  assert.deepEqual(find(index, "db.front"), [100]);
+});
