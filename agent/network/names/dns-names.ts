@@ -39,7 +39,7 @@ function reachedFrom(table: NetworkTable, nodeId: string): ReadonlyMap<string, E
 
 function addEndpoint(names: ReadonlyMap<string, NetworkNames>, endpoint: EndpointEntry): void {
   const { hostname, serviceId, serving, starting } = endpoint;
-  const state = serving ? "serving" : starting ? "starting" : "other";
+  const served = serving ? "most" : starting ? "starting" : "none";
   const fixed = fixedNames(endpoint);
   for (const place of endpoint.addresses) {
     const collector = names.get(place.networkId);
@@ -49,9 +49,9 @@ function addEndpoint(names: ReadonlyMap<string, NetworkNames>, endpoint: Endpoin
     for (const name of fixed)
       collector.add(serviceId === "" ? "container" : "task", name, { addresses: [address], lasting: false });
     if (serviceId === "") continue;
-    collector.add("task", slotName(endpoint), { addresses: serving ? [address] : [], lasting: false });
+    collector.add("task", slotName(endpoint), { addresses: serving ? [address] : [], lasting: false, served });
     // An older manager sends templates as they are written.
-    if (isHostName(hostname)) collector.addHost("host", hostname, { address, state });
+    if (isHostName(hostname)) collector.addHost("host", hostname, { address, served });
   }
 }
 

@@ -5,24 +5,21 @@ export interface NameRecord {
   readonly addresses: readonly string[];
   /** A virtual address, which stays while tasks come and go. */
   readonly lasting: boolean;
-  /** Of a service's name: how many of its serving tasks the name leads to on this network. Absent: as "most". */
+  /** Which tasks the name leads to on this network. Absent: as "most". */
   readonly served?: Served;
 }
 
-/** In order of precedence. */
-const SERVED = ["most", "few", "none"] as const;
+/** In order of precedence: the task that asks, most or few of the serving tasks, tasks that are starting, none of these. */
+const SERVED = ["asker", "most", "few", "starting", "none"] as const;
 export type Served = (typeof SERVED)[number];
 
 /** In order of precedence. Standalone containers come last, because any node can choose their names. */
 const KINDS = ["service", "task", "host", "container"] as const;
 type NameKind = (typeof KINDS)[number];
 
-/** Of the tasks that share a host name, peers get those in the first of these states that any is in. */
-const STATES = ["serving", "starting", "other"] as const;
-
 interface Host {
   readonly address: string;
-  readonly state: (typeof STATES)[number];
+  readonly served: Served;
 }
 
 interface Entry {
@@ -56,12 +53,10 @@ export class NetworkNames {
     if (entry === undefined) return undefined;
     const record = merged(entry.records);
     if (record.addresses.length > 0 || entry.hosts.length === 0) return record;
-    const groups = [
-      entry.hosts.filter(({ address }) => own.includes(address)),
-      ...STATES.map((wanted) => entry.hosts.filter(({ state }) => state === wanted)),
-    ];
-    const hosts = groups.find((group) => group.length > 0) ?? [];
-    return { addresses: hosts.map(({ address }) => address), lasting: false };
+    const hosts = entry.hosts.map((host): Host => (own.includes(host.address) ? { ...host, served: "asker" } : host));
+    const served = bestOf(hosts)?.served ?? "none";
+    const addresses = hosts.filter((host) => host.served === served).map(({ address }) => address);
+    return { addresses, lasting: false, served };
   }
 
   #entry(kind: NameKind, name: string): Entry {
@@ -84,7 +79,7 @@ function merged(records: readonly NameRecord[]): NameRecord {
 }
 
 /** The first of those that are served best. */
-function bestOf(records: readonly NameRecord[]): NameRecord | undefined {
+function bestOf<T extends Pick<NameRecord, "served">>(records: readonly T[]): T | undefined {
   return SERVED.flatMap((wanted) => records.find(({ served = "most" }) => served === wanted) ?? [])[0];
 }
 

@@ -50,7 +50,8 @@ function addOnNetwork(collector: NetworkNames, id: string, { service, endpoints,
     // Without a virtual address, members that are named after their services must find each other before any of them is healthy.
     for (const endpoint of addresses.length === 0 ? endpoints : [])
       if (endpoint.starting && endpoint.hostname.toLowerCase() === name)
-        for (const address of addressesOf(endpoint)) collector.addHost("service", name, { address, state: "starting" });
+        for (const address of addressesOf(endpoint))
+          collector.addHost("service", name, { address, served: "starting" });
   }
   for (const address of virtual) collector.addReverse(address, service.name);
 }

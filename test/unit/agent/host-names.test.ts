@@ -111,6 +111,21 @@ test("a template that an older manager sends is not a name", () => {
   assert.equal(find(indexOf([task(1, { hostname: "db-{{.Task.Slot}}" })]), "db-{{.Task.Slot}}"), undefined);
 });
 
+test("while a service moves to another network, a client on both gets the task that is furthest along", () => {
+  const back = { addresses: [{ networkId: "back", address: "10.2.0.2/24" }], name: "shop_db.1.t2" };
+  const moving = (first: Partial<EndpointEntry>, second: Partial<EndpointEntry>, hostname = "member"): NameIndex =>
+    indexOf(
+      [task(1, { hostname, ...first }), task(2, { hostname, ...back, ...second })],
+      [{ ...db, mode: EndpointSpec_Mode.DNSRR, virtualAddresses: [] }],
+    );
+  for (const state of [STARTING, STOPPING])
+    for (const name of ["member", "shop_db.1"]) assert.deepEqual(find(moving(state, {}), name), [2], name);
+  assert.deepEqual(find(moving(STOPPING, STARTING), "member"), [2]);
+  assert.deepEqual(find(moving(STARTING, {}, "shop_db"), "shop_db"), [2]);
+  assert.deepEqual(find(moving(STOPPING, STARTING, "shop_db"), "shop_db"), [2]);
+  assert.deepEqual(find(moving({}, STARTING), "member", ["10.2.0.2"]), [2], "its own host name is the task itself");
+});
+
 test("a question with a comma in it does not change later answers", () => {
   const index = indexOf([task(1)]);
   assert.equal(find(index, "db.front,db"), undefined);
