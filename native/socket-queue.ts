@@ -1,5 +1,6 @@
 // The kernel's send queue of a Node socket: how large it may grow, and whether the peer has emptied it.
 
+import { readFile } from "node:fs/promises";
 import type { Socket } from "node:net";
 import { check, libc } from "./ffi.ts";
 
@@ -27,8 +28,22 @@ export function setSendQueueSize(socket: Socket, sizeBytes: number): void {
   check(result, "cannot enlarge a socket's send buffer");
 }
 
-/** Whether the peer of a unix socket has yet to read something that was written. False once either end has closed. */
-export function hasUnreadBytes(socket: Socket): boolean {
-  const queued = new Int32Array(1);
-  return ioctl(descriptorOf(socket), SIOCOUTQ, queued) === 0 && queued[0] !== 0;
+/**
+ * Whether the peer has yet to read something that was written. False once the connection has closed, and for a TCP peer outside this
+ * network namespace.
+ */
+export async function hasUnreadBytes(socket: Socket): Promise<boolean> {
+  const { localPort, remoteFamily, remotePort } = socket;
+  if (localPort === undefined || remotePort === undefined) {
+    const queued = new Int32Array(1);
+    return ioctl(descriptorOf(socket), SIOCOUTQ, queued) === 0 && queued[0] !== 0;
+  }
+  // TCP's send queue empties when the bytes arrive, so look at the peer's receive queue.
+  const table = await readFile(remoteFamily === "IPv6" ? "/proc/net/tcp6" : "/proc/net/tcp", "latin1");
+  // Columns: local address:port, remote address:port, state, send queue:receive queue.
+  return new RegExp(`:${hex(remotePort)} \\w+:${hex(localPort)} \\w+ \\w+:(?!0{8})`).test(table);
+}
+
+function hex(port: number): string {
+  return port.toString(16).toUpperCase().padStart(4, "0");
 }

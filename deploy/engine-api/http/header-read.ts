@@ -9,7 +9,7 @@ import type { Pieces } from "./answer.ts";
 /** A client that has not read the header by then gets the output anyway. */
 const WAIT_MS_MAX = 10_000;
 const POLL_MS_MAX = 50;
-/** Over TCP or behind a proxy the SDK's reads cannot be seen. It gets about the time that dockerd takes to start a command. */
+/** Behind a proxy the SDK's reads cannot be seen. It gets a head start, as it does while dockerd starts the command. */
 const SDK_DELAY_MS = 50;
 
 /** Holds the first piece back until the client has read the header. Input is not held up. */
@@ -24,9 +24,12 @@ export async function* afterHeader(output: Pieces, message: IncomingMessage, sig
 
 /** The wait is for another process, so it is in real time. */
 async function headerRead({ socket, headers }: IncomingMessage, signal: AbortSignal): Promise<void> {
+  // The header is a TLS record of its own, and one read returns one record.
+  if ("encrypted" in socket) return;
   if (headers["user-agent"]?.startsWith("docker-sdk-python/") === true) await systemClock.sleep(SDK_DELAY_MS, signal);
-  if (socket.remoteAddress !== undefined) return;
   const deadlineMs = systemClock.monotonicMs() + WAIT_MS_MAX;
-  for (let ms = 1; hasUnreadBytes(socket) && systemClock.monotonicMs() < deadlineMs; ms = Math.min(2 * ms, POLL_MS_MAX))
+  for (let ms = 1; systemClock.monotonicMs() < deadlineMs; ms = Math.min(2 * ms, POLL_MS_MAX)) {
+    if (!(await hasUnreadBytes(socket))) return;
     await systemClock.sleep(ms, signal);
+  }
 }
