@@ -54,6 +54,8 @@ const UNPACKED = {
   ],
 };
 
+const BUILDX = "docker-buildx=0.34.1";
+
 /** The last line undoes what the npm that runs us ("prepare") was told for itself: `npm pack --dry-run`, `npm install --global`. */
 const NPM_FLAGS = [
   ...["--ignore-scripts", "--prefer-offline", "--no-audit", "--no-fund", "--loglevel=error"],
@@ -174,6 +176,17 @@ function unpackTools(name) {
   rmSync(half, { recursive: true });
 }
 
+/** Debian 12 has no buildx, and conda-forge has. Without it, the tests that need it are skipped and say so. */
+function fetchBuildx() {
+  const folder = join(STAMPS, "buildx");
+  if (existsSync(join(folder, "bin/docker-buildx"))) return;
+  console.error(`tsswarm set-up: ${BUILDX} from conda-forge`);
+  const words = ["create", "-q", "-y", "-p", folder, "--override-channels", "-c", "conda-forge", BUILDX];
+  const { error, status, stderr } = spawnSync("micromamba", words, { encoding: "utf8", timeout: 300_000 });
+  if (status !== 0)
+    console.error(`tsswarm set-up: continuing without buildx, as micromamba failed: ${error?.message ?? stderr}`);
+}
+
 const NODE = "node_modules/.bin/node";
 const PACKED_NODE = `node-linux-${process.arch}/bin/node`;
 /** What an npm under an older Node leaves out, when it is not ours that calls it. */
@@ -219,6 +232,7 @@ step({
   make: () => run(join(ROOT, NODE), ["deploy/bundle.mjs"]),
 });
 if (["images", "bench"].includes(profile)) for (const name of ["registry-tools", "build-peers"]) unpackTools(name);
+if (profile === "images") fetchBuildx();
 if (profile === "test") unpackTools("prometheus");
 if (profile === "stateful") for (const name of ["postgresql", "etcd", "rabbitmq"]) unpackTools(name);
 if (["network", "bench"].includes(profile)) unpackTools("image-peers");

@@ -12,8 +12,9 @@ const lab = await openTestLab({ name: "files", workers: 0 });
 const DAEMON_BYTES_MAX = 1024 * 1024 * 1024;
 const FOLDER_FILES = 100;
 
-/** Debian 12 has no package of it. */
-const BUILDX = [...(process.env["PATH"] ?? "").split(delimiter), "/usr/libexec/docker/cli-plugins"]
+/** Set-up fetches it where micromamba is installed. */
+const FETCHED = join(import.meta.dirname, "../../node_modules/.cache/tsswarm/buildx/bin");
+const BUILDX = [FETCHED, ...(process.env["PATH"] ?? "").split(delimiter), "/usr/libexec/docker/cli-plugins"]
   .map((folder) => join(folder, "docker-buildx"))
   .find((path) => existsSync(path));
 
@@ -42,7 +43,7 @@ for (const [client, program] of [
   ["buildx", BUILDX],
 ] as const)
   for (const files of [20_000, 200_000]) {
-    const skip = program === undefined && "docker-buildx is not on the PATH";
+    const skip = program === undefined && "no docker-buildx: put it on the PATH, or install micromamba for set-up";
     test(`${client} builds a context of ${files} files`, { skip }, async (t) => {
       const words = [program ?? "", "build", "--no-cache", "--progress=plain", contextOf(files)];
       const built = await lab.on("m1", words, { env: { DOCKER_HOST: dockerHost(lab, "m1") }, timeoutMs: 500_000 });
