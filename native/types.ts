@@ -88,6 +88,8 @@ export interface ExecOptions {
   readonly privileged?: boolean;
   /** It runs on when its session is closed or the agent ends: its input ends then, and its output is dropped. */
   readonly outlivesSession?: boolean;
+  /** The session ends with the command, even if a process that it started keeps the output open. */
+  readonly ignoresChildren?: boolean;
 }
 
 export interface AttachOptions {

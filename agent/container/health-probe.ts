@@ -28,7 +28,7 @@ export async function probe(
     const what = "the health check";
     const code = await withDeadline({ clock, ms: check.timeoutMs, what, parent: signal }, async (soon) => {
       const plain = { env: [], cwd: "", user: "", tty: false, stdin: false, size: undefined };
-      const session = await container.exec({ args: check.args, ...plain }, soon);
+      const session = await container.exec({ args: check.args, ...plain, ignoresChildren: true }, soon);
       return run(session, output, soon);
     });
     return result(code, output.text);

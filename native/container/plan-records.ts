@@ -16,6 +16,7 @@ export const PLAN_OP = {
   STDIN: 10,
   DURABLE: 11,
   OUTLIVE: 12,
+  NO_WAIT: 13,
   HOSTNAME: 32,
   OVERLAY: 33,
   BIND_ROOT: 34,

@@ -51,6 +51,7 @@ export function compileExecPlan(options: ExecOptions, cgroupDir?: string): Buffe
   if (options.stdin) plan.add("STDIN");
   if (cgroupDir !== undefined) plan.add("CGROUP_DIR", cgroupDir);
   if (options.outlivesSession === true) plan.add("OUTLIVE");
+  if (options.ignoresChildren === true) plan.add("NO_WAIT");
   if (options.privileged === true) plan.add("CAPABILITIES", UNLIMITED, UNLIMITED, UNLIMITED, 0, 0);
   if (options.user !== "") plan.add("USER", options.user);
   if (options.cwd !== "") plan.add("CWD", options.cwd);

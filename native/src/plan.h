@@ -24,6 +24,7 @@ enum plan_op {
     PLAN_STDIN = 10,         /* (nothing): keep standard input open */
     PLAN_DURABLE = 11,       /* (nothing): syncs in the overlay reach the disk */
     PLAN_OUTLIVE = 12,       /* (nothing): an exec runs on without its client */
+    PLAN_NO_WAIT = 13,       /* (nothing): an exec ends with its command, whatever its children still write */
     /* The root, in the order given. */
     PLAN_HOSTNAME = 32,         /* name */
     PLAN_OVERLAY = 33,          /* target, upper, work, lower... (topmost first) */

@@ -147,6 +147,7 @@ int proc_spawn_exec(struct proc *proc, const struct plan *container, int contain
     struct record record;
     prepare(proc, &child, plan);
     proc->outlives = plan_find(plan, PLAN_OUTLIVE, &record);
+    proc->no_wait = plan_find(plan, PLAN_NO_WAIT, &record);
     int result = sync_pair(&proc->sync, &child.sync, err);
     if (result == 0)
         result = open_streams(proc, &child, plan_find(plan, PLAN_STDIN, &record), err);

@@ -19,6 +19,7 @@ struct proc {
     enum proc_state state;
     bool released; /* told to become its program */
     bool outlives; /* an exec that runs on without its client */
+    bool no_wait;  /* an exec whose children are not waited for */
     bool tty;
     uint16_t rows, columns;
     pid_t pid; /* 0 until it is known */

@@ -284,7 +284,7 @@ static void finish_container(struct shim *shim, struct proc *proc, int code) {
 static bool waits_for_children(const struct shim *shim, struct proc *proc) {
     if (proc->container || shim->container.reaped || proc->state != PROC_RUNNING || proc->client == NULL)
         return false;
-    if (proc->outs[0] < 0 && proc->outs[1] < 0)
+    if (proc->no_wait || (proc->outs[0] < 0 && proc->outs[1] < 0))
         return false;
     int64_t now_ms = monotonic_ms();
     if (proc->wait_until_ms == 0 || (client_is_behind(proc->client) && proc->late_bytes < CHILDREN_PATIENT_BYTES))
