@@ -2,7 +2,7 @@
 // during which a machine loses power. Requests enter by each machine's published port, and by a proxy that calls the service by name.
 
 import assert from "node:assert/strict";
-import { type TestContext, before, test } from "node:test";
+import { type TestContext, afterEach, before, test } from "node:test";
 import { eventually } from "../cluster/support/bound.ts";
 import { PATIENCE_MS } from "./support/machine.ts";
 import { bootPair, formCluster, install } from "./support/pair.ts";
@@ -94,6 +94,13 @@ before(async () => {
   await manager.tsswarm("service", "create", "-d", "--name", "proxy", ...proxy, imageOf("1"), ...PROXY);
   await untilTasks(manager, "web", runOnBoth);
   await Traffic.during(net, ROUTES, (traffic) => untilServing(traffic, "1"));
+});
+
+afterEach(async (t) => {
+  if (t.passed) return;
+  const log = "journalctl --unit 'tsswarm*' --output cat --lines 100";
+  for (const lines of await both((machine) => machine.must(log))) console.log(lines);
+  console.log(await manager.tsswarm("service", "ps", "--no-trunc", "web"));
 });
 
 test("a rolling update loses no request", async (t) => {
