@@ -31,8 +31,8 @@ import { type KnownNetworks, taskReport } from "./task-report.ts";
 import type { Assignment, ServeVolumes, Worker } from "./worker.ts";
 
 const ANSWER_MS_MAX = 5_000;
-/** The manager answers sooner: it does not wait for nodes that are silent. */
-const WITHDRAW_MS_MAX = 5_000;
+/** The manager answers sooner: it waits at most 20 s for the other nodes. */
+const WITHDRAW_MS_MAX = 25_000;
 const DESCRIBE_EVERY_MS = 20_000;
 /** A disk can fill in seconds, and the scheduler must hear of it before it sends more tasks. */
 const DISK_EVERY_MS = 1_000;

@@ -7,7 +7,7 @@ import type { Clock } from "../../proto/base/clock.ts";
 import type { Logger } from "../../proto/base/log.ts";
 import { Notice } from "../../proto/base/notice.ts";
 import type { NetworkTableMessage } from "../../proto/gen/networks.ts";
-import { TaskState } from "../../proto/model/task-state.ts";
+import { TaskState, wantsToRun } from "../../proto/model/task-state.ts";
 import type { Store, StoreCommit } from "../store/store.ts";
 import { BatchWindow } from "./batch-window.ts";
 import { KeptEntries } from "./kept-entries.ts";
@@ -19,6 +19,8 @@ const WINDOW_MS = 20;
 const BURST = 10;
 /** Longest a task is kept from running, and from stopping, by nodes that do not confirm. */
 const CONFIRM_MS_MAX = 3_000;
+/** The same for a stop while other tasks of the service run: an overloaded node would lose requests that they could answer. */
+const HANDOVER_MS_MAX = 20_000;
 
 /** Tasks that are named in a line of the log. */
 const NAMED_MAX = 5;
@@ -35,6 +37,8 @@ interface Follower {
   readonly news: Notice;
   /** It was waited for in vain; nobody waits again until it confirms something. */
   isLate: boolean;
+  /** It missed a whole handover, so stops wait only briefly for it until it confirms something. */
+  isStuck: boolean;
   /** As the node said last. */
   programPorts: readonly string[];
 }
@@ -67,7 +71,7 @@ export class NetworkFeed {
   /** The table of one node, until the signal aborts. A second one of the same node takes the place of the first. */
   async *table(nodeId: string, signal: AbortSignal): AsyncGenerator<NetworkTableMessage, void, undefined> {
     const subscription = new NetworkSubscription(nodeId, this.#kept);
-    const follower: Follower = { subscription, news: new Notice(), isLate: false, programPorts: [] };
+    const follower: Follower = { subscription, news: new Notice(), isLate: false, isStuck: false, programPorts: [] };
     const window = new BatchWindow({ clock: this.#options.clock, windowMs: WINDOW_MS, burst: BURST });
     this.#followers.set(nodeId, follower);
     try {
@@ -99,6 +103,7 @@ export class NetworkFeed {
     if (follower !== undefined) {
       follower.subscription.acknowledge(sequence);
       follower.isLate = false;
+      follower.isStuck = false;
       follower.programPorts = programPorts;
     }
     this.#wake();
@@ -124,7 +129,7 @@ export class NetworkFeed {
   async untilKnown(keys: readonly EntryKey[], signal: AbortSignal): Promise<readonly string[]> {
     const late = await this.#confirmed(
       ({ subscription, isLate }) => isLate || keys.every((key) => subscription.hasConfirmed(key)),
-      { what: "telling the nodes of a task", signal },
+      { ms: CONFIRM_MS_MAX, signal },
     );
     for (const nodeId of late) {
       const follower = this.#followers.get(nodeId);
@@ -134,15 +139,19 @@ export class NetworkFeed {
   }
 
   /**
-   * Takes the task out of every table. Settles when all nodes that are here have confirmed, or after 3 s; the answer: ids of those
+   * Takes the task out of every table. Settles when all connected nodes have confirmed, or at the bound. Returns the IDs of those
    * that have not.
    */
   async withdraw(taskId: string, signal: AbortSignal): Promise<readonly string[]> {
     this.#tell(this.#catalog.withdraw(taskId));
-    const late = await this.#confirmed(({ subscription }) => !subscription.mayLeadTo(taskId), {
-      what: "leading connections elsewhere",
-      signal,
-    });
+    const hasConfirmed = ({ subscription }: Follower): boolean => !subscription.mayLeadTo(taskId);
+    let late = await this.#confirmed(hasConfirmed, { ms: CONFIRM_MS_MAX, signal });
+    if (late.length > 0 && this.#hasRunningPeer(taskId)) {
+      const bound = { ms: HANDOVER_MS_MAX - CONFIRM_MS_MAX, signal };
+      await this.#confirmed((follower) => follower.isStuck || hasConfirmed(follower), bound);
+      late = this.#unconfirmed(hasConfirmed);
+      for (const follower of this.#followers.values()) follower.isStuck ||= !hasConfirmed(follower);
+    }
     if (late.length > 0)
       this.#options.logger.warn("nodes did not confirm in time that nothing new is led to a task", {
         task: taskId,
@@ -151,18 +160,28 @@ export class NetworkFeed {
     return late;
   }
 
+  #hasRunningPeer(taskId: string): boolean {
+    const { tasks } = this.#options.store.view();
+    const serviceId = tasks.get(taskId)?.serviceId;
+    return (serviceId === undefined ? [] : tasks.byService(serviceId)).some(
+      ({ desiredState, id, status }) => id !== taskId && status.state === TaskState.RUNNING && wantsToRun(desiredState),
+    );
+  }
+
+  #unconfirmed(hasConfirmed: (follower: Follower) => boolean): readonly string[] {
+    return [...this.#followers].flatMap(([nodeId, follower]) => (hasConfirmed(follower) ? [] : nodeId));
+  }
+
   /** Waits until all who follow have confirmed, within the bound. The answer: ids of the nodes that have not. */
   async #confirmed(
     hasConfirmed: (follower: Follower) => boolean,
-    { what, signal }: { readonly what: string; readonly signal: AbortSignal },
+    { ms, signal }: { readonly ms: number; readonly signal: AbortSignal },
   ): Promise<readonly string[]> {
-    const left = (): readonly string[] =>
-      [...this.#followers].flatMap(([nodeId, follower]) => (hasConfirmed(follower) ? [] : nodeId));
     const notice = new Notice();
     this.#waiting.add(notice);
     try {
-      await withDeadline({ clock: this.#options.clock, ms: CONFIRM_MS_MAX, what, parent: signal }, async (soon) => {
-        while (left().length > 0) await notice.wait(soon);
+      await withDeadline({ clock: this.#options.clock, ms, what: "confirmation", parent: signal }, async (soon) => {
+        while (this.#unconfirmed(hasConfirmed).length > 0) await notice.wait(soon);
       });
     } catch (error) {
       signal.throwIfAborted();
@@ -170,7 +189,7 @@ export class NetworkFeed {
     } finally {
       this.#waiting.delete(notice);
     }
-    return left();
+    return this.#unconfirmed(hasConfirmed);
   }
 
   #tell(concerns: readonly Concern[]): void {

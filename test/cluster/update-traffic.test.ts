@@ -1,8 +1,10 @@
 // An update that changes the target port and the network loses no request, by published port and by name, also in a canary and its
-// rollback. test/network/spec-fields.test.ts does the same for every field.
+// rollback, or when a node is slow. test/network/spec-fields.test.ts does the same for every field.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { setTimeout } from "node:timers/promises";
+import { daemonPid } from "../../deploy/lab/process.ts";
 import { isPaused } from "../../proto/model/update-plan.ts";
 import { openTestLab } from "./support/test-lab.ts";
 import { Traffic, startClient, untilUpdated } from "./support/traffic.ts";
@@ -16,6 +18,8 @@ const HEALTH = [
 ];
 /** Clients by name use port 8000 in every version. */
 const SERVER = ["tsswarm/demo:1", "sh", "-c", "/httpd 8000 & exec /httpd"];
+/** Just under the keepalive timeout, which would end the node's connection. */
+const STALL_MS = 4_800;
 const NEXT = [
   ...["--image=tsswarm/demo:2", "--env-add=PORT=81", "--publish-rm=80", "--publish-add=8080:81"],
   ...["--network-rm=old", "--network-add=name=new,alias=www"],
@@ -50,4 +54,23 @@ test("a new target port and another network lose no request in a canary, a rollb
   await lab.run("service", "update", "-d", ...NEXT, "web");
   await untilUpdated(lab, "web");
   assert.deepEqual(await versions([byPort, byName, byAlias]), ["2", "2", "2"]);
+});
+
+test("a task serves until a node whose daemon stalls has stopped sending to it", async (t) => {
+  const placed = ["--replicas=2", "--constraint=node.hostname==m1", "--env=PORT=80", "--publish=8090:80"];
+  await lab.create("steady", ...placed, ...HEALTH, ...SERVER);
+  await untilUpdated(lab, "steady");
+  const traffic = Traffic.fromNode(lab, { node: "m1", url: `http://${lab.address("w1")}:8090/` });
+  t.after(() => traffic.stop());
+  assert.deepEqual(await traffic.check(), ["1"]);
+
+  const pid = daemonPid(lab.lab, "w1") ?? assert.fail("w1 has no daemon");
+  process.kill(pid, "SIGSTOP");
+  try {
+    await Promise.all([lab.run("service", "scale", "-d", "steady=1"), setTimeout(STALL_MS)]);
+  } finally {
+    process.kill(pid, "SIGCONT");
+  }
+  await untilUpdated(lab, "steady");
+  assert.deepEqual(await traffic.check(), ["1"]);
 });

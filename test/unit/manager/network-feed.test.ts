@@ -174,12 +174,44 @@ test("a task is withdrawn when every node that is here has confirmed, and the on
   const second = feed.withdraw("t2", stop.signal).then((left) => (answer = left));
   await settled(8);
   feed.acknowledge("n2", last("n2")?.resultsIn ?? 0);
-  await clock.advance(3_100);
+  await clock.advance(20_100);
   await second;
   assert.deepEqual(answer, ["n1"]);
   stop.abort(new SwarmError("Cancelled", "the test is over"));
   await Promise.allSettled(readers);
   assert.equal(clock.pending, 0);
+});
+
+test("a stop waits 20 s for a slow node while other tasks run, but not twice, and not for the last task", async () => {
+  const { store, clock } = await prepared();
+  const networks = [{ networkId: "front", addresses: ["10.0.0.2/24"] }];
+  for (const id of ["t1", "t2", "t3", "t4"]) await addTask(store, id, { nodeId: "n1", networks });
+  await addTask(store, "only", { nodeId: "n1", serviceId: "s2", networks });
+  const feed = new NetworkFeed({ store, clock, logger: silentLogger });
+  const stop = new AbortController();
+  let sequence = 0;
+  const reader = (async () => {
+    for await (const message of feed.table("n1", stop.signal)) sequence = message.resultsIn;
+  })();
+  const secondsToWithdraw = async (taskId: string, confirmsAfter = Infinity): Promise<number> => {
+    const answers: unknown[] = [];
+    void feed.withdraw(taskId, stop.signal).then((late) => answers.push(late));
+    for (let seconds = 0; seconds < 60; seconds++) {
+      if (seconds === confirmsAfter) feed.acknowledge("n1", sequence);
+      await settled(8);
+      if (answers.length > 0) return seconds;
+      await clock.advance(1_000);
+    }
+    return Infinity;
+  };
+  await settled(8);
+  assert.equal(await secondsToWithdraw("only"), 3);
+  assert.equal(await secondsToWithdraw("t1"), 20);
+  assert.equal(await secondsToWithdraw("t2"), 3);
+  feed.acknowledge("n1", sequence);
+  assert.equal(await secondsToWithdraw("t3", 12), 12);
+  stop.abort(new SwarmError("Cancelled", "the test is over"));
+  await Promise.allSettled([reader]);
 });
 
 test("a task counts as running when every node that answers has confirmed that it is led to", async () => {
