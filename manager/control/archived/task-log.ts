@@ -6,6 +6,9 @@ import type { LogLine } from "../../../proto/gen/streams.ts";
 import type { LoggedTask } from "../../../proto/model/archived-logs.ts";
 import type { ArchivedLogs, Stretch } from "./logs.ts";
 
+/** Batches of a node's answer that are held in order to count its lines. */
+const HELD_MAX = 8;
+
 export type Lines = AsyncGenerator<readonly TaskLogLine[], void, undefined>;
 
 export interface LogsFrom {
@@ -48,10 +51,17 @@ export class JoinedLog {
   async *whole(askNode: () => Lines): Lines {
     // Fixed before the node is asked, so that nothing written after its answer is added to it.
     const end = await this.#archived.endOf(this.#task.id);
-    for await (const lines of askNode()) {
+    const answer = askNode();
+    for await (const lines of answer) {
       const before = lines[0]?.line?.number ?? 0;
-      if (this.#last === 0 && before > 1) yield* this.rest({ before, tail: await this.#tailLeft(lines, askNode) });
-      yield this.fresh(lines);
+      const held = [lines];
+      if (this.#last === 0 && before > 1) {
+        const { tail } = this.#from;
+        const isWhole = tail !== undefined && (await readAhead(answer, { held, tail }));
+        // A long tail is read once more to count it. Lines written in between then make the answer shorter.
+        yield* this.rest({ before, tail: tail && (await tailLeft(tail, isWhole ? held : askNode())) });
+      }
+      for (const each of held) yield this.fresh(each);
     }
     yield* this.rest({ before: end });
   }
@@ -63,20 +73,34 @@ export class JoinedLog {
     for await (const lines of this.#archived.lines(this.#task.id, stretch))
       yield this.fresh(lines.map((line) => ({ line })));
   }
+}
 
-  /** How many lines of the tail the node lacks. A long tail is read once more to count it, rather than held. */
-  async #tailLeft(first: readonly TaskLogLine[], askNode: () => Lines): Promise<number | undefined> {
-    let { tail } = this.#from;
-    if (tail === undefined) return undefined;
-    if (wholeLines(first) >= tail) return 0;
-    /** By `stderr`: whether the stream ends without a newline, which makes one more line. */
-    const isOpen = new Map<boolean, boolean>();
-    for await (const lines of askNode()) {
-      tail -= wholeLines(lines);
-      for (const { line } of lines) if (line !== undefined) isOpen.set(line.stderr, line.partial);
-    }
-    return Math.max(0, tail - [...isOpen.values()].filter(Boolean).length);
+type Batch = readonly TaskLogLine[];
+
+/** Adds the next batches to `held`. Returns whether it then has all that the node contributes to the tail. */
+async function readAhead(
+  answer: Lines,
+  { held, tail }: { readonly held: Batch[]; readonly tail: number },
+): Promise<boolean> {
+  while (wholeLines(held.flat()) < tail) {
+    if (held.length >= HELD_MAX) return false;
+    const next = await answer.next();
+    if (next.done === true) break;
+    held.push(next.value);
   }
+  return true;
+}
+
+/** How many lines of the tail the node's answer lacks. */
+async function tailLeft(tail: number, answer: Lines | readonly Batch[]): Promise<number> {
+  let left = tail;
+  /** By `stderr`: whether the stream ends without a newline, which makes one more line. */
+  const isOpen = new Map<boolean, boolean>();
+  for await (const lines of answer) {
+    left -= wholeLines(lines);
+    for (const { line } of lines) if (line !== undefined) isOpen.set(line.stderr, line.partial);
+  }
+  return Math.max(0, left - [...isOpen.values()].filter(Boolean).length);
 }
 
 function wholeLines(lines: readonly TaskLogLine[]): number {

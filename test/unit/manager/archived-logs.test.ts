@@ -32,6 +32,8 @@ const LIVE = linesAt(10, 20, 30, 40, 50, 60, 70);
 class Bench {
   readonly archive = new MemoryArchive();
   breaks = false;
+  /** The task writes line 7 once the node has been asked. */
+  isWriting = false;
   /** Called when the node has given its last line. */
   onAnswered = (): void => undefined;
 
@@ -50,7 +52,8 @@ class Bench {
   }
 
   async ask(change: Partial<LogsRequest> = {}): Promise<string> {
-    const { archive, breaks, onAnswered } = this;
+    const { archive, breaks, isWriting, onAnswered } = this;
+    let calls = 0;
     const store = memoryStore(clock);
     await addNode(store, "n1");
     await addService(store, "s1", { spec });
@@ -58,7 +61,9 @@ class Bench {
     const connect: TaskStreams["connect"] = async function* (_target, { open: { kind } }) {
       assert.equal(kind?.$case, "logs");
       const { follow, sinceMs, tail = Infinity } = kind.value;
-      const held = LIVE.slice(2, follow ? 7 : 6).filter(({ atUs }) => atUs >= sinceMs * 1_000);
+      const held = LIVE.slice(2, follow || (isWriting && calls++ > 0) ? 7 : 6).filter(
+        ({ atUs }) => atUs >= sinceMs * 1_000,
+      );
       for (const line of held.slice(Math.max(0, held.length - tail))) {
         yield { frame: { $case: "logs", value: { lines: [line] } } };
         if (breaks) await Promise.reject(new SwarmError("Unavailable", "cut"));
@@ -105,6 +110,12 @@ test("lines that reach the Archive during the call are not added to the answer",
     bench.onAnswered = () => bench.keep({ id: "live" }, LIVE.slice(4));
     assert.equal(await bench.ask(request), lines);
   }
+});
+
+test("a tail that the node has only part of has the right length while the task writes", async () => {
+  const bench = new Bench();
+  bench.isWriting = true;
+  assert.equal(await bench.ask({ tail: 5 }), "20 30 40 50 60");
 });
 
 test("in the Archive a line counts once, in parts, around the other stream or without a newline", async () => {
