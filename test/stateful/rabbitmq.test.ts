@@ -56,6 +56,13 @@ const cluster = new PeerCluster(machines, {
     const request = { count: 10_000, ackmode: "ack_requeue_true", encoding: "auto" };
     return (await api<{ payload: string }[]>(member, `POST ${QUEUE}/get`, request)).map(({ payload }) => payload);
   },
+  // RabbitMQ 3.10.8 on Erlang 25.2 can hang at boot while a peer still holds its old connection, and cannot recover:
+  // https://github.com/rabbitmq/rabbitmq-server/issues/6034
+  async assertLost({ containerId, node }, lost) {
+    const peers = await machines.run(["exec", containerId, "rabbitmqctl", "eval", "nodes()."], node);
+    assert.match(peers, /rabbit@rabbit-/);
+    assert.ok(!peers.includes(`rabbit@rabbit-${lost.slot}`), `still connected to ${peers}`);
+  },
 });
 
 test("three RabbitMQ nodes find each other by host name and keep their messages", async () => {

@@ -24,6 +24,8 @@ export interface Software {
   write(member: Member, value: string): Promise<void>;
   /** Every stored value. Rejects unless the member is in a working cluster of all three, by their host names. */
   read(member: Member): Promise<readonly string[]>;
+  /** Rejects until the member has noticed that `lost` is gone. For software that may hang if a peer returns sooner. */
+  assertLost?(member: Member, lost: Member): Promise<void>;
 }
 
 export class PeerCluster {

@@ -64,7 +64,10 @@ export async function runPeerScenario(cluster: PeerCluster): Promise<void> {
     await machines.powerOff([lost.node]);
     await machines.untilDown(lost.node);
     for (const member of others) await retry(() => write(member));
+    for (const member of others) await retry(async () => software.assertLost?.(member, lost));
     await machines.start(lost.node);
+    // The old task counts as running until its node has reported the loss of the container.
+    await retry(async () => assertReplaced({ before: updated, after: await cluster.members() }, [lost.node]));
   });
   assertReplaced({ before: updated, after: restarted }, [lost.node]);
 
