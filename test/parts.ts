@@ -141,7 +141,6 @@ export const PARTS: readonly Part[] = [
       only: {
         "cluster/testcontainers.test.ts": "a real client of Docker's API runs a real Redis",
         "cluster/redis.test.ts": "a real Redis is killed, full, slow and behind TLS",
-        "cluster/metrics.test.ts": "Debian's Prometheus finds nodes and tasks, and scrapes them",
         "cluster/docker-replay.test.ts": "what Docker's command said to Docker gets answers of the same shape here",
         "cluster/service.test.ts":
           "three nodes, a service that answers on its published port, scaled, updated and removed",
