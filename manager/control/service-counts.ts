@@ -4,14 +4,14 @@ import type { ServiceWithCounts } from "../../proto/gen/control.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import type { WholeService, WholeTask } from "../../proto/model/objects.ts";
 import { isJob, maxConcurrentOf, replicasOf } from "../../proto/model/service-mode.ts";
-import { TaskState, isEnded, wantsToRun } from "../../proto/model/task-state.ts";
+import { TaskState, isEnded, isServing, wantsToRun } from "../../proto/model/task-state.ts";
 import type { ReadTx } from "../store/tx.ts";
 
 export function serviceWithCounts(view: ReadTx, service: WholeService): ServiceWithCounts {
   const tasks = view.tasks.byService(service.id);
   return {
     service,
-    runningTasks: tasks.filter((task) => isServing(view, task)).length,
+    runningTasks: tasks.filter((task) => countsAsRunning(view, task)).length,
     desiredTasks: replicasOf(service.spec) ?? maxConcurrentOf(service.spec) ?? nodesWanted(tasks),
     completedTasks: isJob(service.spec) ? completed(service, tasks) : 0,
   };
@@ -30,7 +30,6 @@ function completed({ jobStatus }: WholeService, tasks: readonly WholeTask[]): nu
 }
 
 /** Runs, is meant to, and on a node that is not known to be down. */
-function isServing(view: ReadTx, task: WholeTask): boolean {
-  if (task.status.state !== TaskState.RUNNING || !wantsToRun(task.desiredState)) return false;
-  return view.nodes.get(task.nodeId)?.status.state !== NodeStatus_State.DOWN;
+function countsAsRunning(view: ReadTx, task: WholeTask): boolean {
+  return isServing(task) && view.nodes.get(task.nodeId)?.status.state !== NodeStatus_State.DOWN;
 }

@@ -7,7 +7,7 @@ import type { Clock } from "../../proto/base/clock.ts";
 import type { Logger } from "../../proto/base/log.ts";
 import { Notice } from "../../proto/base/notice.ts";
 import type { NetworkTableMessage } from "../../proto/gen/networks.ts";
-import { TaskState, wantsToRun } from "../../proto/model/task-state.ts";
+import { TaskState, isServing } from "../../proto/model/task-state.ts";
 import type { Store, StoreCommit } from "../store/store.ts";
 import { BatchWindow } from "./batch-window.ts";
 import { KeptEntries } from "./kept-entries.ts";
@@ -163,9 +163,7 @@ export class NetworkFeed {
   #hasRunningPeer(taskId: string): boolean {
     const { tasks } = this.#options.store.view();
     const serviceId = tasks.get(taskId)?.serviceId;
-    return (serviceId === undefined ? [] : tasks.byService(serviceId)).some(
-      ({ desiredState, id, status }) => id !== taskId && status.state === TaskState.RUNNING && wantsToRun(desiredState),
-    );
+    return serviceId !== undefined && tasks.byService(serviceId).some((task) => task.id !== taskId && isServing(task));
   }
 
   #unconfirmed(hasConfirmed: (follower: Follower) => boolean): readonly string[] {

@@ -3,9 +3,8 @@
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import { NodeSpec_Availability } from "../../proto/gen/specs.ts";
 import type { WholeTask } from "../../proto/model/objects.ts";
-import { TaskState, isFailed } from "../../proto/model/task-state.ts";
+import { TaskState, isFailed, isServing } from "../../proto/model/task-state.ts";
 import type { ReadTx } from "../store/tx.ts";
-import { isServing } from "./new-task.ts";
 import type { Slot } from "./slots.ts";
 
 /** None if all are blocked: with no other slot to prove the new version, the update waits for them as usual. */

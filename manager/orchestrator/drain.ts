@@ -9,13 +9,14 @@ import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import { DRAIN_CAUSE, leastAvailable, movesStopFirst, usesStandby } from "../../proto/model/move-plan.ts";
 import type { WholeNode, WholeService, WholeTask } from "../../proto/model/objects.ts";
 import { replicasOf } from "../../proto/model/service-mode.ts";
+import { isServing } from "../../proto/model/task-state.ts";
 import { type NewId, type Pass, type StepResult, visit } from "../pass.ts";
 import { meetsPlacement } from "../placement/filters.ts";
 import type { StoreEvent } from "../store/events.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
 import { isHeldByVolume } from "../volumes/obstacle.ts";
 import { isSuspended } from "./held-back.ts";
-import { hasOwnAddress, isServing, replaceTask, stopTask } from "./new-task.ts";
+import { hasOwnAddress, replaceTask, stopTask } from "./new-task.ts";
 import { type Slot, slotOf } from "./slots.ts";
 
 interface Run {

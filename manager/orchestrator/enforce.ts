@@ -12,7 +12,7 @@ import { VOLUME_CAUSE, usesStandby } from "../../proto/model/move-plan.ts";
 import type { WholeNode, WholeService, WholeTask } from "../../proto/model/objects.ts";
 import { isGlobal, isJob } from "../../proto/model/service-mode.ts";
 import { hasExclusiveData } from "../../proto/model/storage.ts";
-import { TaskState, isEnded, wantsToRun } from "../../proto/model/task-state.ts";
+import { TaskState, isEnded, isServing, wantsToRun } from "../../proto/model/task-state.ts";
 import { type NewId, type Pass, type StepResult, earlier, visit } from "../pass.ts";
 import { isForceDrained, meetsPlacement } from "../placement/filters.ts";
 import type { StoreEvent } from "../store/events.ts";
@@ -21,7 +21,7 @@ import { isMisplaced } from "../volumes/misplaced.ts";
 import { isHeldByVolume, waitsForVolumes } from "../volumes/obstacle.ts";
 import { hasStarted } from "../volumes/uses.ts";
 import { isMovedInOrder } from "./drain.ts";
-import { isServing, replaceTask, stopTask } from "./new-task.ts";
+import { replaceTask, stopTask } from "./new-task.ts";
 import { slotOf, wasAssigned } from "./slots.ts";
 
 interface Run {

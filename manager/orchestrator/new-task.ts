@@ -7,7 +7,7 @@ import { Task, TaskStatus } from "../../proto/gen/objects.ts";
 import { STANDBYS } from "../../proto/model/features.ts";
 import { type WholeService, type WholeTask, wholeTask } from "../../proto/model/objects.ts";
 import { usesStandby } from "../../proto/model/move-plan.ts";
-import { TaskState, wantsToRun } from "../../proto/model/task-state.ts";
+import { TaskState, isServing, wantsToRun } from "../../proto/model/task-state.ts";
 import { UPDATE_CAUSE, isUnderWay } from "../../proto/model/update-plan.ts";
 import { staticNetworks, stopsBefore } from "../placement/standby.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
@@ -140,11 +140,6 @@ function causeOf(tx: ReadTx, old: WholeTask, service: WholeService): string {
 export function isReturning(tx: ReadTx, { current, outgoing }: Slot, service: WholeService): boolean {
   if (outgoing === undefined || !isServing(outgoing)) return false;
   return isOutdated(tx, current, service) && !isOutdated(tx, outgoing, service);
-}
-
-/** Does it run, and is it meant to? */
-export function isServing(task: WholeTask): boolean {
-  return task.status.state === TaskState.RUNNING && wantsToRun(task.desiredState);
 }
 
 /** The task is no longer wanted. False when the transaction has no room. */

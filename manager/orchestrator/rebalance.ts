@@ -6,13 +6,13 @@ import type { UnixMs } from "../../proto/base/clock.ts";
 import { DEFAULTS } from "../../proto/model/defaults.ts";
 import { REBALANCE_CAUSE, movesStopFirst } from "../../proto/model/move-plan.ts";
 import type { WholeService, WholeTask } from "../../proto/model/objects.ts";
-import { wantsToRun } from "../../proto/model/task-state.ts";
+import { isServing, wantsToRun } from "../../proto/model/task-state.ts";
 import { type NewId, type Pass, type StepResult, earlier, visit } from "../pass.ts";
 import { LoadBook } from "../placement/load-book.ts";
 import { immovable, nextMove } from "../placement/rebalance.ts";
 import type { StoreEvent } from "../store/events.ts";
 import type { WriteTx } from "../store/tx.ts";
-import { isServing, replaceTask, stopTask } from "./new-task.ts";
+import { replaceTask, stopTask } from "./new-task.ts";
 import { progressAt } from "./update-failure.ts";
 
 /** A task that does not run so long after it was made, or after more of its image came, is not moved after all. */

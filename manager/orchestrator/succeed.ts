@@ -2,13 +2,13 @@
 // nobody waits for it any more. Which tasks are replaced so is said by the pass that made the successor.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
-import { isEnded } from "../../proto/model/task-state.ts";
+import { isEnded, isServing } from "../../proto/model/task-state.ts";
 import { type Pass, type StepResult, visit } from "../pass.ts";
 import type { StoreEvent } from "../store/events.ts";
 import { slotKey } from "../store/slot-name.ts";
 import type { WriteTx } from "../store/tx.ts";
 import { isSuspended } from "./held-back.ts";
-import { isReturning, isServing, stopTask } from "./new-task.ts";
+import { isReturning, stopTask } from "./new-task.ts";
 import { slotOf } from "./slots.ts";
 
 export class SucceedPass implements Pass {

@@ -9,7 +9,7 @@ import type { WholeService, WholeServiceSpec } from "../../proto/model/objects.t
 import { AFTER_CANARY, EXCEPT_FOR, isRollback, isUnderWay } from "../../proto/model/update-plan.ts";
 import { workingSpecOf } from "../../proto/model/working-spec.ts";
 import { shortList } from "../../proto/base/short-list.ts";
-import { isServing } from "./new-task.ts";
+import { isServing } from "../../proto/model/task-state.ts";
 import { type UpdateView, slotLabel } from "./update-view.ts";
 
 export type Verdict =

@@ -3,11 +3,10 @@
 import type { UnixMs } from "../../proto/base/clock.ts";
 import type { WholeService } from "../../proto/model/objects.ts";
 import { isGlobal } from "../../proto/model/service-mode.ts";
-import { TaskState, wantsToRun } from "../../proto/model/task-state.ts";
+import { TaskState, isServing, wantsToRun } from "../../proto/model/task-state.ts";
 import type { UpdatePlan } from "../../proto/model/update-plan.ts";
 import { earlier } from "../pass.ts";
 import type { ReadTx } from "../store/tx.ts";
-import { isServing } from "./new-task.ts";
 import { isExcluded } from "./outdated.ts";
 import { type Slot, isOutOfTheWay } from "./slots.ts";
 import { type Failure, isMade, progressAt } from "./update-failure.ts";

@@ -6,7 +6,7 @@ import { Placement_Strategy } from "../../proto/gen/specs.ts";
 import { type WholeNode, type WholeService, type WholeTask, wholeTask } from "../../proto/model/objects.ts";
 import { replicasOf } from "../../proto/model/service-mode.ts";
 import { staysWithData } from "../../proto/model/storage.ts";
-import { TaskState, wantsToRun } from "../../proto/model/task-state.ts";
+import { isServing, wantsToRun } from "../../proto/model/task-state.ts";
 import { isUnderWay } from "../../proto/model/update-plan.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { acceptsAll, filtersFor } from "./filters.ts";
@@ -31,8 +31,8 @@ export function immovable(service: WholeService, tasks: readonly WholeTask[]): s
   if (strategy !== Placement_Strategy.SPREAD) return "its strategy is to fill nodes, not to spread";
   if (preferences.length > 0) return "its tasks are spread by placement preferences, which count for more than nodes";
   const wanted = tasks.filter((task) => wantsToRun(task.desiredState));
-  if (wanted.length !== replicas || !wanted.every(isUp))
-    return `${wanted.filter(isUp).length} of its ${replicas} tasks run, or some are moved already; wait until all do`;
+  if (wanted.length !== replicas || !wanted.every(isServing))
+    return `${wanted.filter(isServing).length} of its ${replicas} tasks run, or some are moved already; wait until all do`;
   return undefined;
 }
 
@@ -41,7 +41,7 @@ export function nextMove(
   book: LoadBook,
   { service, tasks }: { readonly service: WholeService; readonly tasks: readonly WholeTask[] },
 ): Move | undefined {
-  const up = tasks.filter(isUp);
+  const up = tasks.filter(isServing);
   const [sample] = up;
   if (sample === undefined) return undefined;
   const fuller = fullerOf(service.id);
@@ -97,8 +97,4 @@ function reasonOf(
   if (own.from - own.to === 1 && source.tasks - target.tasks >= 2)
     return `${source.tasks} tasks here, ${target.tasks} there`;
   return undefined;
-}
-
-function isUp(task: WholeTask): boolean {
-  return task.status.state === TaskState.RUNNING && wantsToRun(task.desiredState);
 }

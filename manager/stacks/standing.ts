@@ -9,7 +9,7 @@ import type { WholeService, WholeTask } from "../../proto/model/objects.ts";
 import { hasRegistered } from "../../proto/model/registered.ts";
 import { completionsOf, isGlobal, isJob, replicasOf, scheduleOf } from "../../proto/model/service-mode.ts";
 import { taskName } from "../../proto/model/task-name.ts";
-import { TaskState, wantsToRun } from "../../proto/model/task-state.ts";
+import { TaskState, isServing } from "../../proto/model/task-state.ts";
 import { currentPlan } from "../../proto/model/update-plan.ts";
 import { volumeWarningOf } from "../../proto/model/volume-wait.ts";
 import { isOutdated } from "../orchestrator/outdated.ts";
@@ -112,8 +112,9 @@ function stageOf(tx: ReadTx, slot: Slot, service: WholeService): "running" | "co
   if (current.status.state === TaskState.COMPLETE && hasHadItsRun(current, service)) return "completed";
   if (isJob(service.spec)) return "waiting";
   if (isPeriodic(service.spec.task.restart) && followsSuccess(current)) return "completed";
-  const isUp = current.status.state === TaskState.RUNNING && wantsToRun(current.desiredState);
-  return isUp && tx.nodes.get(current.nodeId)?.status.state !== NodeStatus_State.DOWN ? "running" : "waiting";
+  return isServing(current) && tx.nodes.get(current.nodeId)?.status.state !== NodeStatus_State.DOWN
+    ? "running"
+    : "waiting";
 }
 
 /** Did the task before it exit with 0? That one may be forgotten already. */

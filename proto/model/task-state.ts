@@ -2,6 +2,7 @@
 // manager's to set (SwarmKit, design/task_model).
 
 import { TaskState } from "../gen/objects.ts";
+import type { WholeTask } from "./objects.ts";
 
 export { TaskState };
 
@@ -40,4 +41,9 @@ export function isFailed(state: TaskState | undefined): boolean {
 /** True while the manager wants the task to run, or to be ready to. */
 export function wantsToRun(desired: TaskState): boolean {
   return desired <= TaskState.RUNNING;
+}
+
+/** The task runs, and the manager wants it to. */
+export function isServing(task: WholeTask): boolean {
+  return task.status.state === TaskState.RUNNING && wantsToRun(task.desiredState);
 }
