@@ -1,6 +1,7 @@
 // A container's configuration: whole, merged with its image's as Docker does, and checked for what contradicts itself.
 
 import { availableParallelism, cpus } from "node:os";
+import { invalid } from "../../proto/base/errors.ts";
 import { signalNumber } from "../../proto/base/signals.ts";
 import {
   type ContainerConfig,
@@ -11,7 +12,6 @@ import {
 import { ContainerSpec, Resources } from "../../proto/gen/specs.ts";
 import { REDIS_DRIVER, logBounds } from "../../proto/model/log-driver.ts";
 import type { ImageConfig } from "../container/spec-process.ts";
-import { invalid } from "./errors.ts";
 import type { WholeConfig } from "./types.ts";
 
 type Labelled = ImageConfig & { readonly Labels?: Readonly<Record<string, string>> | null | undefined };

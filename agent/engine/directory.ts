@@ -1,10 +1,10 @@
 // Which containers there are, by id and by name, and which images they keep in use. Name and image are claimed before the container
 // exists, so that two who ask at once do not both get the name, and nobody takes the image away meanwhile.
 
-import { SwarmError } from "../../proto/base/errors.ts";
+import { SwarmError, invalid } from "../../proto/base/errors.ts";
 import type { Random } from "../../proto/base/random.ts";
 import { randomName } from "../../proto/model/random-name.ts";
-import { invalid, noSuchContainer } from "./errors.ts";
+import { noSuchContainer } from "./errors.ts";
 import type { EngineContainer } from "./types.ts";
 
 const NAME_LENGTH_MAX = 255;

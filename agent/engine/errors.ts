@@ -8,10 +8,6 @@ export function conflict(sentence: string): SwarmError {
   return new SwarmError("FailedPrecondition", sentence);
 }
 
-export function invalid(sentence: string): SwarmError {
-  return new SwarmError("InvalidArgument", sentence);
-}
-
 export function noSuchContainer(ref: string): SwarmError {
   return new SwarmError("NotFound", `No such container: ${ref}`);
 }

@@ -45,3 +45,8 @@ export function isSwarmError(error: unknown, ...codes: readonly ErrorCode[]): er
 export function errorText(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
 }
+
+/** An InvalidArgument error. */
+export function invalid(message: string): SwarmError {
+  return new SwarmError("InvalidArgument", message);
+}

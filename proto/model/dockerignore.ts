@@ -1,6 +1,6 @@
 // .dockerignore: its lines, and which paths of a context they leave out. Daemon and command both go by it.
 
-import { SwarmError, isSwarmError } from "../base/errors.ts";
+import { isSwarmError, invalid } from "../base/errors.ts";
 import { savedText } from "../base/saved-text.ts";
 import { patternPieces } from "./path-pattern.ts";
 import { type Piece, matchEnds } from "./wildcards.ts";
@@ -90,8 +90,4 @@ function cleaned(written: string): string {
     else if (name !== "" && name !== ".") names.push(name);
   }
   return names.length === 0 ? "." : names.join("/");
-}
-
-function invalid(message: string): SwarmError {
-  return new SwarmError("InvalidArgument", message);
 }

@@ -1,6 +1,6 @@
 // Log drivers by Docker's names: where a container's output goes, and how much of it is kept.
 
-import { SwarmError } from "../base/errors.ts";
+import { invalid } from "../base/errors.ts";
 import { parseBytes } from "../base/units.ts";
 import type { ContainerSpec } from "../gen/specs.ts";
 
@@ -59,8 +59,4 @@ function filesOf(text: string): number {
   const files = /^\d{1,4}$/.test(text) ? Number(text) : 0;
   if (files >= 1 && files <= FILES.max) return files;
   throw invalid(`log opt max-file "${text}" is not possible: a whole number from 1 to ${FILES.max}`);
-}
-
-function invalid(message: string): SwarmError {
-  return new SwarmError("InvalidArgument", message);
 }

@@ -1,6 +1,6 @@
 // What a volume may be called and made of, by the rules of Docker's local driver. Managers check services by them, nodes what they are told.
 
-import { SwarmError } from "../base/errors.ts";
+import { invalid } from "../base/errors.ts";
 
 /** The one driver there is. */
 export const VOLUME_DRIVER = "local";
@@ -107,8 +107,4 @@ export function isBlockDevice(options: Readonly<Record<string, string>>): boolea
 
 function flagOf(word: string): number | undefined {
   return Object.hasOwn(FLAGS, word) ? FLAGS[word] : undefined;
-}
-
-function invalid(sentence: string): SwarmError {
-  return new SwarmError("InvalidArgument", sentence);
 }

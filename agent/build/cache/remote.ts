@@ -2,9 +2,8 @@
 // nothing but the steps' layers (a cache in a registry), which every registry takes. What is read is not trusted.
 
 import { defined } from "../../../proto/base/assert.ts";
-import { isSwarmError } from "../../../proto/base/errors.ts";
+import { isSwarmError, invalid } from "../../../proto/base/errors.ts";
 import { parseImageReference } from "../../../proto/model/image-reference.ts";
-import { invalid } from "../../engine/errors.ts";
 import { made } from "../../image/archive-images.ts";
 import type { Layers } from "../../image/build-store.ts";
 import { chooseImage } from "../../image/choose-image.ts";

@@ -1,7 +1,7 @@
 // Which sources and contexts are URLs or git repositories, and what their parts mean. Pure.
 
+import { invalid } from "../../../proto/base/errors.ts";
 import { unescape } from "node:querystring";
-import { invalid } from "../../engine/errors.ts";
 
 const SCP_FORM = /^[\w][\w-]*@\w[\w.-]*:/;
 

@@ -2,8 +2,7 @@
 
 import { createHash } from "node:crypto";
 import { unescape } from "node:querystring";
-import { SwarmError } from "../../../proto/base/errors.ts";
-import { invalid } from "../../engine/errors.ts";
+import { SwarmError, invalid } from "../../../proto/base/errors.ts";
 import type { Answer } from "../../image/registry/answer.ts";
 import { Certificates } from "../../image/registry/certificates.ts";
 import { RegistryFault } from "../../image/registry/fault.ts";

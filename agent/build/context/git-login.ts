@@ -2,7 +2,7 @@
 // they are in no file and no command line.
 
 import { open } from "node:fs/promises";
-import { invalid } from "../../engine/errors.ts";
+import { invalid } from "../../../proto/base/errors.ts";
 import { serveAgent } from "../ssh-socket.ts";
 import { loginOf } from "./address.ts";
 import type { Fetching } from "./transfer.ts";

@@ -2,8 +2,7 @@
 
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { SwarmError } from "../../../proto/base/errors.ts";
-import { invalid } from "../../engine/errors.ts";
+import { SwarmError, invalid } from "../../../proto/base/errors.ts";
 import { withoutLogins } from "./address.ts";
 
 const COMPLAINT_LENGTH_MAX = 2_000;

@@ -1,8 +1,8 @@
 // What has come for a build from one place: an archive, a single file, or a client's folder. It lies in one file, and is a tree in memory.
 // Blocking: for a Worker.
 
+import { invalid } from "../../../proto/base/errors.ts";
 import { blocking } from "../../../native/index.ts";
-import { invalid } from "../../engine/errors.ts";
 import { type Content, extend } from "../tree/content.ts";
 import { Draft, PART_BYTES } from "../tree/draft.ts";
 import { contextTarget, putEntry } from "../tree/entries.ts";

@@ -1,6 +1,6 @@
 // What --chown and --chmod mean. Names are those of the image that is copied to, never of this machine.
 
-import { invalid } from "../../engine/errors.ts";
+import { invalid } from "../../../proto/base/errors.ts";
 import { headOf } from "../tree/content.ts";
 import { type Folder, type Owner, resolve } from "../tree/node.ts";
 

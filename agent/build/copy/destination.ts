@@ -1,7 +1,7 @@
 // Where what is copied comes to lie, and with which owner and mode, by BuildKit's rules. Blocking: for a Worker.
 
+import { invalid } from "../../../proto/base/errors.ts";
 import { defined } from "../../../proto/base/assert.ts";
-import { invalid } from "../../engine/errors.ts";
 import type { Draft } from "../tree/draft.ts";
 import type { Target } from "../tree/entries.ts";
 import {

@@ -1,8 +1,8 @@
 // The files of one build, as the solver asks for them. Fetches what comes over the network; all work on files is the Worker's.
 
+import { invalid } from "../../../proto/base/errors.ts";
 import { freePieces, removeTree } from "../../../native/index.ts";
 import { assert } from "../../../proto/base/assert.ts";
-import { invalid } from "../../engine/errors.ts";
 import { isUrl, repositoryOf } from "../context/address.ts";
 import { Context } from "../context/context.ts";
 import { download } from "../context/download.ts";

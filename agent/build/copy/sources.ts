@@ -1,9 +1,9 @@
 // What a source of COPY names in a tree: wildcards, --exclude and --parents, by BuildKit's rules. Blocking: for a Worker.
 
+import { invalid } from "../../../proto/base/errors.ts";
 import { blocking } from "../../../native/index.ts";
 import { compileIgnore } from "../../../proto/model/dockerignore.ts";
 import { compilePattern, hasWildcards } from "../../../proto/model/path-pattern.ts";
-import { invalid } from "../../engine/errors.ts";
 import type { Draft } from "../tree/draft.ts";
 import { type Folder, type Node, childrenOf, partsOf, resolve, shown } from "../tree/node.ts";
 import { filtered } from "../tree/select.ts";

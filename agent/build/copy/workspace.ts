@@ -4,10 +4,10 @@
 import { createHash } from "node:crypto";
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
+import { invalid } from "../../../proto/base/errors.ts";
 import { TarReader, blocking } from "../../../native/index.ts";
 import { defined } from "../../../proto/base/assert.ts";
 import { compileIgnore } from "../../../proto/model/dockerignore.ts";
-import { invalid } from "../../engine/errors.ts";
 import { type Piece, Received } from "../context/received.ts";
 import { isArchive, readArchive } from "../tree/archive.ts";
 import { ContentReader, headOf } from "../tree/content.ts";

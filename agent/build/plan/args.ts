@@ -1,6 +1,6 @@
 // Build arguments: those that are given, those that every build has, and the value that an ARG gets. Pure.
 
-import { invalid } from "../../engine/errors.ts";
+import { invalid } from "../../../proto/base/errors.ts";
 import { type Platform, parsePlatform, platformText } from "../../image/platform.ts";
 import type { InstructionOf } from "../dockerfile/types.ts";
 import { type Budget, wordsOf } from "./words.ts";

@@ -1,8 +1,8 @@
 // What instructions do to an image's configuration, in a build and in the changes of a commit. Pure.
 
 import { posix } from "node:path";
+import { invalid } from "../../../proto/base/errors.ts";
 import { signalNumber } from "../../../proto/base/signals.ts";
-import { invalid } from "../../engine/errors.ts";
 import type { ImageRunConfig } from "../../image/image-config.ts";
 import type { Command, Instruction, InstructionOf } from "../dockerfile/types.ts";
 import type { Settings } from "./types.ts";

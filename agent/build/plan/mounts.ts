@@ -1,8 +1,8 @@
 // The --mount flags of a RUN: which type takes which fields, and their defaults. Pure.
 
 import { posix } from "node:path";
+import { invalid } from "../../../proto/base/errors.ts";
 import { parseBytes } from "../../../proto/base/units.ts";
-import { invalid } from "../../engine/errors.ts";
 import type { ImageRunConfig } from "../../image/image-config.ts";
 import type { InstructionOf } from "../dockerfile/types.ts";
 import { absolute } from "./configure.ts";

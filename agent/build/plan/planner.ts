@@ -1,8 +1,8 @@
 // From a Dockerfile to the stages that its target needs. A stage may name only those before it, so that no two wait for each other.
 // Base images are asked for side by side, since their variables and ONBUILD triggers are part of the plan.
 
+import { invalid } from "../../../proto/base/errors.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
-import { invalid } from "../../engine/errors.ts";
 import { DEFAULT_PATH } from "../../container/spec-process.ts";
 import { strings } from "../../image/image-config.ts";
 import type { Platform } from "../../image/platform.ts";

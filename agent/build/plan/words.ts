@@ -1,6 +1,6 @@
 // Fills variables in, and counts what comes of it: a short Dockerfile can multiply its values without end.
 
-import { invalid } from "../../engine/errors.ts";
+import { invalid } from "../../../proto/base/errors.ts";
 import { expandHeredoc, expandWord, expandWords } from "../dockerfile/expand.ts";
 import type { Scope } from "../dockerfile/types.ts";
 

@@ -3,7 +3,7 @@
 import { existsSync } from "node:fs";
 import { chmod, chown, lstat, mkdir, rename } from "node:fs/promises";
 import { dirname } from "node:path";
-import { invalid } from "../../engine/errors.ts";
+import { invalid } from "../../../proto/base/errors.ts";
 import { mountKey } from "../cache/keys.ts";
 import type { Job } from "../job.ts";
 import type { Access, MountOf, RunMount } from "../plan/types.ts";

@@ -2,10 +2,10 @@
 
 import { mkdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
+import { invalid } from "../../../proto/base/errors.ts";
 import { mountMemory } from "../../../native/index.ts";
 import { defined } from "../../../proto/base/assert.ts";
 import { Mount, Mount_Type } from "../../../proto/gen/specs.ts";
-import { invalid } from "../../engine/errors.ts";
 import { longId } from "../../engine/parts.ts";
 import type { Job } from "../job.ts";
 import type { Access, MountOf, RunMount } from "../plan/types.ts";

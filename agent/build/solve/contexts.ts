@@ -1,9 +1,9 @@
 // Finds a build's Dockerfile, and asks its contexts for no more than its steps name.
 
 import { posix } from "node:path";
+import { invalid } from "../../../proto/base/errors.ts";
 import { assert } from "../../../proto/base/assert.ts";
 import { readIgnoreFile } from "../../../proto/model/dockerignore.ts";
-import { invalid } from "../../engine/errors.ts";
 import { parseDockerfile } from "../dockerfile/parse.ts";
 import type { Dockerfile } from "../dockerfile/types.ts";
 import { type Blame, blameIn } from "../error.ts";

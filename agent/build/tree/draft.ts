@@ -1,8 +1,7 @@
 // A tree that is being written to, in memory and within a bound. What it holds in `children` is what differs from the layers below.
 
 import { blocking } from "../../../native/index.ts";
-import { SwarmError } from "../../../proto/base/errors.ts";
-import { invalid } from "../../engine/errors.ts";
+import { SwarmError, invalid } from "../../../proto/base/errors.ts";
 import { type Facts, type Folder, type Node, checkDepth, childOf, newFolder, resolve, rootOf, shown } from "./node.ts";
 
 const NAME_BYTES_MAX = 255;

@@ -1,8 +1,8 @@
 // Puts the entries of an archive or of a client's folder into a draft, one by one, as unpacking them in a chroot would.
 
+import { invalid } from "../../../proto/base/errors.ts";
 import { type TarEntry, blocking } from "../../../native/index.ts";
 import type { Ignore } from "../../../proto/model/dockerignore.ts";
-import { invalid } from "../../engine/errors.ts";
 import type { Content } from "./content.ts";
 import type { Draft } from "./draft.ts";
 import { type Facts, type Folder, type Node, type Owner, ROOT_OWNER, childOf, keptXattrs, resolve } from "./node.ts";

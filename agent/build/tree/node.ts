@@ -2,9 +2,9 @@
 // never by the kernel, so none leads out. Names are byte strings. Blocking: for a Worker.
 
 import { type BigIntStats, constants, lstatSync, readdirSync, readlinkSync } from "node:fs";
+import { invalid } from "../../../proto/base/errors.ts";
 import { type TarEntry, blocking, deviceNumbers } from "../../../native/index.ts";
 import { defined } from "../../../proto/base/assert.ts";
-import { invalid } from "../../engine/errors.ts";
 import { type Content, contentAt } from "./content.ts";
 import { throwIfStopped } from "./stop.ts";
 

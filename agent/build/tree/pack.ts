@@ -1,8 +1,8 @@
 // Writes what a draft has changed as the tar of a layer, the same bytes for the same tree. Blocking: for a Worker.
 
+import { invalid } from "../../../proto/base/errors.ts";
 import { blocking } from "../../../native/index.ts";
 import { TAR_END, type TarMember, memberHeader } from "../../../proto/base/tar-blocks.ts";
-import { invalid } from "../../engine/errors.ts";
 import { type Content, ContentReader, storedBytes, zeros } from "./content.ts";
 import { type Folder, type Node, checkDepth, shown } from "./node.ts";
 

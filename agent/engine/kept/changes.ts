@@ -1,14 +1,14 @@
 // Changes of a kept container, running or not: its name, its limits and restart rule, its networks. Each is made in the container's turn,
 // in the kernel first and then on the disk.
 
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, invalid } from "../../../proto/base/errors.ts";
 import type { NetworkPlace } from "../../../proto/gen/containers.ts";
 import { composeContainer } from "../../container/make.ts";
 import { changedResources } from "../../container/spec-limits.ts";
 import type { Reservation } from "../../network/request.ts";
 import { checkCpus, peerOf } from "../config.ts";
 import { checkName } from "../directory.ts";
-import { conflict, invalid } from "../errors.ts";
+import { conflict } from "../errors.ts";
 import { unlessEnded } from "../live/freezer.ts";
 import type { WholeConfig } from "../types.ts";
 import type { Kept } from "./kept.ts";

@@ -1,10 +1,9 @@
 // The networks that a kept container is on. Their names are kept beside their ids: a network that was removed and made again while the
 // container did not run is found by its name.
 
-import { isSwarmError } from "../../../proto/base/errors.ts";
+import { isSwarmError, invalid } from "../../../proto/base/errors.ts";
 import { NetworkPlace } from "../../../proto/gen/containers.ts";
 import { peerOf } from "../config.ts";
-import { invalid } from "../errors.ts";
 import type { EngineParts } from "../parts.ts";
 import type { Stored } from "./records.ts";
 

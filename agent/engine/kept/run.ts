@@ -3,7 +3,7 @@
 
 import { childOf } from "../../../proto/base/abort.ts";
 import { assert } from "../../../proto/base/assert.ts";
-import { errorText } from "../../../proto/base/errors.ts";
+import { errorText, invalid } from "../../../proto/base/errors.ts";
 import type { StoredState } from "../../../proto/gen/containers.ts";
 import { ContainerStatus_Health as Health } from "../../../proto/gen/objects.ts";
 import { type Found, findContainer } from "../../container/adopt.ts";
@@ -11,7 +11,7 @@ import { type HealthCheck, healthCheckOf } from "../../container/health-config.t
 import { removeRecord } from "../../container/record.ts";
 import { cgroupParentOf } from "../../container/spec-limits.ts";
 import { ContainerUnit } from "../../container/unit.ts";
-import { invalid, logged, programFault } from "../errors.ts";
+import { logged, programFault } from "../errors.ts";
 import { LOST_EXIT_CODE } from "../live/live.ts";
 import type { TerminalSize } from "../types.ts";
 import { HealthWatch } from "./health.ts";

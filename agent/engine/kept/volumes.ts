@@ -2,10 +2,9 @@
 // them, of this release or an earlier one, but only a removal that asks for it.
 
 import { posix } from "node:path";
-import { isSwarmError } from "../../../proto/base/errors.ts";
+import { isSwarmError, invalid } from "../../../proto/base/errors.ts";
 import { type Mount, Mount_Type } from "../../../proto/gen/specs.ts";
 import { ANONYMOUS_LABEL } from "../../volume/local.ts";
-import { invalid } from "../errors.ts";
 import type { EngineParts } from "../parts.ts";
 import type { Stored } from "./records.ts";
 

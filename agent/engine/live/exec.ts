@@ -2,8 +2,8 @@
 
 import { PassThrough, Readable } from "node:stream";
 import type { Container, ExecSession } from "../../../native/index.ts";
-import { errorText } from "../../../proto/base/errors.ts";
-import { conflict, invalid, programFault } from "../errors.ts";
+import { errorText, invalid } from "../../../proto/base/errors.ts";
+import { conflict, programFault } from "../errors.ts";
 import type { Attachment, EngineContainer, EngineExec, ExecConfig, TerminalSize } from "../types.ts";
 
 /** Of a command that went with its container. */

@@ -3,12 +3,12 @@
 
 import { type Container, type LogLineRecord, readLogs } from "../../../native/index.ts";
 import { withDeadline } from "../../../proto/base/abort.ts";
-import { isSwarmError } from "../../../proto/base/errors.ts";
+import { isSwarmError, invalid } from "../../../proto/base/errors.ts";
 import { signalNumber } from "../../../proto/base/signals.ts";
 import { Mount_Type } from "../../../proto/gen/specs.ts";
 import { DEFAULTS } from "../../../proto/model/defaults.ts";
 import { CLEANUP_MS_MAX } from "../../container/unit.ts";
-import { conflict, invalid, noSuchContainer } from "../errors.ts";
+import { conflict, noSuchContainer } from "../errors.ts";
 import { type EngineParts, longId } from "../parts.ts";
 import type {
   Attachment,

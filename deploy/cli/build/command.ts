@@ -2,7 +2,7 @@
 
 import { accessSync, constants, existsSync, lstatSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
-import { errorText, isSwarmError } from "../../../proto/base/errors.ts";
+import { errorText, isSwarmError, invalid } from "../../../proto/base/errors.ts";
 import type { BuildJob } from "../../../proto/model/build-job.ts";
 import { type Context, print } from "../context.ts";
 import { keepOutOfCoreFiles } from "../core-files.ts";
@@ -11,7 +11,7 @@ import { envOf, labelsOf } from "../options.ts";
 import type { BuildFlags } from "./flags.ts";
 import { progressMode } from "./progress/display.ts";
 import { solve } from "./solve.ts";
-import { type Output, invalid, outputOf, parted, readSecret } from "./values.ts";
+import { type Output, outputOf, parted, readSecret } from "./values.ts";
 
 export async function build(context: Context, path: string, flags: BuildFlags): Promise<void> {
   try {

@@ -1,13 +1,13 @@
 // A job in BuildKit's words, with what the shell and Docker's configuration add to every build.
 
-import { errorText } from "../../../proto/base/errors.ts";
+import { errorText, invalid } from "../../../proto/base/errors.ts";
 import { SolveRequest, type TypedOption } from "../../../proto/gen/buildkit.ts";
 import type { BuildJob } from "../../../proto/model/build-job.ts";
 import { parseImageReference } from "../../../proto/model/image-reference.ts";
 import { asObject, configPath, readConfig } from "../../credentials/config-file.ts";
 import { extraHost } from "../container/flags/networks.ts";
 import { type Context, warn } from "../context.ts";
-import { type Output, cacheOptions, invalid, parted } from "./values.ts";
+import { type Output, cacheOptions, parted } from "./values.ts";
 
 type Texts = Record<string, string>;
 

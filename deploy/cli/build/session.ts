@@ -1,6 +1,7 @@
 // What the daemon may ask of the command during a build: the contexts and secrets that were named, logins, and to take the result.
 
 import { mkdirSync, realpathSync } from "node:fs";
+import { invalid } from "../../../proto/base/errors.ts";
 import { SESSION } from "../../../proto/buildkit/methods.ts";
 import { sendFolder } from "../../../proto/buildkit/send-folder.ts";
 import { type Handler, streaming, unary } from "../../../proto/buildkit/server.ts";
@@ -11,7 +12,7 @@ import { saveArchive } from "../archive-file.ts";
 import type { Context } from "../context.ts";
 import { storedLogin } from "../registry/stored-login.ts";
 import type { Sources } from "./files/sources.ts";
-import { type Output, invalid } from "./values.ts";
+import { type Output } from "./values.ts";
 
 export function sessionHandlers(
   context: Context,

@@ -8,12 +8,13 @@ import { resolve } from "node:path";
 import { createInterface } from "node:readline";
 import { text } from "node:stream/consumers";
 import { pipeline } from "node:stream/promises";
+import { invalid } from "../../../proto/base/errors.ts";
 import { SESSION } from "../../../proto/buildkit/methods.ts";
 import { type Handler, streaming, unary } from "../../../proto/buildkit/server.ts";
 import type { Context } from "../context.ts";
 import { labelsOf } from "../options.ts";
 import { bytesOf, offered } from "./session.ts";
-import { invalid, parted } from "./values.ts";
+import { parted } from "./values.ts";
 
 /** It ends, and the agent with it, when its input closes: also where the command is killed. */
 const HOLD_KEYS = 'ssh-add -q "$@" </dev/null && echo "$SSH_AUTH_SOCK" && read _; kill "$SSH_AGENT_PID"';

@@ -1,7 +1,7 @@
 // The values of --secret, --cache-from, --cache-to and --output: lists of KEY=VALUE, most with a short form.
 
 import { csvFields } from "../../../proto/base/csv.ts";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { invalid } from "../../../proto/base/errors.ts";
 import type { TypedOption } from "../../../proto/gen/buildkit.ts";
 import type { Context } from "../context.ts";
 import { readBounded } from "../small-files.ts";
@@ -13,10 +13,6 @@ export type Output =
   | { readonly kind: "cache" | "check" };
 
 export const IMAGE: Output = { kind: "image", tags: [], pushes: false };
-
-export function invalid(message: string): SwarmError {
-  return new SwarmError("InvalidArgument", message);
-}
 
 /** Messages name keys alone: a value may be a secret that was typed in the wrong place. */
 function attributesOf(

@@ -1,14 +1,14 @@
 // The verbs that change the state of containers and print their names: stop, restart, kill, pause, unpause, rm, update; rename and wait.
 
 import { type Command, Option } from "commander";
-import { isSwarmError } from "../../../proto/base/errors.ts";
+import { isSwarmError, invalid } from "../../../proto/base/errors.ts";
 import { Slots } from "../../../proto/base/slots.ts";
 import { type Context, print, warn } from "../context.ts";
 import type { Call } from "../engine/client.ts";
 import { containerPath } from "../engine/query.ts";
 import { forEachRef } from "../refs.ts";
 import { exitStatusOf } from "./attach.ts";
-import { addFieldFlags, fieldsOf, integer, invalid } from "./flags/field.ts";
+import { addFieldFlags, fieldsOf, integer } from "./flags/field.ts";
 import { LIMIT_FLAGS } from "./flags/limits.ts";
 
 /** Each container may take ten seconds to stop. */

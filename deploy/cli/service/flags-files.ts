@@ -1,6 +1,6 @@
 // `--secret` and `--config` of a service: NAME, or source=NAME,target=PATH,uid=N,gid=N,mode=0440.
 
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { invalid } from "../../../proto/base/errors.ts";
 import { FileReference } from "../../../proto/gen/specs.ts";
 import { type FileNoun, targetPath } from "../../../proto/model/files.ts";
 import { csvFields } from "../../../proto/base/csv.ts";
@@ -49,8 +49,4 @@ function modeOf(text: string): number {
   const mode = /^(0o?[0-7]*|[1-9]\d*)$/.test(text) ? Number(text.replace(/^0o?/, "0o0")) : Infinity;
   if (mode > 0o7777) throw invalid(`invalid mode specified: "${text}": it must be permission bits, as 0440`);
   return mode;
-}
-
-function invalid(sentence: string): SwarmError {
-  return new SwarmError("InvalidArgument", sentence);
 }

@@ -1,6 +1,6 @@
 // From --at, --since, --until and --step to whole minutes.
 
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { invalid } from "../../../proto/base/errors.ts";
 import { parseMoment, printMoment } from "../../../proto/base/moment.ts";
 import { parseDuration } from "../../../proto/base/units.ts";
 import type { FiguresRange } from "../../../proto/gen/figures.ts";
@@ -42,8 +42,4 @@ export function rangeOf({ at, since, step, until }: RangeFlags, nowMs: number): 
   if (stepMs <= 0 || stepMs % MINUTE_MS !== 0) throw invalid("--step must be whole minutes: 1m, 15m, 24h");
   // Redis has the means of full hours ready.
   return { sinceMs: stepMs % HOUR_MS === 0 ? startOf(sinceMs, { stepMs: HOUR_MS }) : sinceMs, untilMs, stepMs };
-}
-
-function invalid(sentence: string): SwarmError {
-  return new SwarmError("InvalidArgument", sentence);
 }

@@ -1,7 +1,7 @@
 // Variables in a text: $V, ${V}, ${V:-default}, ${V:?error}, ${V:+other}, each of the three also without the colon, and $$.
 // It knows neither files nor where the values come from.
 
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, invalid } from "../../../proto/base/errors.ts";
 import type { Dialect } from "../reading.ts";
 
 export interface Scope {
@@ -72,8 +72,4 @@ function closing(text: string, from: number, dialect: Dialect): number {
 
 function malformed(at: number): SwarmError {
   return invalid(`invalid interpolation format at character ${at + 1}; you may need to escape any $ with another $`);
-}
-
-function invalid(sentence: string): SwarmError {
-  return new SwarmError("InvalidArgument", sentence);
 }

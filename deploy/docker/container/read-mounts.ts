@@ -1,6 +1,6 @@
 // The four ways in which a client asks for a container's mounts: Mounts, Binds, Tmpfs and Volumes.
 
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, invalid } from "../../../proto/base/errors.ts";
 import { parseBytes } from "../../../proto/base/units.ts";
 import { Mount, Mount_Type } from "../../../proto/gen/specs.ts";
 import { checkVolumeDriver, checkVolumeName } from "../../../proto/model/volume.ts";
@@ -123,8 +123,4 @@ export function cleanTarget(target: string): string {
 
 function isAbsolute(path: string): boolean {
   return path.startsWith("/") && !path.includes("\0");
-}
-
-function invalid(message: string): SwarmError {
-  return new SwarmError("InvalidArgument", message);
 }

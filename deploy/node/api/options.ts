@@ -4,7 +4,7 @@ import { isIP } from "node:net";
 import { homedir } from "node:os";
 import { basename, dirname, isAbsolute, join, normalize } from "node:path";
 import type { Command } from "commander";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { invalid } from "../../../proto/base/errors.ts";
 
 export interface ApiOptions {
   /** Paths; the command calls the first. */
@@ -97,8 +97,4 @@ export function checkLoopback(address: string): void {
   throw invalid(
     `Docker's API is not served on ${address} without TLS, as whoever reaches it can do all that root can: add --tlsverify with --tlscacert, --tlscert and --tlskey, or listen on 127.0.0.1`,
   );
-}
-
-function invalid(message: string): SwarmError {
-  return new SwarmError("InvalidArgument", message);
 }

@@ -4,11 +4,11 @@ import { createHash } from "node:crypto";
 import { existsSync, realpathSync, statSync } from "node:fs";
 import { basename, isAbsolute, join, resolve } from "node:path";
 import { addAbortSignal } from "node:stream";
+import { invalid } from "../../../../proto/base/errors.ts";
 import { Stat } from "../../../../proto/gen/buildkit.ts";
 import { type BuildJob, isRemoteContext } from "../../../../proto/model/build-job.ts";
 import type { Context } from "../../context.ts";
 import { readBounded, readInput } from "../../small-files.ts";
-import { invalid } from "../values.ts";
 import { type Folder, folderAt } from "./walk.ts";
 
 export interface Sources {

@@ -2,11 +2,10 @@
 
 import * as fs from "node:fs";
 import { diskErrorCode } from "../../../../proto/base/disk.ts";
-import { errorText } from "../../../../proto/base/errors.ts";
+import { errorText, invalid } from "../../../../proto/base/errors.ts";
 import { goMode } from "../../../../proto/buildkit/file-mode.ts";
 import type { OfferedEntry } from "../../../../proto/buildkit/send-folder.ts";
 import { type Ignore, compileIgnore } from "../../../../proto/model/dockerignore.ts";
-import { invalid } from "../values.ts";
 import { type Wanted, wantedIn } from "./wanted.ts";
 
 export type Folder = (selection: Readonly<Record<"paths" | "excludes", readonly string[]>>) => Iterable<OfferedEntry>;

@@ -1,9 +1,9 @@
 // Shows one build on the standard error, in the way that was asked for or that fits.
 
+import { invalid } from "../../../../proto/base/errors.ts";
 import type { Excerpt } from "../../../../proto/buildkit/status.ts";
 import type { StatusResponse, VertexWarning } from "../../../../proto/gen/buildkit.ts";
 import { type Context, writeAll } from "../../context.ts";
-import { invalid } from "../values.ts";
 import { frameOf } from "./frame.ts";
 import { PlainProgress } from "./plain.ts";
 import { Step } from "./steps.ts";

@@ -3,12 +3,11 @@
 import { existsSync, lstatSync, mkdirSync, realpathSync } from "node:fs";
 import { basename, dirname, resolve } from "node:path";
 import type { Command } from "commander";
-import { SwarmError, isSwarmError } from "../../../../proto/base/errors.ts";
+import { SwarmError, isSwarmError, invalid } from "../../../../proto/base/errors.ts";
 import { printDecimalBytes } from "../../../../proto/base/units.ts";
 import { type Context, warn, writeAll } from "../../context.ts";
 import { containerPath } from "../../engine/query.ts";
 import { detailsOf } from "../details.ts";
-import { invalid } from "../flags/field.ts";
 import { pack } from "./pack.ts";
 import { type Side, namesFolder, targetOf } from "./target.ts";
 

@@ -1,7 +1,6 @@
 // Flags that each become one field of a request to Docker's API, and the readers of their values.
 
 import { type Command, Option } from "commander";
-import { SwarmError } from "../../../../proto/base/errors.ts";
 import { parseBytes, parseDuration } from "../../../../proto/base/units.ts";
 import { collect, labelsOf, readableBy, wholeNumber } from "../../options.ts";
 
@@ -58,8 +57,4 @@ export function bytesOrUnlimited(text: string): number {
 
 export function nanoseconds(text: string): number {
   return Math.round(parseDuration(text) * 1_000_000);
-}
-
-export function invalid(reason: string): SwarmError {
-  return new SwarmError("InvalidArgument", reason);
 }

@@ -1,7 +1,8 @@
 // The flags that `update` shares with `run` and `create`: limits, and when a container starts again.
 
+import { invalid } from "../../../../proto/base/errors.ts";
 import { parseBytes, parseCpus } from "../../../../proto/base/units.ts";
-import { type FieldFlag, bytesOrUnlimited, integer, invalid } from "./field.ts";
+import { type FieldFlag, bytesOrUnlimited, integer } from "./field.ts";
 
 export const LIMIT_FLAGS: readonly FieldFlag[] = [
   ["--blkio-weight <uint16>", "BlkioWeight", "Relative weight of block IO (10 to 1000)", integer(0, 1_000)],

@@ -1,10 +1,10 @@
 // -v, --mount, --tmpfs and --device as Docker's API takes them. Relative paths of the machine are made absolute here, where they mean something.
 
 import { resolve } from "node:path";
+import { invalid } from "../../../../proto/base/errors.ts";
 import { Mount_Type } from "../../../../proto/gen/specs.ts";
 import { type Json, mountJson } from "../../../docker/spec.ts";
 import { parseMount } from "../../service/parse-mount.ts";
-import { invalid } from "./field.ts";
 
 const ACCESS = /^[rwm]{1,3}$/;
 

@@ -1,9 +1,10 @@
 // --network in its short and long form, and the flags that say more of the first network.
 
 import { isIP } from "node:net";
+import { invalid } from "../../../../proto/base/errors.ts";
 import { labelsOf } from "../../options.ts";
 import { csvFields } from "../../../../proto/base/csv.ts";
-import { integer, invalid } from "./field.ts";
+import { integer } from "./field.ts";
 
 export interface NetworkFlags {
   readonly network?: readonly string[];

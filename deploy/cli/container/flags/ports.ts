@@ -1,8 +1,8 @@
 // -p and --expose of a container. Unlike a service's ports, these may name an address of the machine, and a range to choose one from.
 
+import { invalid } from "../../../../proto/base/errors.ts";
 import { protocolName } from "../../../../proto/model/port.ts";
 import { parsePublish } from "../../service/parse-port.ts";
-import { invalid } from "./field.ts";
 import { address } from "./networks.ts";
 
 interface Binding {

@@ -1,6 +1,7 @@
 // All flags of `run` and `create`, and the body of POST /containers/create that they come to.
 
 import { type Command, Option } from "commander";
+import { invalid } from "../../../../proto/base/errors.ts";
 import type { Context } from "../../context.ts";
 import { checkPlatform } from "../../image/platform.ts";
 import { type TransferOptions, addContentTrust } from "../../image/transfer.ts";
@@ -8,7 +9,7 @@ import { FLAG_EXIT } from "../../command-line.ts";
 import { addAbsentFlags, collect, labelsOf, readableBy, variablesOf } from "../../options.ts";
 import { consoleSize } from "../../terminal.ts";
 import { readLines } from "../../text.ts";
-import { addFieldFlags, collectIf, fieldsOf, invalid } from "./field.ts";
+import { addFieldFlags, collectIf, fieldsOf } from "./field.ts";
 import { volumes } from "./mounts.ts";
 import { type NetworkFlags, address, endpointOf, networks } from "./networks.ts";
 import { ABSENT_FLAGS, CONFIG_FLAGS, HEALTH_FLAGS, HOST_FLAGS, LOG_FLAGS } from "./plain.ts";
