@@ -390,7 +390,7 @@ test("nothing in the tree names a place that only one machine has", () => {
 
 test("the top level holds the rooms and no more than tools and readers need", () => {
   const known =
-    /^(package\.json|package-lock\.json|tsconfig\.json|README\.md|LICENSE|\.[a-z-]+(\.json)?|\.ci|docs|proto|native|manager|agent|deploy|test)$/;
+    /^(package\.json|package-lock\.json|tsconfig\.json|(README|CONTRIBUTING|SECURITY|CHANGELOG)\.md|LICENSE|\.[a-z-]+(\.json)?|\.ci|\.github|docs|proto|native|manager|agent|deploy|test)$/;
   const top = new Set(projectFiles().map((path) => path.split("/")[0] ?? ""));
   assert.deepEqual(
     [...top].filter((name) => !known.test(name)),
