@@ -2,8 +2,9 @@
 // key waits in a file of its own until its certificate is there, so that at every moment one key fits the certificate.
 
 import { X509Certificate, createPrivateKey } from "node:crypto";
-import { type FileHandle, mkdir, open, readFile, rename, rm } from "node:fs/promises";
+import { mkdir, readFile, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
+import { syncFolder, writeAtomic } from "../proto/base/durable.ts";
 import { SwarmError, errorText } from "../proto/base/errors.ts";
 import { DEFAULTS } from "../proto/model/defaults.ts";
 import { type NodeRoleName, ROLE_UNITS, type TlsIdentity } from "../proto/rpc/tls.ts";
@@ -14,6 +15,8 @@ const CERT = "cert.pem";
 const CA = "ca.pem";
 const FACTS = "node.json";
 const MANAGERS_MAX = 64;
+/** A temporary file left by a crash may have a different mode. */
+const PRIVATE = { sync: true, exclusive: true } as const;
 
 /** Who this node is, as its certificate says. */
 export interface NodeFacts {
@@ -54,16 +57,16 @@ export async function readIdentity(dir: string): Promise<StoredIdentity | undefi
 /** Keeps a key for a certificate that is being asked for. It never leaves the machine. */
 export async function writeNextKey(dir: string, keyPem: string): Promise<void> {
   await mkdir(dir, { recursive: true, mode: 0o700 });
-  await replaceFile(dir, { name: NEXT_KEY, text: keyPem });
+  await writeAtomic(join(dir, NEXT_KEY), keyPem, PRIVATE);
 }
 
 /** Takes what was issued for the waiting key; the certificate comes last, and with it the node is in the cluster. */
 export async function writeIdentity(dir: string, identity: StoredIdentity): Promise<void> {
   const { nodeId, clusterId, role } = identity.facts;
   const facts = { nodeId, clusterId, role, managers: identity.managers };
-  await replaceFile(dir, { name: CA, text: identity.tls.caPem });
-  await replaceFile(dir, { name: FACTS, text: `${JSON.stringify(facts, null, 2)}\n` });
-  await replaceFile(dir, { name: CERT, text: identity.tls.certPem });
+  await writeAtomic(join(dir, CA), identity.tls.caPem, PRIVATE);
+  await writeAtomic(join(dir, FACTS), `${JSON.stringify(facts, null, 2)}\n`, PRIVATE);
+  await writeAtomic(join(dir, CERT), identity.tls.certPem, PRIVATE);
   await promoteKey(dir);
 }
 
@@ -140,32 +143,5 @@ async function readText(path: string): Promise<string | undefined> {
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
     throw error;
-  }
-}
-
-async function replaceFile(
-  dir: string,
-  { name, text }: { readonly name: string; readonly text: string },
-): Promise<void> {
-  const draft = join(dir, `${name}.tmp`);
-  // One left by a crash may be of another mode.
-  await rm(draft, { force: true });
-  await withFile(await open(draft, "wx", 0o600), async (file) => {
-    await file.writeFile(text);
-    await file.sync();
-  });
-  await rename(draft, join(dir, name));
-  await syncFolder(dir);
-}
-
-async function syncFolder(dir: string): Promise<void> {
-  await withFile(await open(dir, "r"), (folder) => folder.sync());
-}
-
-async function withFile(file: FileHandle, action: (file: FileHandle) => Promise<void>): Promise<void> {
-  try {
-    await action(file);
-  } finally {
-    await file.close();
   }
 }

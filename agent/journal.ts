@@ -2,9 +2,10 @@
 // manager answers. Files are replaced whole. Nothing is synced: what a power cut takes from here it has taken from the
 // containers too, and managers hold what was reported. It knows nothing of what a task does.
 
-import { mkdir, readFile, readdir, rename, rm, writeFile } from "node:fs/promises";
+import { mkdir, readFile, readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { crc32 } from "node:zlib";
+import { writeAtomic } from "../proto/base/durable.ts";
 import { errorText } from "../proto/base/errors.ts";
 import type { Logger } from "../proto/base/log.ts";
 import { newerFile } from "../proto/base/newer-file.ts";
@@ -110,9 +111,7 @@ export class Journal {
       await rm(path, { force: true });
       return;
     }
-    const draft = `${path}.tmp`;
-    await writeFile(draft, encode(want.task), { mode: 0o600 });
-    await rename(draft, path);
+    await writeAtomic(path, encode(want.task), { sync: false });
   }
 }
 

@@ -1,7 +1,8 @@
 // Which managers this node may dial, kept on disk: after a restart the agent finds the cluster by the last list it was given.
 
-import { mkdir, readFile, rename, writeFile } from "node:fs/promises";
+import { mkdir, readFile } from "node:fs/promises";
 import { dirname } from "node:path";
+import { writeAtomic } from "../proto/base/durable.ts";
 import { errorText } from "../proto/base/errors.ts";
 import type { Logger } from "../proto/base/log.ts";
 import type { Random } from "../proto/base/random.ts";
@@ -62,8 +63,7 @@ export class Managers {
     this.#set(addresses);
     try {
       await mkdir(dirname(this.#path), { recursive: true, mode: 0o700 });
-      await writeFile(`${this.#path}.tmp`, JSON.stringify({ managers: this.addresses }), { mode: 0o600 });
-      await rename(`${this.#path}.tmp`, this.#path);
+      await writeAtomic(this.#path, JSON.stringify({ managers: this.addresses }), { sync: false });
     } catch (error) {
       this.#logger.warn("cannot keep the list of managers", { error: errorText(error) });
     }

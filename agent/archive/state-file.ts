@@ -1,7 +1,8 @@
 // What a daemon leaves for the next one: that the cluster has a Redis, and the losses that readers were not told yet. Where that Redis is
 // and its password only a manager tells.
 
-import { existsSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, rmSync } from "node:fs";
+import { writeAtomicBlocking } from "../../proto/base/durable.ts";
 import { errorText } from "../../proto/base/errors.ts";
 import type { Logger } from "../../proto/base/log.ts";
 import type { Spell } from "./losses.ts";
@@ -29,10 +30,7 @@ export function loadState({ logger, path }: StateFile): readonly Spell[] | undef
 export function saveState({ logger, path }: StateFile, losses: readonly Spell[] | undefined): void {
   try {
     if (losses === undefined) rmSync(path, { force: true });
-    else {
-      writeFileSync(`${path}.new`, JSON.stringify({ version: VERSION, losses }), { mode: 0o600 });
-      renameSync(`${path}.new`, path);
-    }
+    else writeAtomicBlocking(path, JSON.stringify({ version: VERSION, losses }), `${path}.new`);
   } catch (error) {
     logger.warn("cannot note the state of Redis for the next start", { path, error: errorText(error) });
   }

@@ -1,7 +1,8 @@
 // The check of a container in its folder, so that a restarted daemon goes on with it: the image it came from may be gone by then.
 
-import { readFile, rename, writeFile } from "node:fs/promises";
+import { readFile } from "node:fs/promises";
 import { join } from "node:path";
+import { writeAtomic } from "../../proto/base/durable.ts";
 import type { HealthCheck } from "./health-config.ts";
 
 const FILE = "health.json";
@@ -14,9 +15,7 @@ export interface HealthRecord {
 
 /** Replaces the record in `dir` whole. */
 export async function writeHealth(dir: string, record: HealthRecord): Promise<void> {
-  const path = join(dir, FILE);
-  await writeFile(`${path}.tmp`, JSON.stringify(record), { mode: 0o600 });
-  await rename(`${path}.tmp`, path);
+  await writeAtomic(join(dir, FILE), JSON.stringify(record), { sync: false });
 }
 
 /** Undefined for a container without a check. Only a power cut damages the file, and no container outlives one. */

@@ -2,8 +2,9 @@
 // image it keeps in use. The truth about the process is native's (shim socket, exit.json), never here.
 
 import { existsSync } from "node:fs";
-import { readFile, rename, rm, writeFile } from "node:fs/promises";
+import { readFile, rm } from "node:fs/promises";
 import { join } from "node:path";
+import { writeAtomic } from "../../proto/base/durable.ts";
 import type { PortConfig } from "../../proto/gen/specs.ts";
 
 const FILE = "task.json";
@@ -23,9 +24,7 @@ export interface ContainerRecord {
 
 /** Replaces the record in `dir` whole. */
 export async function writeRecord(dir: string, record: ContainerRecord): Promise<void> {
-  const path = join(dir, FILE);
-  await writeFile(`${path}.tmp`, JSON.stringify(record), { mode: 0o600 });
-  await rename(`${path}.tmp`, path);
+  await writeAtomic(join(dir, FILE), JSON.stringify(record), { sync: false });
 }
 
 export function hasRecord(dir: string): boolean {

@@ -11,7 +11,7 @@ import { errorText, SwarmError } from "../../proto/base/errors.ts";
 import type { Logger } from "../../proto/base/log.ts";
 import type { Random } from "../../proto/base/random.ts";
 import type { ArchivePart } from "./archive.ts";
-import { writeDurably } from "../../proto/base/durable.ts";
+import { writeAtomic } from "../../proto/base/durable.ts";
 import { digestHex, isSha256, parseJson, record } from "./image-config.ts";
 import { KeyedLock } from "../../proto/base/keyed-lock.ts";
 
@@ -107,7 +107,7 @@ export class LayerStore {
         if (found?.boot === undefined) return;
         const facts = { diffId: found.diffId, sizeBytes: found.sizeBytes };
         const path = join(this.#dir, digestHex(chainId), "layer.json");
-        await writeDurably({ path, temporary: `${path}.new` }, Buffer.from(JSON.stringify(facts)));
+        await writeAtomic(path, JSON.stringify(facts), { sync: true, temporary: `${path}.new` });
         this.#layers.set(chainId, facts);
       });
     }

@@ -1,9 +1,10 @@
 // What is left of tasks that have ended: a file for each, on this node, readable after the task and its container are gone. The oldest
 // go when there are too many, when they take too much, and when they are too old.
 
-import { mkdir, readFile, readdir, rename, rm, stat, writeFile } from "node:fs/promises";
+import { mkdir, readFile, readdir, rm, stat } from "node:fs/promises";
 import { join } from "node:path";
 import type { Clock } from "../../proto/base/clock.ts";
+import { writeAtomic } from "../../proto/base/durable.ts";
 import { errorText } from "../../proto/base/errors.ts";
 import type { Logger } from "../../proto/base/log.ts";
 import { Capsule, type CapsulesOpen } from "../../proto/gen/streams.ts";
@@ -64,8 +65,7 @@ export class CapsuleFolder {
       if (other !== name && other.endsWith(`-${capsule.taskId}`)) await this.#drop(sizes, other);
     const path = join(dir, name);
     const bytes = Capsule.encode(capsule).finish();
-    await writeFile(`${path}.tmp`, bytes, { mode: 0o600 });
-    await rename(`${path}.tmp`, path);
+    await writeAtomic(path, bytes, { sync: false });
     sizes.set(name, bytes.length);
     await this.#makeRoom(sizes);
   }

@@ -3,7 +3,7 @@
 
 import { mkdir, readFile, rename, rm, stat, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import { syncFolder, writeDurably } from "../../proto/base/durable.ts";
+import { syncFolder, writeAtomic } from "../../proto/base/durable.ts";
 
 export interface VolumeRecord {
   readonly name: string;
@@ -30,7 +30,7 @@ export async function makeVolume(
   const isLasting = record.containerId === "";
   try {
     await mkdir(join(temporary, DATA), { recursive: true, mode: 0o755 });
-    if (isLasting) await writeDurably({ path: file, temporary: `${file}.tmp` }, bytes);
+    if (isLasting) await writeAtomic(file, bytes, { sync: true });
     else await writeFile(file, bytes, { mode: 0o600 });
     await rename(temporary, path);
   } catch (error) {

@@ -1,9 +1,10 @@
 // Which containers use which volumes: a file for each container, written before its volumes are made, so that no restart of the daemon
 // forgets that data is in use. One that has ended counts until it is removed: the next task of its slot may be on its way.
 
-import { mkdir, readFile, readdir, rename, rm, writeFile } from "node:fs/promises";
+import { mkdir, readFile, readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { isDiskFull } from "../../proto/base/disk-full.ts";
+import { writeAtomic } from "../../proto/base/durable.ts";
 
 export interface VolumeUser {
   readonly containerId: string;
@@ -44,8 +45,7 @@ export class VolumeUsers {
     if (this.#kept.has(user.containerId)) return;
     const path = join(this.#dir, user.containerId);
     try {
-      await writeFile(`${path}.tmp`, JSON.stringify(user), { mode: 0o600 });
-      await rename(`${path}.tmp`, path);
+      await writeAtomic(path, JSON.stringify(user), { sync: false });
     } catch (error) {
       await rm(`${path}.tmp`, { force: true });
       // A full disk must not prevent a removal. The next daemon finds out by itself that the container has ended.

@@ -1,9 +1,10 @@
 // Docker's config.json as a file: found, read as people and editors leave it, and written whole with everything in it that is not ours.
 
 import { randomBytes } from "node:crypto";
-import { chown, mkdir, open, readFile, readlink, realpath, rename, rm, stat } from "node:fs/promises";
+import { mkdir, readFile, readlink, realpath, rm, stat } from "node:fs/promises";
 import { homedir } from "node:os";
 import { basename, dirname, join, resolve } from "node:path";
+import { writeAtomic } from "../../proto/base/durable.ts";
 import { SwarmError, errorText } from "../../proto/base/errors.ts";
 
 export type Json = Readonly<Record<string, unknown>>;
@@ -37,9 +38,11 @@ export async function writeConfig(path: string, config: Json): Promise<void> {
     const target = await linkTarget(path);
     await mkdir(dirname(target), { recursive: true, mode: 0o700 });
     const draft = join(dirname(target), `.${basename(target)}.${randomBytes(6).toString("hex")}`);
+    // Under sudo, the file must still belong to the user.
+    const owner = process.getuid?.() === 0 ? await stat(target).catch(() => undefined) : undefined;
     try {
-      await writeDraft(draft, { target, text: JSON.stringify(config, null, "\t") });
-      await rename(draft, target);
+      const options = { sync: "data", temporary: draft, exclusive: true, owner } as const;
+      await writeAtomic(target, JSON.stringify(config, null, "\t"), options);
     } finally {
       await rm(draft, { force: true });
     }
@@ -62,19 +65,6 @@ export function parsedConfig(text: string): unknown {
 export function asObject(value: unknown, what: string): Json {
   if (typeof value === "object" && value !== null && !Array.isArray(value)) return value as Json;
   throw new SwarmError("FailedPrecondition", `${what} is not a JSON object`);
-}
-
-async function writeDraft(draft: string, file: { readonly target: string; readonly text: string }): Promise<void> {
-  const handle = await open(draft, "wx", 0o600);
-  try {
-    await handle.writeFile(file.text);
-    await handle.sync();
-  } finally {
-    await handle.close();
-  }
-  // With sudo the file is still the user's.
-  const before = await stat(file.target).catch(() => undefined);
-  if (before !== undefined && process.getuid?.() === 0) await chown(draft, before.uid, before.gid);
 }
 
 /** Where a file by that name is, or would be made. */

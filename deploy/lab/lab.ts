@@ -2,8 +2,9 @@
 // before anything is made, so that `lab down` finds all of it even when `lab up` was killed half way.
 
 import { existsSync } from "node:fs";
-import { mkdir, readFile, readdir, rename, writeFile } from "node:fs/promises";
+import { mkdir, readFile, readdir } from "node:fs/promises";
 import { join } from "node:path";
+import { writeAtomic } from "../../proto/base/durable.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
 import { parseNodeResources } from "../../proto/model/generic-resource.ts";
 
@@ -144,8 +145,7 @@ function declaredBy(
 export async function saveLab(lab: Lab): Promise<void> {
   await mkdir(labDir(lab.name), { recursive: true, mode: 0o700 });
   const file = join(labDir(lab.name), "lab.json");
-  await writeFile(`${file}.tmp`, `${JSON.stringify(lab, null, 2)}\n`);
-  await rename(`${file}.tmp`, file);
+  await writeAtomic(file, `${JSON.stringify(lab, null, 2)}\n`, { sync: false, mode: 0o666 });
 }
 
 /** Throws NotFound when there is no such lab. */

@@ -1,7 +1,8 @@
 // What a node remembers besides its identity: the addresses it was told to use. One small JSON file, replaced atomically.
 
-import { mkdir, open, readFile, rename, rm } from "node:fs/promises";
+import { mkdir, readFile, rm } from "node:fs/promises";
 import { join } from "node:path";
+import { writeAtomic } from "../../proto/base/durable.ts";
 import { SwarmError, errorText } from "../../proto/base/errors.ts";
 
 export interface NodeAddresses {
@@ -39,15 +40,7 @@ export async function readAddresses(dir: string): Promise<NodeAddresses | null> 
 
 export async function writeAddresses(dir: string, addresses: NodeAddresses): Promise<void> {
   await mkdir(dir, { recursive: true, mode: 0o700 });
-  const temporary = join(dir, `${FILE}.tmp`);
-  const file = await open(temporary, "w", 0o600);
-  try {
-    await file.writeFile(`${JSON.stringify(addresses, null, 2)}\n`);
-    await file.sync();
-  } finally {
-    await file.close();
-  }
-  await rename(temporary, join(dir, FILE));
+  await writeAtomic(join(dir, FILE), `${JSON.stringify(addresses, null, 2)}\n`, { sync: "data" });
 }
 
 /** Forgets the cluster: identity and addresses, manager's log, agent's journal, tasks' containers. What is the machine's stays. */

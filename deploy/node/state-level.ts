@@ -5,7 +5,7 @@ import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { SwarmError } from "../../proto/base/errors.ts";
 import { diskErrorCode } from "../../proto/base/disk.ts";
-import { writeDurably } from "../../proto/base/durable.ts";
+import { writeAtomic } from "../../proto/base/durable.ts";
 import { LEVEL, VERSION } from "../../proto/model/levels.ts";
 
 /** Raised to the level of the release that first writes something here which the ones before would misread. New fields are no such thing. */
@@ -29,7 +29,7 @@ export async function claimStateLevel(stateDir: string): Promise<void> {
     );
   if (found !== undefined && found.needsLevel >= STATE_LEVEL) return;
   const level: StateLevel = { needsLevel: STATE_LEVEL, writtenBy: VERSION };
-  await writeDurably({ path, temporary: `${path}.tmp` }, Buffer.from(`${JSON.stringify(level)}\n`));
+  await writeAtomic(path, `${JSON.stringify(level)}\n`, { sync: true });
 }
 
 /** Undefined where there is none, or one that a crash left empty. */

@@ -5,7 +5,7 @@ import { mkdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
 import type { Clock } from "../../../proto/base/clock.ts";
 import { diskErrorCode } from "../../../proto/base/disk.ts";
-import { writeDurably } from "../../../proto/base/durable.ts";
+import { writeAtomic } from "../../../proto/base/durable.ts";
 import { errorText } from "../../../proto/base/errors.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import type { Layer } from "../../image/build-store.ts";
@@ -86,7 +86,7 @@ export class CacheRecords {
       this.#cancelSave();
       this.#cancelSave = undefined;
       await mkdir(dir, { recursive: true, mode: 0o700 });
-      await writeDurably({ path, temporary: `${path}.new` }, Buffer.from(JSON.stringify(this.all())));
+      await writeAtomic(path, JSON.stringify(this.all()), { sync: true, temporary: `${path}.new` });
     };
     return (this.#saving = this.#saving
       .then(write)

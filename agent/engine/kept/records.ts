@@ -2,11 +2,10 @@
 // and is synced only where a restart rule will ask after a power cut.
 
 import { existsSync, readFileSync } from "node:fs";
-import { rename, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { diskError } from "../../../proto/base/disk-full.ts";
 import { diskErrorCode } from "../../../proto/base/disk.ts";
-import { writeDurably } from "../../../proto/base/durable.ts";
+import { writeAtomic } from "../../../proto/base/durable.ts";
 import { RestartRule_Condition, StoredContainer, StoredState } from "../../../proto/gen/containers.ts";
 import { ROOT_PARTS } from "../../container/files.ts";
 import { wholeConfig } from "../config.ts";
@@ -74,13 +73,8 @@ function read<T>(path: string, type: { decode(bytes: Uint8Array): T }): T | unde
 }
 
 async function replace(path: string, bytes: Uint8Array, isSynced: boolean): Promise<void> {
-  const temporary = `${path}.tmp`;
   try {
-    if (isSynced) await writeDurably({ path, temporary }, bytes);
-    else {
-      await writeFile(temporary, bytes, { mode: 0o600 });
-      await rename(temporary, path);
-    }
+    await writeAtomic(path, bytes, { sync: isSynced });
   } catch (error) {
     throw diskError(error, path);
   }

@@ -1,8 +1,9 @@
 // Which container of this node has which address and which published ports, in memory and in one JSON file, so that a
 // restarted agent knows what its running containers hold. Containers do not survive a loss of power: nothing is synced.
 
-import { mkdir, readFile, rename, writeFile } from "node:fs/promises";
+import { mkdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
+import { writeAtomic } from "../../../proto/base/durable.ts";
 import { SwarmError, errorText } from "../../../proto/base/errors.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import { PortConfig } from "../../../proto/gen/specs.ts";
@@ -76,8 +77,7 @@ export class ReservationFile {
     const saved = { ...state, reserved: Object.fromEntries(state.reserved) };
     try {
       await mkdir(this.#dir, { recursive: true, mode: 0o700 });
-      await writeFile(`${path}.tmp`, JSON.stringify(saved));
-      await rename(`${path}.tmp`, path);
+      await writeAtomic(path, JSON.stringify(saved), { sync: false, mode: 0o666 });
     } catch (error) {
       const code = (error as NodeJS.ErrnoException).code === "ENOSPC" ? "ResourceExhausted" : "Internal";
       throw new SwarmError(code, `the addresses of containers cannot be written down: ${errorText(error)}`, {

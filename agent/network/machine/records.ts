@@ -1,8 +1,8 @@
 // A folder with a JSON file for each thing, by its id. A file that cannot be read is named in the log and left as it is.
 
-import { existsSync, mkdirSync, readFileSync, readdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { writeDurably } from "../../../proto/base/durable.ts";
+import { writeAtomic, writeAtomicBlocking } from "../../../proto/base/durable.ts";
 import { errorText } from "../../../proto/base/errors.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 
@@ -35,23 +35,21 @@ export class Records<T extends { readonly id: string }> {
 
   /** Outlives the daemon, but not a power cut. */
   note(record: T): void {
-    const { path, temporary } = this.#place(record);
-    writeFileSync(temporary, JSON.stringify(record), { mode: 0o600 });
-    renameSync(temporary, path);
+    writeAtomicBlocking(this.#place(record), JSON.stringify(record));
   }
 
   /** On the disk when it settles. */
   async keep(record: T): Promise<void> {
-    await writeDurably(this.#place(record), Buffer.from(JSON.stringify(record)));
+    await writeAtomic(this.#place(record), JSON.stringify(record), { sync: true });
   }
 
   remove(id: string): void {
     rmSync(this.#path(id), { force: true });
   }
 
-  #place({ id }: T): { readonly path: string; readonly temporary: string } {
+  #place({ id }: T): string {
     mkdirSync(this.#dir, { recursive: true, mode: 0o700 });
-    return { path: this.#path(id), temporary: `${this.#path(id)}.tmp` };
+    return this.#path(id);
   }
 
   #path(id: string): string {

@@ -2,9 +2,10 @@
 // two seconds; an older table is better than none, and the next session brings the newest.
 
 import { existsSync } from "node:fs";
-import { mkdir, readFile, rename, rm, writeFile } from "node:fs/promises";
+import { mkdir, readFile, rm } from "node:fs/promises";
 import { join } from "node:path";
 import type { Clock } from "../../../proto/base/clock.ts";
+import { writeAtomic } from "../../../proto/base/durable.ts";
 import { errorText } from "../../../proto/base/errors.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import { NetworkTableMessage } from "../../../proto/gen/networks.ts";
@@ -76,8 +77,7 @@ export class TableFile {
     const path = join(dir, FILE);
     try {
       await mkdir(dir, { recursive: true, mode: 0o700 });
-      await writeFile(`${path}.tmp`, encode());
-      await rename(`${path}.tmp`, path);
+      await writeAtomic(path, encode(), { sync: false, mode: 0o666 });
     } catch (error) {
       logger.warn("the network table cannot be written down", { error: errorText(error) });
     }

@@ -1,8 +1,9 @@
 // How far a task's log has reached Redis, in a file beside the log. It is not synced: a daemon that starts also asks Redis.
 
-import { readFile, rename, writeFile } from "node:fs/promises";
+import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import type { UnixMs } from "../../../proto/base/clock.ts";
+import { writeAtomic } from "../../../proto/base/durable.ts";
 import type { LoggedTask } from "../../../proto/model/archived-logs.ts";
 
 const FILE = "shipped.json";
@@ -28,7 +29,5 @@ export async function readCursor(dir: string): Promise<Cursor | undefined> {
 }
 
 export async function writeCursor(dir: string, cursor: Cursor): Promise<void> {
-  const path = join(dir, FILE);
-  await writeFile(`${path}.tmp`, JSON.stringify({ version: VERSION, ...cursor }), { mode: 0o600 });
-  await rename(`${path}.tmp`, path);
+  await writeAtomic(join(dir, FILE), JSON.stringify({ version: VERSION, ...cursor }), { sync: false });
 }

@@ -1,8 +1,8 @@
 // A backup as a file: written beside its place and renamed when it is whole, so that a file by that name is always a whole one.
 
-import { open, rename, rm, stat } from "node:fs/promises";
+import { rm, stat } from "node:fs/promises";
 import { createReadStream, existsSync } from "node:fs";
-import { dirname } from "node:path";
+import { writeAtomic } from "../../../proto/base/durable.ts";
 import { SwarmError, errorText } from "../../../proto/base/errors.ts";
 import type { Context } from "../context.ts";
 import type { BackupChunk, RestoreHeader, RestoreUpload } from "../../../proto/gen/local.ts";
@@ -23,11 +23,8 @@ export async function writeBackup(path: string, pieces: () => AsyncIterable<Back
     throw new SwarmError("AlreadyExists", `${path} exists; choose another name, or take it away first`);
   const draft = `${path}.part`;
   try {
-    await rm(draft, { force: true });
-    const bytes = await writePieces(draft, pieces());
-    await rename(draft, path);
-    await syncFolder(dirname(path));
-    return bytes;
+    await writeAtomic(path, chunksOf(pieces()), { sync: true, temporary: draft, exclusive: true });
+    return (await stat(path)).size;
   } catch (error) {
     await rm(draft, { force: true });
     if (error instanceof SwarmError) throw error;
@@ -37,19 +34,8 @@ export async function writeBackup(path: string, pieces: () => AsyncIterable<Back
   }
 }
 
-async function writePieces(path: string, pieces: AsyncIterable<BackupChunk>): Promise<number> {
-  const file = await open(path, "wx", 0o600);
-  try {
-    let bytes = 0;
-    for await (const { chunk } of pieces) {
-      await file.writeFile(chunk);
-      bytes += chunk.byteLength;
-    }
-    await file.sync();
-    return bytes;
-  } finally {
-    await file.close();
-  }
+async function* chunksOf(pieces: AsyncIterable<BackupChunk>): AsyncGenerator<Uint8Array> {
+  for await (const { chunk } of pieces) yield chunk;
 }
 
 /** The messages of a restore from a file, or from `stdin` where it is called "-". Throws NotFound or InvalidArgument for a file that cannot be read, before anything is sent. */
@@ -82,13 +68,4 @@ async function mustBeFile(path: string): Promise<void> {
     throw new SwarmError("NotFound", `cannot read the backup ${path}: ${errorText(error)}`, { cause: error });
   }
   if (!isFile) throw new SwarmError("InvalidArgument", `${path} is no file; name what 'tsswarm system backup' wrote`);
-}
-
-async function syncFolder(path: string): Promise<void> {
-  const folder = await open(path, "r");
-  try {
-    await folder.sync();
-  } finally {
-    await folder.close();
-  }
 }
