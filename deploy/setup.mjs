@@ -27,7 +27,9 @@ const BUILD = ["gcc", "make", "libc6-dev", "busybox-static"];
 const RUN = [...BUILD, "curl", "iproute2", "nftables", "util-linux"];
 /** What each profile runs, by Debian package. */
 const PACKAGES = {
+  check: [],
   build: BUILD,
+  unit: [...BUILD, "git", "xz-utils"],
   run: RUN,
   test: [...RUN, "redis-tools", "git", "xz-utils", "python3-docker"],
   network: [...RUN, "wrk"],
@@ -117,6 +119,7 @@ function step({ name, inputs, outputs, make }) {
 function installPackages(profile) {
   const wanted = PACKAGES[profile];
   if (wanted === undefined) fail(`no profile ${profile}; there are ${Object.keys(PACKAGES).join(", ")}.`);
+  if (wanted.length === 0) return;
   const query = spawnSync("dpkg-query", ["-W", "-f=${Package} ${db:Status-Abbrev}\n", ...wanted], { encoding: "utf8" });
   if (query.error) {
     console.error(`tsswarm set-up: this is no Debian; it needs what is in Debian's packages ${wanted.join(" ")}`);
@@ -154,7 +157,7 @@ if (process.platform !== "linux") fail(`tsswarm runs on Linux; this is ${process
 if (!["x64", "arm64"].includes(process.arch)) fail(`tsswarm runs on x86-64 and arm64; this is ${process.arch}.`);
 const profile = process.argv[2] ?? "run";
 const isRoot = process.getuid() === 0;
-if (profile !== "build") {
+if (!["check", "build", "unit"].includes(profile)) {
   if (!isRoot) fail("root is needed (containers are made here): run it again with sudo.");
   const missing = missingInKernel();
   if (missing !== undefined) fail(`this kernel has no ${missing}, which containers need.`);
@@ -193,7 +196,7 @@ const PACKED_NODE = `node-linux-${process.arch}/bin/node`;
 const NATIVE_TOOLS = ["oxfmt", "oxlint"].map((name) => `@${name}/binding-linux-${process.arch}-gnu`);
 step({
   name: "dependencies",
-  inputs: ["package-lock.json", "package.json"],
+  inputs: ["package-lock.json"],
   outputs: [PACKED_NODE, ...NATIVE_TOOLS].map((path) => `node_modules/${path}`),
   make: () => {
     // `npm install` has just brought them when it runs us.
@@ -213,6 +216,7 @@ step({
   outputs: ["proto/gen/control.ts"],
   make: () => run("sh", ["proto/generate.sh"]),
 });
+if (profile === "check") process.exit(0);
 const programs = filesBelow(["native"], (path) => /\.[ch]$|Makefile$/.test(path));
 step({
   name: "native build",

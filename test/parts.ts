@@ -92,6 +92,14 @@ export const PARTS: readonly Part[] = [
     light: true,
     isQuick: true,
   },
+  {
+    kind: "files",
+    name: "proto",
+    patterns: ["test/releases/*.test.ts"],
+    flags: [],
+    light: true,
+    quick: { without: {} },
+  },
   { kind: "tool", name: "lint", command: ["oxlint"], light: true, isQuick: true },
   {
     kind: "tool",

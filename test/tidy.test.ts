@@ -263,7 +263,7 @@ const LAYERS: readonly Layer[] = [
 const PROGRAMS =
   /^(deploy\/(cli\/(start|main)|node\/main|demo\/main|demo-image\/build|package\/main)\.ts|(native|agent\/build)\/[a-z-]+\/[a-z-]+-worker\.ts|manager\/raft\/index\.ts)$/;
 const TESTS =
-  /^test\/(.*\.test\.ts|run\.ts|bench\/.*\.ts|mutants\/(run|simulated)\.ts|releases\/make\.ts|sim\/main\.ts)$/;
+  /^test\/(.*\.test\.ts|run\.ts|bench\/.*\.ts|mutants\/(run|simulated)\.ts|releases\/(make|proto-image)\.ts|sim\/main\.ts)$/;
 
 const sources = readSources(/\.ts$/).filter((file) => !file.path.startsWith("proto/gen/"));
 
