@@ -86,7 +86,7 @@ async function run(words: readonly string[], signal: AbortSignal): Promise<void>
   try {
     if (isTyping) {
       const { printSuggestions } = await import("./completion/completion.ts");
-      await printSuggestions(program, words.slice(1), context);
+      await printSuggestions({ program, nouns: NOUNS }, words.slice(1), context);
       return;
     }
     const noun = NOUNS.find(({ name }) => name === args[0]);

@@ -3,20 +3,9 @@
 
 import { Command } from "commander";
 import { VERSION } from "../version.ts";
-import type { Context } from "./context.ts";
+import type { Noun } from "./command-types.ts";
 import { withAt } from "./past/at.ts";
 import { SHORT_FORMS } from "./short-forms.ts";
-
-/** Adds a noun's verbs to its command. */
-export type AddVerbs = (command: Command, context: Context) => void;
-
-export interface Noun {
-  readonly name: string;
-  /** Absent: it is a command itself. */
-  readonly group?: "Management Commands";
-  readonly description: string;
-  readonly load: () => Promise<AddVerbs>;
-}
 
 const MANAGEMENT = "Management Commands";
 

@@ -1,12 +1,7 @@
 // Verbs that people type without their noun, as with docker: `tsswarm pull` is `tsswarm image pull`.
 
+import type { ShortForm } from "./command-types.ts";
 import { CONTAINER_VERBS } from "./container/verbs.ts";
-import type { Noun } from "./program.ts";
-
-export interface ShortForm extends Noun {
-  /** What it is short for, its aliases behind it. */
-  readonly is: readonly string[];
-}
 
 export const SHORT_FORMS: readonly ShortForm[] = [
   ...CONTAINER_VERBS.filter(({ name }) => name !== "diff"),

@@ -89,13 +89,3 @@ function versionResponse(): VersionResponse {
     platform: { os: process.platform, architecture: process.arch === "x64" ? "amd64" : process.arch },
   });
 }
-
-/** What a node that is no manager answers to everything about the cluster. */
-export function notManager(inCluster: boolean): SwarmError {
-  return new SwarmError(
-    "FailedPrecondition",
-    inCluster
-      ? "This node is not a swarm manager. Worker nodes can't be used to view or modify cluster state. Please run this command on a manager node or promote the current node to a manager."
-      : 'This node is not a swarm manager. Use "tsswarm swarm init" or "tsswarm swarm join" to connect this node to swarm and try again.',
-  );
-}

@@ -39,7 +39,7 @@ import { certificateDigest } from "../../proto/rpc/tls.ts";
 import { managerAddr } from "./addresses.ts";
 import { type NodeAddresses, forgetCluster, writeAddresses } from "./config.ts";
 import { diskUsage } from "./disk-usage.ts";
-import { notManager } from "./door.ts";
+import { notManager } from "./not-manager.ts";
 import { giveUpManager } from "./give-up-manager.ts";
 import { healthOf } from "./health.ts";
 import { withImageEvents } from "./image-events.ts";

@@ -8,7 +8,7 @@ import { type Context, print } from "../context.ts";
 import { keepOutOfCoreFiles } from "../core-files.ts";
 import { pushImage } from "../image/push.ts";
 import { envOf, labelsOf } from "../options.ts";
-import type { BuildFlags } from "./flags.ts";
+import type { BuildFlags } from "./options.ts";
 import { progressMode } from "./progress/display.ts";
 import { solve } from "./solve.ts";
 import { type Output, outputOf, parted, readSecret } from "./values.ts";

@@ -4,27 +4,7 @@ import { type Command, Option } from "commander";
 import { parseBytes } from "../../../proto/base/units.ts";
 import type { Context } from "../context.ts";
 import { addAbsentFlags, collect } from "../options.ts";
-
-type Lists = "addHost" | "allow" | "buildArg" | "buildContext" | "cacheFrom" | "cacheTo" | "label" | "noCacheFilter";
-type MoreLists = "output" | "platform" | "secret" | "ssh" | "tag" | "ulimit";
-type Texts =
-  | "cgroupParent"
-  | "file"
-  | "iidfile"
-  | "metadataFile"
-  | "network"
-  | "progress"
-  | "provenance"
-  | "sbom"
-  | "target";
-
-export type BuildFlags = Readonly<
-  Partial<
-    Record<Lists | MoreLists, readonly string[]> &
-      Record<Texts, string> &
-      Record<"cache" | "check" | "pull" | "push" | "quiet", boolean> & { shmSize: number }
-  >
->;
+import type { BuildFlags } from "./options.ts";
 
 /** Scripts have them, and they ask for what is done anyway. */
 const WITHOUT_EFFECT = ["--load", "--rm", "--force-rm", "--compress", "--provenance <string>", "--sbom <string>"];

@@ -1,8 +1,8 @@
 // `tsswarm completion`: scripts that shells read, and the answers to what these ask.
 
 import type { Command } from "commander";
+import type { Noun } from "../command-types.ts";
 import { type Context, print } from "../context.ts";
-import { NOUNS } from "../program.ts";
 import { namesOf } from "./names.ts";
 import { SHELLS } from "./scripts.ts";
 import { suggest } from "./suggest.ts";
@@ -16,9 +16,13 @@ export function addCompletion(command: Command, context: Context): void {
 }
 
 /** `words`: a line that is being typed, without the program's name. */
-export async function printSuggestions(program: Command, words: readonly string[], context: Context): Promise<void> {
+export async function printSuggestions(
+  { program, nouns }: { readonly program: Command; readonly nouns: readonly Noun[] },
+  words: readonly string[],
+  context: Context,
+): Promise<void> {
   const load = async (command: Command): Promise<void> =>
-    (await NOUNS.find(({ name }) => name === command.name())?.load())?.(command, context);
+    (await nouns.find(({ name }) => name === command.name())?.load())?.(command, context);
   const found = await suggest(program, words, { load, namesOf: (kind) => namesOf(context, kind) });
   context.stdout.write(found.map(({ word, about }) => `${word}\t${about}\n`).join(""));
 }

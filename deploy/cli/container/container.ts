@@ -1,6 +1,6 @@
 // `tsswarm container`: all verbs of this machine's containers under their noun.
 
-import type { AddVerbs } from "../program.ts";
+import type { AddVerbs } from "../command-types.ts";
 import { addContainerInspect } from "./inspect.ts";
 import { addPrune } from "./prune.ts";
 import { CONTAINER_VERBS } from "./verbs.ts";

@@ -1,6 +1,6 @@
 // The verbs of `tsswarm container` that are commands by themselves too, each with the way to load it.
 
-import type { ShortForm } from "../short-forms.ts";
+import type { ShortForm } from "../command-types.ts";
 
 /** `names`: under `container`, with blanks between them; the first is the command by itself. */
 function verb(names: string, description: string, load: ShortForm["load"]): ShortForm {

@@ -4,7 +4,7 @@ import type { NodeSpec } from "../../../proto/gen/specs.ts";
 import { type WholeNode, wholeNode } from "../../../proto/model/objects.ts";
 import type { Context } from "../context.ts";
 import { onNewest } from "../on-newest.ts";
-import { nodeRef } from "./node.ts";
+import { nodeRef } from "./ref.ts";
 
 /** Answers the node as it was found; undefined as a change means that there is nothing to do. */
 export async function changeNode(

@@ -6,7 +6,7 @@ import { type Context, print, warn } from "../context.ts";
 import { printPlan } from "../service/plan.ts";
 import { changeNode } from "./change.ts";
 import { untilDrained } from "./drain-wait.ts";
-import { nodeRef } from "./node.ts";
+import { nodeRef } from "./ref.ts";
 
 export interface DrainOptions {
   readonly force?: boolean;

@@ -1,7 +1,6 @@
 // `tsswarm node`: the machines of the cluster.
 
 import type { Command } from "commander";
-import { SwarmError } from "../../../proto/base/errors.ts";
 import { wholeNode } from "../../../proto/model/objects.ts";
 import { nodeJson } from "../../docker/objects.ts";
 import { type Context, print, warn } from "../context.ts";
@@ -13,6 +12,7 @@ import { drainNodes } from "./drain.ts";
 import { listNodes } from "./ls.ts";
 import { prettyNode } from "./pretty.ts";
 import { listNodeTasks } from "./ps.ts";
+import { nodeRef } from "./ref.ts";
 import { changeRoles } from "./role.ts";
 import { updateNode } from "./update.ts";
 
@@ -114,16 +114,4 @@ export function addNode(command: Command, context: Context): void {
         print(context, ref);
       });
     });
-}
-
-/** "self" is the node the command runs on. */
-export async function nodeRef(context: Context, ref: string): Promise<string> {
-  if (ref !== "self") return ref;
-  const info = await (await context.local()).info({}, { signal: context.signal });
-  if (info.nodeId === "")
-    throw new SwarmError(
-      "FailedPrecondition",
-      "this node is not part of a swarm; use 'tsswarm swarm init' or 'tsswarm swarm join' first",
-    );
-  return info.nodeId;
 }

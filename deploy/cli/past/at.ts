@@ -1,8 +1,8 @@
 // The flag --at. A verb that has it does not know: its context answers from history, and its clock stands at that moment.
 
 import { MOMENT_EXAMPLES } from "../../../proto/base/moment.ts";
+import type { AddVerbs } from "../command-types.ts";
 import type { Context } from "../context.ts";
-import type { AddVerbs } from "../program.ts";
 
 /** `verbs`: those that get the flag; absent: the command itself. */
 export function withAt(add: AddVerbs, verbs?: readonly string[]): AddVerbs {

@@ -8,7 +8,7 @@ import { inForceJson, serviceJson } from "../../docker/objects.ts";
 import { extended } from "../../docker/swarm/api-json.ts";
 import { type Context, print } from "../context.ts";
 import { inspectObjects } from "../inspect.ts";
-import { nodeRef } from "../node/node.ts";
+import { nodeRef } from "../node/ref.ts";
 import { FORMAT_HELP, collectFilter, filtersOf } from "../options.ts";
 import { forEachRef } from "../refs.ts";
 import { addStats } from "../stats/flags.ts";

@@ -8,7 +8,7 @@ import { IMAGE } from "../build/values.ts";
 import { type Context, warn } from "../context.ts";
 import { pushToNodes } from "../image/to-nodes.ts";
 import type { Pinned } from "../service/pinned-image.ts";
-import type { Flags } from "./deploy-flags.ts";
+import type { Flags } from "./deploy-options.ts";
 
 /** By their names. Services run exactly these, whatever a registry has by those names. */
 export async function buildImages(

@@ -4,23 +4,10 @@ import type { Command } from "commander";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { parseDuration } from "../../../proto/base/units.ts";
 import type { Context } from "../context.ts";
-import { type FileOptions, addFileOptions } from "./files.ts";
-import type { FollowOptions } from "./follow.ts";
+import type { Flags } from "./deploy-options.ts";
+import { addFileOptions } from "./files.ts";
 
 const RESOLVE_MODES: readonly string[] = ["always", "changed", "never"];
-
-export interface Flags extends FileOptions, FollowOptions {
-  readonly build?: boolean;
-  readonly prune?: boolean;
-  readonly resolveImage: string;
-  readonly plan?: boolean;
-  readonly withRegistryAuth?: boolean;
-  /** In milliseconds. */
-  readonly timeout?: number;
-  /** False with --no-rollback. */
-  readonly rollback?: boolean;
-  readonly exitCode?: boolean;
-}
 
 export function addDeploy(noun: Command, context: Context): void {
   addPlanOptions(noun.command("deploy").alias("up").description("Deploy a new stack or update an existing stack"))

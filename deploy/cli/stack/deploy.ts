@@ -10,7 +10,7 @@ import { stackMessages } from "../../../proto/rpc/stack-messages.ts";
 import { type Context, print, warn } from "../context.ts";
 import { loginsToSend } from "../registry/cluster-logins.ts";
 import { checkVolumePolicyKnown } from "../volume-policy.ts";
-import type { Flags } from "./deploy-flags.ts";
+import type { Flags } from "./deploy-options.ts";
 import { readStack } from "./files.ts";
 import { followDeployment } from "./follow.ts";
 import { type PinnedStack, withDigests } from "./images.ts";

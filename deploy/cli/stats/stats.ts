@@ -5,7 +5,7 @@ import { printMoment } from "../../../proto/base/moment.ts";
 import { OTHERS } from "../../../proto/model/figures.ts";
 import { type Context, warn, writeAll } from "../context.ts";
 import { type Columns, formatList } from "../format/list.ts";
-import { nodeRef } from "../node/node.ts";
+import { nodeRef } from "../node/ref.ts";
 import { CLEAR_SCREEN } from "../screen.ts";
 import { type Gathered, gather, inOrder } from "./gather.ts";
 import { live } from "./live.ts";
