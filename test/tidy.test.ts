@@ -195,6 +195,13 @@ const LAYERS: readonly Layer[] = [
     packages: /^node:/,
     forbidden: [CLOCK, RANDOM],
   },
+  {
+    name: "agent/open.ts",
+    files: /^agent\/open\.ts$/,
+    may: /^(agent\/|native\/index\.ts$|proto\/)/,
+    packages: /^node:/,
+    forbidden: [CLOCK, RANDOM],
+  },
   { name: "agent/index.ts", files: /^agent\/index\.ts$/, may: /^agent\//, packages: NONE },
   {
     name: "agent",

@@ -94,7 +94,7 @@ async function serve(options: DaemonOptions): Promise<void> {
   await serving;
   await server.close(CLOSE_GRACE_MS);
   await node.close();
-  await machine.network.save();
+  await machine.clusterNetworks.save();
   await machine.archive.close();
   await tending;
   await machine.images.close();

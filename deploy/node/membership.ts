@@ -85,7 +85,7 @@ export class Membership {
       },
       figures: (open, signal) => this.#figures.serve(open, signal),
       executor: machine.executor,
-      networks: machine.network,
+      networks: machine.clusterNetworks,
       images: {
         run: (client, signal) => machine.peers.news.run(client, signal),
         receive: (open, signal) => receiveImage({ store: machine.images, peers: machine.peers, clock }, open, signal),
@@ -104,11 +104,11 @@ export class Membership {
   /** Starts everything. The agent's own tasks run on whether or not a manager answers. On failure the manager part is closed. */
   static async open(options: MembershipOptions, signal: AbortSignal): Promise<Membership> {
     try {
-      await options.machine.network.start(signal);
+      await options.machine.clusterNetworks.start(signal);
       const { advertiseAddr, dataPathAddr, listenAddr } = options.addresses;
       const { host } = splitHostPort(advertiseAddr, { flag: "--advertise-addr" });
       const { nodeId } = options.identity.facts;
-      await options.machine.network.join({ nodeId, advertised: host, dataPathAddr, listenAddr }, signal);
+      await options.machine.clusterNetworks.join({ nodeId, advertised: host, dataPathAddr, listenAddr }, signal);
     } catch (error) {
       await options.part?.close();
       throw error;

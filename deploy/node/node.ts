@@ -255,7 +255,7 @@ export class SwarmNode {
         logger.error("not every task could be stopped", { error: errorText(error) });
       });
       await this.close();
-      await machine.network.stop({ remove: true }, until);
+      await machine.clusterNetworks.stop({ remove: true }, until);
       await machine.volumes.reconcile(new Set(), until);
       await machine.archive.close();
       machine.archive.use(undefined);
@@ -422,7 +422,7 @@ export class SwarmNode {
   async #undo(): Promise<void> {
     const { logger, machine } = this.#options;
     await this.close();
-    await machine.network.stop({ remove: true }, AbortSignal.timeout(LEAVE_MS)).catch((error: unknown) => {
+    await machine.clusterNetworks.stop({ remove: true }, AbortSignal.timeout(LEAVE_MS)).catch((error: unknown) => {
       logger.error("cannot take away the networks of a cluster that was not joined", { error: errorText(error) });
     });
     machine.archive.use(undefined);

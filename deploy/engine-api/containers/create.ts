@@ -57,7 +57,7 @@ async function networkOf(
       return { networkMode: config.networkMode, places: [], ports: [] };
     throw new SwarmError("InvalidArgument", "conflicting options: port publishing and the container type network mode");
   }
-  const { networks } = machine;
+  const networks = machine.localNetworks;
   const { id, name } = await networks.resolve(config.networkMode, signal);
   const named = await networks.check(config.places, signal);
   const given = named.find((place) => place.network === id) ?? NetworkPlace.create({ network: id });
@@ -80,7 +80,7 @@ async function portsOf({ asked, config }: Creation, { images }: Machine): Promis
 async function withGateway(hosts: readonly string[], machine: Machine): Promise<readonly string[]> {
   const isGateway = (line: string): boolean => line.startsWith(HOST_GATEWAY);
   if (!hosts.some(isGateway)) return hosts;
-  const address = await machine.networks.hostGateway();
+  const address = await machine.localNetworks.hostGateway();
   return hosts.map((line) => (isGateway(line) ? line.replace(HOST_GATEWAY, address) : line));
 }
 

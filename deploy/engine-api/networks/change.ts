@@ -24,7 +24,7 @@ export async function createNetwork(request: ApiRequest, backend: Backend): Prom
     const { network, warnings } = await backend.control.createNetwork({ spec }, request);
     return json({ Id: network?.id, Warning: warnings.join("\n") }, 201);
   }
-  const network = await (await backend.machine.networks.catalog()).create({ spec, auxiliary }, request.signal);
+  const network = await (await backend.machine.localNetworks.catalog()).create({ spec, auxiliary }, request.signal);
   publish("create", network, backend);
   return json({ Id: network.id, Warning: "" }, 201);
 }
@@ -57,7 +57,7 @@ export async function pruneNetworks(request: ApiRequest, backend: Backend): Prom
 }
 
 async function removeOwn(network: KnownNetwork, { signal }: ApiRequest, backend: Backend): Promise<void> {
-  const { engine, networks } = backend.machine;
+  const { engine, localNetworks: networks } = backend.machine;
   // Between two runs it has no address there, and would never come back.
   const restarting = engine
     .list()

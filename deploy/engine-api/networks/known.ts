@@ -18,7 +18,7 @@ export interface KnownNetwork extends WholeNetwork {
 }
 
 export async function ownNetworks({ machine }: Backend): Promise<readonly KnownNetwork[]> {
-  return (await machine.networks.catalog()).list().map(ofMachine);
+  return (await machine.localNetworks.catalog()).list().map(ofMachine);
 }
 
 /** Without the cluster's `host` and `none`, which the machine has too. `filters` are for managers. */
@@ -31,7 +31,7 @@ export async function sharedNetworks(
   const networks =
     role() === "manager"
       ? (await gather(control.listNetworks({ filters }, request))).networks
-      : [...machine.network.networks.values()].map(ofEntry);
+      : [...machine.clusterNetworks.networks.values()].map(ofEntry);
   return networks.filter((network) => networkScope(network) === "swarm").map(ofCluster);
 }
 

@@ -46,7 +46,7 @@ function shown(network: KnownNetwork, containers: Json): Readonly<Record<string,
 function containersOn(network: KnownNetwork, { machine }: Backend): Readonly<Record<string, Json>> {
   const found: Record<string, Json> = {};
   for (const container of machine.engine.list()) {
-    const endpoint = machine.networks
+    const endpoint = machine.localNetworks
       .connectionsOf(container.id)
       .endpoints.find(({ networkId }) => networkId === network.id);
     if (endpoint === undefined) continue;

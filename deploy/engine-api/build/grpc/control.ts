@@ -28,7 +28,7 @@ export const control: Route = (request, backend) =>
   );
 
 async function listWorkers({ machine }: Backend): Promise<Workers> {
-  const labels = { "org.mobyproject.buildkit.worker.moby.host-gateway-ip": await machine.networks.hostGateway() };
+  const labels = { "org.mobyproject.buildkit.worker.moby.host-gateway-ip": await machine.localNetworks.hostGateway() };
   const platforms = [{ os: "linux", architecture: architectureOf(architecture()) }];
   return { workers: [{ id: "tsswarm", labels, platforms, version }] };
 }

@@ -1,0 +1,314 @@
+// Creates the components that run containers on this node, in a cluster or not, and connects them to each other.
+
+import { existsSync } from "node:fs";
+import { hostname } from "node:os";
+import { join } from "node:path";
+import { openContainerRuntime } from "../native/index.ts";
+import type { Clock } from "../proto/base/clock.ts";
+import { errorText } from "../proto/base/errors.ts";
+import type { Logger } from "../proto/base/log.ts";
+import type { Random } from "../proto/base/random.ts";
+import type { NodeDescription } from "../proto/gen/objects.ts";
+import type { GenericResource, RegistryLogin, Ulimit } from "../proto/gen/specs.ts";
+import { parseImageReference } from "../proto/model/image-reference.ts";
+import type { OwnPort } from "../proto/model/own-ports.ts";
+import { RedisArchive } from "./archive/redis-archive.ts";
+import { CacheRecords } from "./build/cache/records.ts";
+import { openBuilder } from "./build/open.ts";
+import type { Builder } from "./build/types.ts";
+import { ClusterLogins } from "./cluster-logins.ts";
+import { createCompose, machineServers } from "./container/compose.ts";
+import { architecture, describeNode } from "./describe.ts";
+import { ContainerEngine } from "./engine/engine.ts";
+import { EventFiles } from "./engine/event-files.ts";
+import { EventBus } from "./engine/events.ts";
+import { ContainerFiles } from "./engine/files/files.ts";
+import { offerEvent } from "./engine/offer-events.ts";
+import { type ClusterNeedsOptions, clusterNeeds } from "./image/cluster-needs.ts";
+import { ImageStore, type ImageStoreOptions } from "./image/image-store.ts";
+import { ImageLookup, type ImageLookupOptions } from "./image/lookup.ts";
+import { ImagePeers } from "./image/peers/peers.ts";
+import { ImageProvider } from "./image/provide.ts";
+import { registryOrigin } from "./image/registry-access.ts";
+import { RegistryClient, type RegistryClientOptions } from "./image/registry/registries.ts";
+import { Transfers } from "./image/transfers.ts";
+import { EndedRuns } from "./measure/ended-runs.ts";
+import { samplePorts } from "./measure/ports.ts";
+import { createSampler } from "./measure/sampler.ts";
+import type { DetailedSample, Sampler } from "./measure/types.ts";
+import { NodeNetwork } from "./network/bridge/node-network.ts";
+import { Macvlans } from "./network/device/macvlan.ts";
+import { Direct } from "./network/direct/direct.ts";
+import { MachineNetworks } from "./network/machine/machine-networks.ts";
+import { Mesh } from "./network/mesh/mesh.ts";
+import { NamesPart } from "./network/names/names.ts";
+import { NodeNetworks } from "./network/node-networks.ts";
+import { Overlay } from "./network/overlay/overlay.ts";
+import { VirtualAddresses } from "./network/vip/vip.ts";
+import { CapsuleFolder } from "./task/capsules.ts";
+import { ContainerExecutor } from "./task/executor.ts";
+import { LogShipper } from "./task/shipping/shipper.ts";
+import { LocalVolumes } from "./volume/local.ts";
+import { VolumeReporter } from "./volume/reporter.ts";
+
+/** The MTU between nodes, unless the cluster sets one. */
+const ETHERNET_MTU = 1_500;
+
+export interface AgentComponentsOptions extends Required<Pick<ClusterNeedsOptions, "askSoleManager">> {
+  readonly stateDir: string;
+  readonly runDir: string;
+  readonly cgroupParent: string;
+  readonly version: string;
+  readonly labels: Readonly<Record<string, string>>;
+  readonly genericResources: readonly GenericResource[];
+  readonly defaultUlimits: readonly Ulimit[];
+  readonly imagePort: number;
+  readonly imageCleaning: NonNullable<ImageStoreOptions["cleaning"]>;
+  readonly buildCacheBytes: number | undefined;
+  /** Other ports that the daemon listens on. Containers cannot publish them. */
+  readonly daemonPorts: readonly OwnPort[];
+  readonly dockerSocket: string;
+  /** True if stats are sampled often enough that cgroup files should stay open. */
+  readonly keepsStatsFilesOpen: boolean;
+  readonly registries: Pick<RegistryClientOptions, "settings" | "environment">;
+  /** The credentials that root has stored on this host. */
+  readonly hostCredentials: (registry: string, signal: AbortSignal) => Promise<readonly RegistryLogin[]>;
+  /** The credentials in the cluster's store. Empty on a node that is not a manager. */
+  readonly managerCredentials: (registry: string, serviceId: string) => readonly RegistryLogin[];
+  readonly pinnedAs: ImageLookupOptions["pinnedAs"];
+  readonly isDiskNearlyFull: () => Promise<boolean>;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+}
+
+export interface AgentComponents {
+  readonly images: ImageStore;
+  readonly lookup: ImageLookup;
+  readonly transfers: Transfers;
+  readonly registries: RegistryClient;
+  /** How images go from node to node. */
+  readonly peers: ImagePeers;
+  /** To registries, as the cluster's managers give them. */
+  readonly logins: ClusterLogins;
+  /** The cluster's Redis. */
+  readonly archive: RedisArchive;
+  readonly volumes: LocalVolumes;
+  readonly volumeReporter: VolumeReporter;
+  /** This node's part of the cluster's networks. */
+  readonly clusterNetworks: NodeNetworks;
+  /** Networks that exist on this node only, and the attachments of standalone containers. */
+  readonly localNetworks: MachineNetworks;
+  readonly engine: ContainerEngine;
+  readonly endedRuns: EndedRuns;
+  readonly sampler: Sampler<DetailedSample>;
+  readonly files: ContainerFiles;
+  readonly builder: () => Promise<Builder>;
+  readonly hasBuildCache: () => boolean;
+  readonly endBuilds: () => Promise<void>;
+  readonly executor: ContainerExecutor;
+  readonly describe: () => Promise<NodeDescription>;
+}
+
+export async function openAgentComponents(
+  options: AgentComponentsOptions,
+  signal: AbortSignal,
+): Promise<AgentComponents> {
+  const { cgroupParent, clock, daemonPorts, hostCredentials, isDiskNearlyFull, logger, random, runDir, stateDir } =
+    options;
+  const archive = RedisArchive.open({
+    path: join(stateDir, "agent", "redis.json"),
+    clock,
+    random,
+    logger: logger.child("redis"),
+  });
+  const nodeHostname = hostname();
+  const describe = async (): Promise<NodeDescription> =>
+    describeNode({
+      hostname: nodeHostname,
+      engineVersion: options.version,
+      engineLabels: options.labels,
+      genericResources: options.genericResources,
+      dataPath: await clusterNetworks.dataPath(),
+      diskNearlyFull: await isDiskNearlyFull(),
+    });
+  const networkOptions = { dir: join(stateDir, "network"), clock, logger: logger.child("network") };
+  const bridge = new NodeNetwork(networkOptions);
+  const clusterNetworks: NodeNetworks = new NodeNetworks({
+    ...networkOptions,
+    bridge,
+    parts: ({ id, dataPathAddr, dataPathPort }) => {
+      const { worker } = bridge;
+      const dataPath = { addr: dataPathAddr, port: dataPathPort, mtu: ETHERNET_MTU };
+      const services = new VirtualAddresses({ worker, nodeId: id });
+      const lead: VirtualAddresses["lead"] = (containerId, addresses) => services.lead(containerId, addresses);
+      return [
+        new Overlay({ dir: join(runDir, "netns"), worker, nodeId: id, dataPath }),
+        new Direct({ worker, nodeId: id, dataPath }),
+        new Macvlans({ worker }),
+        services,
+        new NamesPart({ ...networkOptions, nodeId: id, worker, random, machineServers, lead }),
+        new Mesh({
+          ...{ ...networkOptions, dir: join(runDir, "netns"), worker, nodeId: id, dataPath },
+          counters: bridge.counters,
+          ownPorts: [...clusterNetworks.ownPorts(options.imagePort), ...daemonPorts],
+        }),
+      ];
+    },
+  });
+  const localNetworks = new MachineNetworks({
+    ...{ ...networkOptions, bridge, node: clusterNetworks, random, machineServers },
+    dir: join(stateDir, "networks"),
+    runDir: join(runDir, "endpoints"),
+    ownPorts: () => [...clusterNetworks.ownPorts(options.imagePort), ...daemonPorts],
+  });
+  const buildOptions = { dir: join(stateDir, "build"), clock, random, logger: logger.child("build") };
+  const records = new CacheRecords(buildOptions);
+  // The store asks the executor which images are in use, and the executor asks the store for images.
+  const images: ImageStore = new ImageStore({
+    dir: join(stateDir, "images"),
+    clock,
+    random,
+    logger: logger.child("images"),
+    inUse: () => executor.imagesInUse(engine.imagesInUse()),
+    onChange: () => peers.news.changed(),
+    named: () => executor.imagesNamed(),
+    needed: clusterNeeds({
+      isMember: () => existsSync(join(stateDir, "node")),
+      askSoleManager: options.askSoleManager,
+      askLeader: (held, until) => peers.news.needed(held, until),
+      tasks: () => executor.taskImages(),
+    }),
+    registryOf: (repository) => registryOrigin({ registries, reference: parseImageReference(repository), loginsFor }),
+    keptLayers: () => records.layers(),
+    cleaning: options.imageCleaning,
+  });
+  const peers: ImagePeers = new ImagePeers({
+    held: images,
+    images: () => images.digests(),
+    inventory: () => images.inventory(),
+    tags: () => images.inventoryTags(),
+    clock,
+    logger: logger.child("images"),
+  });
+  const registries: RegistryClient = new RegistryClient({
+    ...options.registries,
+    clock,
+    random,
+    logger: logger.child("registries"),
+  });
+  const logins = new ClusterLogins(clock);
+  const loginsFor = async (
+    registry: string,
+    until: AbortSignal,
+    serviceId?: string,
+  ): Promise<readonly RegistryLogin[]> => {
+    const shared = await logins.loginsFor(registry, until, serviceId);
+    const own = await hostCredentials(registry, until);
+    return [...shared, ...own];
+  };
+  const lookup = new ImageLookup({
+    ...{ images, registries, clock, hostname: nodeHostname },
+    findTag: (tag, until) => peers.news.findTag(tag, until),
+    pinnedAs: options.pinnedAs,
+    loginsFor: async (registry, serviceId, until) => [
+      ...options.managerCredentials(registry, serviceId),
+      ...(await hostCredentials(registry, until)),
+    ],
+  });
+  const transfers = new Transfers({ images, registries });
+  const events = await EventBus.open(clock, new EventFiles({ dir: join(stateDir, "events"), logger }));
+  events.copyTo((event) => offerEvent(archive, event, nodeHostname));
+  const volumes = new LocalVolumes({
+    dir: join(stateDir, "volumes"),
+    clock,
+    random,
+    logger: logger.child("volumes"),
+    onChange: ({ action, name }) =>
+      events.publish({ type: "volume", action, id: name, attributes: { driver: "local" } }),
+  });
+  const endedRuns = new EndedRuns(clock);
+  const parts = {
+    onExit: (id: string): void => endedRuns.note(engine.find(id)),
+    runtime: openContainerRuntime({ clock }),
+    images: new ImageProvider({ images, registries, peers, loginsFor, clock, logger: logger.child("images") }),
+    volumes,
+    runDir: join(runDir, "s"),
+    cgroupParent,
+    compose: createCompose({
+      defaultUlimits: options.defaultUlimits,
+      names: { dockerSocket: options.dockerSocket, hostGateway: () => localNetworks.hostGateway() },
+    }),
+    hostname: nodeHostname,
+    clock,
+    logger: logger.child("container"),
+  };
+  const engine: ContainerEngine = new ContainerEngine({
+    ...parts,
+    dir: join(stateDir, "engine"),
+    network: localNetworks,
+    image: (ref) => images.resolve(ref),
+    events,
+    random,
+    signal,
+  });
+  const spoolDir = join(stateDir, "agent", "unsent-logs");
+  const shipper = new LogShipper({ archive, spoolDir, clock, random, signal, logger: logger.child("logs") });
+  const executor: ContainerExecutor = new ContainerExecutor({
+    ...parts,
+    archive,
+    shipper,
+    engine,
+    network: clusterNetworks,
+    dir: join(stateDir, "containers"),
+    capsules: new CapsuleFolder({ dir: join(stateDir, "capsules"), clock, logger: logger.child("capsules") }),
+    node: { hostname: nodeHostname, platform: { architecture: architecture(), os: "linux" } },
+    describe,
+    isDiskNearlyFull,
+  });
+  await records.open();
+  await images.open(signal);
+  await volumes.open();
+  await localNetworks.open(signal);
+  await engine.open();
+  await shipper.open();
+  const files = new ContainerFiles({ dir: join(stateDir, "copies"), images, clock });
+  // Not awaited: a silent file server must not keep the daemon from starting.
+  for (const work of [files.recover((id) => engine.find(id), signal), volumes.unmountUnused(signal)])
+    work.catch((error: unknown) => {
+      if (!signal.aborted) logger.warn("cannot clean up after an interrupted copy", { error: errorText(error) });
+    });
+  const builds = openBuilder({
+    ...{ ...buildOptions, records, images, engine, registries, loginsFor },
+    runDir: join(runDir, "build"),
+    cacheBytes: options.buildCacheBytes,
+    machine: { architecture: architecture(), os: "linux", variant: "" },
+  });
+  return {
+    ...builds,
+    hasBuildCache: () => records.all().length > 0,
+    endedRuns,
+    sampler: createSampler({
+      keepsFilesOpen: options.keepsStatsFilesOpen,
+      engine,
+      stateDir,
+      ports: (until) => samplePorts({ counters: bridge.counters, engine }, until),
+      clock,
+    }),
+    files,
+    images,
+    logins,
+    archive,
+    peers,
+    lookup,
+    transfers,
+    registries,
+    volumes,
+    volumeReporter: new VolumeReporter({ volumes, clock, logger: logger.child("volumes") }),
+    clusterNetworks,
+    localNetworks,
+    engine,
+    executor,
+    describe,
+  };
+}
