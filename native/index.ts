@@ -58,5 +58,5 @@ export * as rtnetlinkNamespaces from "./network/rtnetlink-namespaces.ts";
 export * as rtnetlinkNeighbours from "./network/rtnetlink-neighbours.ts";
 export * as rtnetlinkRouting from "./network/rtnetlink-routing.ts";
 export { interfaceName } from "./network/nftables-expressions.ts";
-export { ipBytes, ipText, ipv4, ipv6, u16be } from "./network/netlink-bytes.ts";
+export { u16be } from "./network/netlink-bytes.ts";
 export { peerUser } from "./peer-user.ts";

@@ -10,8 +10,6 @@ const NOT_YET_ENFORCED = [
 
   /^agent\/(?!network\/)/,
 
-  /^agent\/network\//,
-
   /^manager\//,
 ];
 

@@ -1,6 +1,7 @@
 // All networks of one node: the bridge, which is every container's way out, and the parts that follow the leader's table. One change
 // is made at a time. What a container is wired to is known again after a restart, from its task and from what the kernel has.
 
+import { type NetworkPart, type NetworkTable, type Resolver, type Wiring, isEnclosed } from "./part.ts";
 import { abortable, withDeadline } from "../../proto/base/abort.ts";
 import type { Clock } from "../../proto/base/clock.ts";
 import { SwarmError, errorText } from "../../proto/base/errors.ts";
@@ -14,11 +15,9 @@ import type { ProbeOpen, StreamFrame } from "../../proto/gen/streams.ts";
 import { HOST_DRIVER, NULL_DRIVER } from "../../proto/model/network-driver.ts";
 import type { GuestLink } from "../../proto/model/guest-link.ts";
 import { type OwnPort, ownPorts } from "../../proto/model/own-ports.ts";
-import type { Resolver } from "./names/resolvers.ts";
 import type { NodeAddress } from "./path/data-path.ts";
 import { isMacvlan } from "./device/macvlan.ts";
 import type { NodeNetwork } from "./bridge/node-network.ts";
-import { type NetworkPart, type NetworkTable, type Wiring, isEnclosed } from "./part.ts";
 import { Survey, type SurveyedNode } from "./path/survey.ts";
 import type { ContainerWires, NetworkRequest, Reservation, TaskWires } from "./request.ts";
 import { Parts } from "./parts.ts";

@@ -3,7 +3,7 @@
 
 import { existsSync } from "node:fs";
 import type { EndpointEntry, NetworkEntry, NodeEntry, ServiceEntry } from "../../proto/gen/networks.ts";
-import type { Resolver } from "./names/resolvers.ts";
+import type { Names } from "./names/dns-answer.ts";
 
 /** What the leader tells of the networks that this node has a part in, whole. */
 export interface NetworkTable {
@@ -34,6 +34,20 @@ export interface WiredNetwork {
   readonly network: NetworkEntry;
   /** CIDR form; the IPv4 one first. */
   readonly addresses: readonly string[];
+}
+
+/** A container, and the names that it knows. */
+export interface Resolver extends Names {
+  readonly containerId: string;
+  /** For sentences: "task x". */
+  readonly title: string;
+  readonly pid: number;
+  /** Empty: this machine's. */
+  readonly dnsServers: readonly string[];
+  /** It has no way out. */
+  readonly isEnclosed: boolean;
+  /** Settles when its packets to these virtual addresses are led to their services. */
+  lead(addresses: readonly string[]): Promise<void>;
 }
 
 /** An end of the tunnel between nodes, from which packets can be sent through it. */

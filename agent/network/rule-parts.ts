@@ -1,9 +1,9 @@
 // What the rules of all our nf_tables tables are made of: pieces of expressions, keys of maps, and rules as messages. Pure.
 
-import { expressions, ipv4, ipv6, nftables, statements, u16be } from "../../native/index.ts";
+import { expressions, nftables, statements, u16be } from "../../native/index.ts";
+import { ipBytes, netmaskOf, networkOf, toBytes, toIpRange } from "../../proto/base/ip.ts";
 import { PROTOCOL_NUMBER } from "../../proto/model/port.ts";
 import type { MeshPort, Pair } from "./mesh/mesh-plan.ts";
-import { maskText, parseSubnet, toText } from "./bridge/subnet.ts";
 
 const { CT, NF_FAMILY } = statements;
 const { COMPARE, META, compare, conntrack, mask, meta, payload } = expressions;
@@ -67,22 +67,12 @@ export function ofFamily(family: keyof Pair): readonly Expression[] {
 
 /** Only packets with an address in the subnet (CIDR form) pass; `family` must have been asked for already. */
 export function within(subnet: string, offset: typeof SOURCE | typeof DESTINATION): readonly Expression[] {
-  if (!subnet.includes(":")) {
-    const parsed = parseSubnet(subnet);
-    return [
-      payload({ base: 1, offset: offset.v4, length: 4 }, R.A),
-      mask(R.A, ipv4(maskText(parsed))),
-      compare(R.A, ipv4(toText(parsed.base))),
-    ];
-  }
-  const [base = "", prefix = "128"] = subnet.split("/");
-  const bits = Buffer.from(Array.from({ length: 16 }, (_, at) => maskByte(Number(prefix) - 8 * at)));
-  const masked = Buffer.from(ipv6(base).map((byte, at) => byte & (bits[at] ?? 0)));
-  return [payload({ base: 1, offset: offset.v6, length: 16 }, R.A), mask(R.A, bits), compare(R.A, masked)];
-}
-
-function maskByte(ones: number): number {
-  return ones >= 8 ? 255 : ones <= 0 ? 0 : (255 << (8 - ones)) & 255;
+  const range = networkOf(toIpRange(subnet));
+  return [
+    payload({ base: 1, offset: range.bits === 32 ? offset.v4 : offset.v6, length: range.bits / 8 }, R.A),
+    mask(R.A, toBytes(netmaskOf(range))),
+    compare(R.A, toBytes(range)),
+  ];
 }
 
 /**
@@ -127,11 +117,7 @@ export function elementKey({ port, protocol }: Pick<MeshPort, "port" | "protocol
 
 /** Where a map leads to. */
 export function placeBytes({ address, port }: { readonly address: string; readonly port: number }): Buffer {
-  return Buffer.concat([addressBytes(address), u16be(port), Buffer.alloc(2)]);
-}
-
-export function addressBytes(text: string): Buffer {
-  return text.includes(":") ? ipv6(text) : ipv4(text);
+  return Buffer.concat([ipBytes(address), u16be(port), Buffer.alloc(2)]);
 }
 
 export function lengthOf(family: keyof Pair): number {

@@ -1,11 +1,11 @@
 // Networks in the JSON shape of Docker's Engine API, as far as one command can tell of a whole cluster: containers are those of all
 // nodes, by the ids of their tasks. Pure.
 
+import { parseIpRange } from "../../proto/base/ip.ts";
 import type { NetworkDetails, NetworkTask } from "../../proto/gen/control.ts";
 import type { VirtualAddress } from "../../proto/gen/networks.ts";
 import { type Endpoint, Network, type NetworkAttachment } from "../../proto/gen/objects.ts";
 import type { EndpointSpec } from "../../proto/gen/specs.ts";
-import { parseIpRange } from "../../proto/model/ip-range.ts";
 import { isHostIn } from "../../proto/model/ipam.ts";
 import { networkScope } from "../../proto/model/network-driver.ts";
 import { type WholeNetwork, wholeNetwork, wholeService } from "../../proto/model/objects.ts";

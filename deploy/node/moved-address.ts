@@ -3,7 +3,7 @@
 
 import { isIP } from "node:net";
 import { errorText } from "../../proto/base/errors.ts";
-import { isInRange, parseIpRange } from "../../proto/model/ip-range.ts";
+import { isInRange, parseIpRange } from "../../proto/base/ip.ts";
 import { type HostAddress, chooseAdvertiseAddr, describe, joinHostPort, splitHostPort } from "./addresses.ts";
 import type { NodeAddresses } from "./config.ts";
 

@@ -2,8 +2,7 @@
 
 import type { IpamConfig } from "../../proto/gen/specs.ts";
 import { assert } from "../../proto/base/assert.ts";
-import { type IpRange, parseIpRange } from "../../proto/model/ip-range.ts";
-import { parseCidr, printCidr } from "../../proto/model/subnet.ts";
+import { type IpRange, parseCidr, parseIpRange, printCidr } from "../../proto/base/ip.ts";
 
 /** Addresses of one subnet that are ever handed out: more tasks than that no network has. */
 export const SPAN_MAX = 262_144;

@@ -2,15 +2,14 @@
 // networks and the nodes themselves have.
 
 import { SwarmError } from "../../proto/base/errors.ts";
+import { type IpRange, networkOf, overlaps, parseCidr, printCidr } from "../../proto/base/ip.ts";
 import type { AddressPool, IpamConfig, NetworkSpec } from "../../proto/gen/specs.ts";
 import type { Network } from "../../proto/gen/objects.ts";
 import { DEFAULTS } from "../../proto/model/defaults.ts";
-import type { IpRange } from "../../proto/model/ip-range.ts";
 import { complete, partsOf } from "../../proto/model/ipam.ts";
 import type { WholeNetwork, WholeNode } from "../../proto/model/objects.ts";
 import { MACVLAN_DRIVER } from "../../proto/model/network-driver.ts";
 import { holdOf } from "../../proto/model/restore.ts";
-import { networkOf, overlaps, parseCidr, printCidr } from "../../proto/model/subnet.ts";
 import type { ReadTx } from "../store/tx.ts";
 
 /**

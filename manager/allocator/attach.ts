@@ -1,9 +1,9 @@
 // Which addresses a task, a service or a node is to have. Pure: it looks, and what it finds is taken when it is written.
 
+import { parseAddress, printAddress, printCidr } from "../../proto/base/ip.ts";
 import { type NetworkAttachment, NodeStatus_State, type Task } from "../../proto/gen/objects.ts";
 import type { VirtualAddress } from "../../proto/gen/networks.ts";
 import { EndpointSpec_Mode, type NetworkAttachmentConfig } from "../../proto/gen/specs.ts";
-import { parseAddress, printAddress, printCidr } from "../../proto/model/subnet.ts";
 import type { WholeNetwork, WholeService, WholeTask } from "../../proto/model/objects.ts";
 import { taskName } from "../../proto/model/task-name.ts";
 import { TaskState, isEnded, wantsToRun } from "../../proto/model/task-state.ts";

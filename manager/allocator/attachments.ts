@@ -1,7 +1,7 @@
 // Addresses for containers that are no tasks. Somebody waits at a terminal for each, so one that can have none is told why and removed.
 
+import { parseAddress } from "../../proto/base/ip.ts";
 import type { WholeAttachment } from "../../proto/model/objects.ts";
-import { parseAddress } from "../../proto/model/subnet.ts";
 import type { StepResult } from "../pass.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
 import type { AddressBook } from "./address-book.ts";

@@ -1,12 +1,11 @@
 // Networks that every cluster has: the ingress network, which published ports lead through, and those that stand for a node's own
 // network and for none.
 
+import { type IpRange, printCidr } from "../../proto/base/ip.ts";
 import { Network } from "../../proto/gen/objects.ts";
 import { NetworkSpec } from "../../proto/gen/specs.ts";
-import type { IpRange } from "../../proto/model/ip-range.ts";
 import { HOST_DRIVER, NULL_DRIVER, OVERLAY_DRIVER } from "../../proto/model/network-driver.ts";
 import { type WholeNetwork, wholeNetwork } from "../../proto/model/objects.ts";
-import { printCidr } from "../../proto/model/subnet.ts";
 import { complete } from "../../proto/model/ipam.ts";
 import { INGRESS_VNI, firstFree, holdersOf, networkHolders } from "../addresses/subnets.ts";
 import type { NewId } from "../pass.ts";

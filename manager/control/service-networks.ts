@@ -2,6 +2,7 @@
 // cannot be had. The rest of its spec is checked without the store.
 
 import { SwarmError, isSwarmError } from "../../proto/base/errors.ts";
+import { networkOf, parseAddress, parseCidr } from "../../proto/base/ip.ts";
 import {
   type EndpointSpec,
   type NetworkAttachmentConfig,
@@ -11,7 +12,6 @@ import {
 import { HOST_DRIVER, NULL_DRIVER } from "../../proto/model/network-driver.ts";
 import type { WholeNetwork, WholeServiceSpec } from "../../proto/model/objects.ts";
 import { isIngressPort, printPort } from "../../proto/model/port.ts";
-import { networkOf, parseAddress, parseCidr } from "../../proto/model/subnet.ts";
 import { ownPortsOf } from "../addresses/own-ports.ts";
 import { offsetOf, spanOf } from "../addresses/span.ts";
 import type { ReadTx } from "../store/tx.ts";

@@ -1,9 +1,9 @@
 // Whether a service may be on networks as its spec asks, as far as that can be told without them.
 
+import { parseAddress } from "../../proto/base/ip.ts";
 import type { NetworkAttachmentConfig } from "../../proto/gen/specs.ts";
 import type { WholeServiceSpec } from "../../proto/model/objects.ts";
 import { isGlobal, isJob } from "../../proto/model/service-mode.ts";
-import { parseAddress } from "../../proto/model/subnet.ts";
 import { type Field, checkList, checkUnique, invalid, refused } from "./validate.ts";
 
 const NETWORKS_MAX = 32;

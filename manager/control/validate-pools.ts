@@ -1,7 +1,7 @@
 // Whether networks can get their subnets from these pools. Pure.
 
+import { networkOf, overlaps, parseCidr, printCidr } from "../../proto/base/ip.ts";
 import type { AddressPool } from "../../proto/gen/specs.ts";
-import { networkOf, overlaps, parseCidr, printCidr } from "../../proto/model/subnet.ts";
 import { type Field, checkList, checkNumber, invalid, refused } from "./validate.ts";
 
 const POOLS_MAX = 32;

@@ -3,11 +3,11 @@
 
 import { abortable } from "../../proto/base/abort.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
+import { parseAddress, printAddress } from "../../proto/base/ip.ts";
 import type { AttachContainerRequest, NetworkEntry } from "../../proto/gen/networks.ts";
 import { Attachment } from "../../proto/gen/objects.ts";
 import { ALIASES_MAX, isAlias } from "../../proto/model/network-driver.ts";
 import { type WholeAttachment, type WholeNetwork, wholeAttachment } from "../../proto/model/objects.ts";
-import { parseAddress, printAddress } from "../../proto/model/subnet.ts";
 import type { Store } from "../store/store.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
 import { networkEntry, pathMtu } from "./network-entries.ts";

@@ -1,14 +1,13 @@
 // What a node's report after a restore changes in the store. Tasks of the backup get their real status, or end if the node no longer has
 // them; tasks that the backup lacks are stored as kept. Writing a report twice does no harm.
 
+import { overlaps, parseIpRange } from "../../proto/base/ip.ts";
 import { plainLine } from "../../proto/base/plain-text.ts";
 import type { NodeEntry } from "../../proto/gen/networks.ts";
 import { Cluster, type NetworkAttachment, Task, TaskVolumes } from "../../proto/gen/objects.ts";
 import { DEFAULTS } from "../../proto/model/defaults.ts";
-import { parseIpRange } from "../../proto/model/ip-range.ts";
 import { type WholeTask, wholeTask } from "../../proto/model/objects.ts";
 import { GONE_MESSAGE, holdOf, writesLocalVolume } from "../../proto/model/restore.ts";
-import { overlaps } from "../../proto/model/subnet.ts";
 import { TaskState, isEnded, wantsToRun } from "../../proto/model/task-state.ts";
 import { withStatus } from "../../proto/model/task-times.ts";
 import { KIND_NAMES } from "../store/kinds.ts";

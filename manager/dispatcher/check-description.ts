@@ -2,10 +2,10 @@
 // says it and nobody else.
 
 import { SwarmError } from "../../proto/base/errors.ts";
+import { parseAddress, parseCidr, printAddress } from "../../proto/base/ip.ts";
 import { type DataPath, NodeDescription } from "../../proto/gen/objects.ts";
 import type { Resources } from "../../proto/gen/specs.ts";
 import { parseNodeResources } from "../../proto/model/generic-resource.ts";
-import { parseAddress, parseCidr, printAddress } from "../../proto/model/subnet.ts";
 
 const BYTES_MAX = 65_536;
 const TEXT = /^[\x20-\x7e]{0,256}$/;

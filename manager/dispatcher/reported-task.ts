@@ -2,8 +2,8 @@
 // is never run and gives the node no secret and no login.
 
 import { SwarmError } from "../../proto/base/errors.ts";
+import { parseIpRange } from "../../proto/base/ip.ts";
 import { Task } from "../../proto/gen/objects.ts";
-import { parseIpRange } from "../../proto/model/ip-range.ts";
 import { TaskState } from "../../proto/model/task-state.ts";
 import { checkStatus } from "./reports.ts";
 

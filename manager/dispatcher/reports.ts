@@ -1,10 +1,10 @@
 // What an agent may say of its own tasks, checked before it is believed. Every text and list is bounded; a task's state only rises.
 
 import { SwarmError } from "../../proto/base/errors.ts";
+import { parseIpRange } from "../../proto/base/ip.ts";
 import { plainLine } from "../../proto/base/plain-text.ts";
 import type { TaskStatusUpdate } from "../../proto/gen/dispatcher.ts";
 import { TaskStatus } from "../../proto/gen/objects.ts";
-import { parseIpRange } from "../../proto/model/ip-range.ts";
 import type { WholeTask } from "../../proto/model/objects.ts";
 import { TaskState } from "../../proto/model/task-state.ts";
 

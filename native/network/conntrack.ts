@@ -7,10 +7,9 @@ import {
   type NetlinkMessage,
   type ReceivedMessage,
   decodeAttributes,
-  ipBytes,
-  ipText,
   u16be,
 } from "./netlink-bytes.ts";
+import { ipBytes, ipText } from "../../proto/base/ip.ts";
 
 const SUBSYSTEM = 1;
 const MESSAGE = { NEW: 0, GET: 1, DELETE: 2 } as const;

@@ -44,45 +44,6 @@ export function u32be(value: number): Buffer {
   return bytes;
 }
 
-/** "10.0.0.1" as four bytes. */
-export function ipv4(text: string): Buffer {
-  return Buffer.from(text.split(".").map(Number));
-}
-
-export function ipv4Text(bytes: Uint8Array): string {
-  return [...bytes.subarray(0, 4)].join(".");
-}
-
-/** "fd00::1" as sixteen bytes. */
-export function ipv6(text: string): Buffer {
-  const [head = "", tail] = text.split("::");
-  const groups = (part: string): readonly number[] =>
-    part === "" ? [] : part.split(":").map((group) => Number.parseInt(group, 16));
-  const [first, last] = [groups(head), groups(tail ?? "")];
-  const zeros = tail === undefined ? 0 : Math.max(0, 8 - first.length - last.length);
-  return Buffer.concat([...first, ...Array.from({ length: zeros }, () => 0), ...last].map(u16be));
-}
-
-/** The shortest form (RFC 5952). */
-export function ipv6Text(bytes: Uint8Array): string {
-  const groups = Array.from({ length: 8 }, (_, at) =>
-    (((bytes[2 * at] ?? 0) << 8) | (bytes[2 * at + 1] ?? 0)).toString(16),
-  );
-  const [run] = [...groups.join(":").matchAll(/\b0(?::0)+\b/g)].sort((a, b) => b[0].length - a[0].length);
-  if (run === undefined) return groups.join(":");
-  const text = groups.join(":");
-  return `${text.slice(0, run.index).replace(/:$/, "")}::${text.slice(run.index + run[0].length).replace(/^:/, "")}`;
-}
-
-/** An address of either family as its bytes. */
-export function ipBytes(text: string): Buffer {
-  return text.includes(":") ? ipv6(text) : ipv4(text);
-}
-
-export function ipText(bytes: Uint8Array): string {
-  return bytes.length === 16 ? ipv6Text(bytes) : ipv4Text(bytes);
-}
-
 /** The six bytes as text. */
 export function macText(bytes: Uint8Array): string {
   return [...bytes.subarray(0, 6)].map((byte) => byte.toString(16).padStart(2, "0")).join(":");

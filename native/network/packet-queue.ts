@@ -1,14 +1,7 @@
 // Messages of the kernel's packet queue (nfnetlink_queue): a rule hands packets to whoever listens, who says when they go on. Pure.
 
-import {
-  FLAGS,
-  type NetlinkMessage,
-  type ReceivedMessage,
-  decodeAttributes,
-  ipText,
-  u16be,
-  u32be,
-} from "./netlink-bytes.ts";
+import { FLAGS, type NetlinkMessage, type ReceivedMessage, decodeAttributes, u16be, u32be } from "./netlink-bytes.ts";
+import { ipText } from "../../proto/base/ip.ts";
 
 const SUBSYSTEM = 3;
 const MESSAGE = { PACKET: 0, VERDICT: 1, CONFIG: 2 } as const;

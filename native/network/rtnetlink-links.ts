@@ -7,13 +7,12 @@ import {
   type ReceivedMessage,
   decodeAttributes,
   encodeAttributes,
-  ipBytes,
-  ipText,
   mac,
   macText,
   text,
   u16be,
 } from "./netlink-bytes.ts";
+import { ipBytes, ipText } from "../../proto/base/ip.ts";
 
 const RTM_NEWLINK = 16;
 const IFLA = { ADDRESS: 1, IFNAME: 3, MTU: 4, LINK: 5, LINKINFO: 18, NET_NS_PID: 19 } as const;

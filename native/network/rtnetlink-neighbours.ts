@@ -1,17 +1,9 @@
 // Messages of rtnetlink for what a device knows of its neighbours: the MAC of an address, and, for a VXLAN device, the machine that
 // packets for a MAC are sent to. All of it permanent: nothing is asked for or learnt. Pure; netlink.ts sends them.
 
-import {
-  FLAGS,
-  type NetlinkMessage,
-  type ReceivedMessage,
-  decodeAttributes,
-  ipBytes,
-  ipText,
-  mac,
-  macText,
-} from "./netlink-bytes.ts";
+import { FLAGS, type NetlinkMessage, type ReceivedMessage, decodeAttributes, mac, macText } from "./netlink-bytes.ts";
 import { AF } from "./rtnetlink.ts";
+import { ipBytes, ipText } from "../../proto/base/ip.ts";
 
 const RTM = { NEWNEIGH: 28, DELNEIGH: 29, GETNEIGH: 30 } as const;
 const NDA = { DST: 1, LLADDR: 2 } as const;

@@ -1,15 +1,8 @@
 // Messages of rtnetlink for routes and for the rules that choose a routing table, of both families. Pure; netlink.ts sends them.
 
-import {
-  type Attribute,
-  FLAGS,
-  type NetlinkMessage,
-  type ReceivedMessage,
-  decodeAttributes,
-  ipBytes,
-  ipText,
-} from "./netlink-bytes.ts";
+import { type Attribute, FLAGS, type NetlinkMessage, type ReceivedMessage, decodeAttributes } from "./netlink-bytes.ts";
 import { AF } from "./rtnetlink.ts";
+import { ipBytes, ipText } from "../../proto/base/ip.ts";
 
 const RTM = { NEWROUTE: 24, DELROUTE: 25, GETROUTE: 26, NEWRULE: 32, DELRULE: 33, GETRULE: 34 } as const;
 const RTA = { DST: 1, OIF: 4, GATEWAY: 5, PRIORITY: 6, PREFSRC: 7, METRICS: 8, TABLE: 15 } as const;

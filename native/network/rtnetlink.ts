@@ -7,11 +7,10 @@ import {
   type ReceivedMessage,
   decodeAttributes,
   encodeAttributes,
-  ipBytes,
-  ipText,
   mac,
   text,
 } from "./netlink-bytes.ts";
+import { ipBytes, ipText } from "../../proto/base/ip.ts";
 
 const RTM = { NEWLINK: 16, DELLINK: 17, GETLINK: 18, NEWADDR: 20, DELADDR: 21, GETADDR: 22 } as const;
 const IFLA = { ADDRESS: 1, IFNAME: 3, MTU: 4, MASTER: 10, LINKINFO: 18, NET_NS_PID: 19 } as const;

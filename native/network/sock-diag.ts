@@ -2,7 +2,8 @@
 // it. Pure; netlink.ts sends them.
 
 import type { Tuple } from "./conntrack.ts";
-import { FLAGS, type NetlinkMessage, type ReceivedMessage, ipBytes, ipText } from "./netlink-bytes.ts";
+import { FLAGS, type NetlinkMessage, type ReceivedMessage } from "./netlink-bytes.ts";
+import { ipBytes, ipText } from "../../proto/base/ip.ts";
 
 const SOCK_DIAG_BY_FAMILY = 20;
 const SOCK_DESTROY = 21;

@@ -2,7 +2,7 @@
 
 import { isSwarmError } from "../../proto/base/errors.ts";
 import { check, errnoName, lastErrno, libc } from "../ffi.ts";
-import { ipBytes } from "./netlink-bytes.ts";
+import { ipBytes } from "../../proto/base/ip.ts";
 
 /** File descriptors of this process, each with the port that the kernel chose. Whoever takes them closes them. */
 export interface OpenedSockets {

@@ -3,9 +3,9 @@
 
 import { never } from "../base/assert.ts";
 import { SwarmError } from "../base/errors.ts";
+import { type IpRange, isInRange, parseIpRange } from "../base/ip.ts";
 import { NodeRole } from "../gen/specs.ts";
 import { architectureOf } from "./architecture.ts";
-import { type IpRange, isInRange, parseIpRange } from "./ip-range.ts";
 import type { WholeNode } from "./objects.ts";
 
 type Attribute = "node.id" | "node.hostname" | "node.role" | "node.platform.os" | "node.platform.arch";

@@ -1,8 +1,16 @@
 // What subnets, ranges, gateways and MTUs a network may have, whether it is the cluster's or one machine's.
 
+import {
+  type IpRange,
+  covers,
+  networkOf,
+  overlaps,
+  parseAddress,
+  parseCidr,
+  printAddress,
+  printCidr,
+} from "../base/ip.ts";
 import type { IpamConfig, NetworkSpec } from "../gen/specs.ts";
-import type { IpRange } from "./ip-range.ts";
-import { covers, networkOf, overlaps, parseAddress, parseCidr, printAddress, printCidr } from "./subnet.ts";
 
 const PARTS_MAX = 65_536;
 const MTU = { min: 576, max: 65_535 } as const;

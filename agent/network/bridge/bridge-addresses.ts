@@ -1,8 +1,8 @@
 // The addresses that the node's bridge has in its subnets, and what a container needs to go out by it. Pure.
 
 import { rtnetlink, rtnetlinkRouting } from "../../../native/index.ts";
-import { gatewayOf, parseSubnet } from "./subnet.ts";
-import { gatewayV6Of } from "./subnet-v6.ts";
+import { networkOf, toIpRange } from "../../../proto/base/ip.ts";
+import { gatewayOf } from "./subnet.ts";
 
 type Address = Omit<rtnetlink.LinkAddress, "index">;
 
@@ -11,9 +11,9 @@ export const LINK_LOCAL: Address = { address: "fe80::1", prefix: 64 };
 
 /** Of the subnet (CIDR form); the containers' gateway first. */
 export function bridgeAddresses(subnet: string): readonly [Address, ...Address[]] {
-  const prefix = Number(subnet.split("/")[1]);
-  if (!subnet.includes(":")) return [{ address: gatewayOf(parseSubnet(subnet)), prefix }];
-  return [{ address: gatewayV6Of(subnet), prefix }, LINK_LOCAL];
+  const range = networkOf(toIpRange(subnet));
+  const gateway = { address: gatewayOf(range), prefix: range.prefix };
+  return range.bits === 32 ? [gateway] : [gateway, LINK_LOCAL];
 }
 
 /** A container's own address, and its default route. `index`: of its device. */

@@ -5,6 +5,7 @@ import { readFile } from "node:fs/promises";
 import { NetworkWorker, closedFirewall } from "../../../native/index.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import { SwarmError, errorText, isSwarmError } from "../../../proto/base/errors.ts";
+import { type IpRange, overlaps, printCidr, toIpRange } from "../../../proto/base/ip.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import { Slots } from "../../../proto/base/slots.ts";
 import { type PortConfig, PortConfig_PublishMode } from "../../../proto/gen/specs.ts";
@@ -20,19 +21,8 @@ import type { Pair } from "../mesh/mesh-plan.ts";
 import { PortClaims } from "./port-claims.ts";
 import { ReservationFile, type Reserved } from "./reservations.ts";
 import { type PortElement, type Subnets, portElements } from "./rules.ts";
-import {
-  CANDIDATES,
-  type Subnet,
-  gatewayOf,
-  nextAddress,
-  offsetOf,
-  overlap,
-  parseSubnet,
-  routesOf,
-  toNumber,
-  toText,
-} from "./subnet.ts";
-import { CANDIDATES_V6, addressV6, isFreeV6, routesV6Of } from "./subnet-v6.ts";
+import { CANDIDATES, addressAt, gatewayOf, nextAddress, offsetOf, parseSubnet, routesOf } from "./subnet.ts";
+import { CANDIDATES_V6, isFreeV6, routesV6Of } from "./subnet-v6.ts";
 
 export interface NodeNetworkOptions {
   /** `<state>/network`. */
@@ -72,7 +62,7 @@ export class NodeNetwork {
   /** Those of the reserved whose veth and ports are to be in the kernel. */
   readonly #attached: Set<string> = new Set();
   /** Undefined: not started. */
-  #subnet: Subnet | undefined;
+  #subnet: IpRange | undefined;
   /** CIDR form; undefined: containers have no IPv6 by the bridge. */
   #subnetV6: string | undefined;
   #lastOffset = 0;
@@ -111,7 +101,7 @@ export class NodeNetwork {
 
   /** Its device, and its IPv4 subnet in CIDR form. */
   describe(): { readonly name: string; readonly subnet: string } {
-    return { name: this.#bridge, subnet: textOf(this.#started()) };
+    return { name: this.#bridge, subnet: printCidr(this.#started()) };
   }
 
   /** Call it after the rules of these ports have changed. */
@@ -152,7 +142,9 @@ export class NodeNetwork {
     // Noted before anything is waited for, so that two tasks never get the same.
     const address = this.#nextAddress(subnet);
     const addresses =
-      this.#subnetV6 === undefined ? { address } : { address, addressV6: addressV6(this.#subnetV6, this.#lastOffset) };
+      this.#subnetV6 === undefined
+        ? { address }
+        : { address, addressV6: addressAt(toIpRange(this.#subnetV6), this.#lastOffset) };
     this.#reserved.set(taskId, { ...addresses, ports: [] });
     const held: PortConfig[] = [];
     try {
@@ -251,15 +243,14 @@ export class NodeNetwork {
   }
 
   /** The configured one; else the one of last time, which containers that run are bound to; else one that nothing overlaps. */
-  async #chooseSubnet(saved: string | undefined, inUse: boolean): Promise<Subnet> {
+  async #chooseSubnet(saved: string | undefined, inUse: boolean): Promise<IpRange> {
     if (this.#options.subnet !== undefined) return parseSubnet(this.#options.subnet);
     const [guest] = this.#guests?.addresses() ?? [];
-    const theirs =
-      guest && CANDIDATES.map(parseSubnet).find((each) => overlap(each, { base: toNumber(guest), prefix: 32 }));
+    const theirs = guest && CANDIDATES.map(parseSubnet).find((each) => overlaps(each, toIpRange(guest)));
     if (typeof theirs === "object") return theirs;
     const others = (this.#guests?.subnets() ?? []).filter((each) => !each.includes(":")).map(parseSubnet);
     const routes = [...others, ...routesOf(await readFile("/proc/thread-self/net/route", "utf8"), this.#bridge)];
-    const isFree = (text: string): boolean => !routes.some((route) => overlap(route, parseSubnet(text)));
+    const isFree = (text: string): boolean => !routes.some((route) => overlaps(route, parseSubnet(text)));
     if (saved !== undefined && (inUse || isFree(saved))) return parseSubnet(saved);
     const free = CANDIDATES.find(isFree);
     if (free === undefined)
@@ -326,7 +317,7 @@ export class NodeNetwork {
     await this.#followPorts();
   }
 
-  async #build(subnet: Subnet): Promise<void> {
+  async #build(subnet: IpRange): Promise<void> {
     await this.#kernel.build(() => this.#wanted(subnet));
     await this.redirectFlows([...this.#attached].flatMap((taskId) => this.#portsOf(taskId)));
   }
@@ -338,14 +329,14 @@ export class NodeNetwork {
     return reserved.ports.map((port) => ({ port, addresses }));
   }
 
-  #wanted(subnet: Subnet): WantedNetwork {
+  #wanted(subnet: IpRange): WantedNetwork {
     const attached = [...this.#attached];
     const elements = attached.flatMap((taskId) => this.#elementsOf(taskId));
     return { subnets: this.#subnetsOf(subnet), elements, veths: new Set(attached.map(vethName)) };
   }
 
-  #subnetsOf(subnet: Subnet): Subnets {
-    return { v4: textOf(subnet), v6: this.#subnetV6 };
+  #subnetsOf(subnet: IpRange): Subnets {
+    return { v4: printCidr(subnet), v6: this.#subnetV6 };
   }
 
   #elementsOf(taskId: string): readonly PortElement[] {
@@ -364,12 +355,12 @@ export class NodeNetwork {
     await Promise.all([this.counters.count("host", ports), this.#relay.serve(ports)]);
   }
 
-  #started(): Subnet {
+  #started(): IpRange {
     if (this.#subnet === undefined) throw new SwarmError("Unavailable", "the node's network is not started");
     return this.#subnet;
   }
 
-  #nextAddress(subnet: Subnet): string {
+  #nextAddress(subnet: IpRange): string {
     const taken = new Set(this.#guests?.addresses());
     for (const { address } of this.#reserved.values()) taken.add(address);
     const address = nextAddress(subnet, { last: this.#lastOffset, taken });
@@ -377,7 +368,7 @@ export class NodeNetwork {
     return address;
   }
 
-  #view(reserved: Reserved, subnet: Subnet): TaskNetwork {
+  #view(reserved: Reserved, subnet: IpRange): TaskNetwork {
     const { address, addressV6: v6, ports } = reserved;
     const addresses = [`${address}/${subnet.prefix}`, ...(v6 === undefined ? [] : [`${v6}/${PREFIX_V6}`])];
     return { addresses, gateway: gatewayOf(subnet), ports };
@@ -386,16 +377,12 @@ export class NodeNetwork {
   #save(): Promise<void> {
     const subnet = this.#started();
     return this.#file.write({
-      subnet: textOf(subnet),
+      subnet: printCidr(subnet),
       subnetV6: this.#subnetV6,
       lastOffset: this.#lastOffset,
       reserved: this.#reserved,
     });
   }
-}
-
-function textOf({ base, prefix }: Subnet): string {
-  return `${toText(base)}/${prefix}`;
 }
 
 function pairOf({ address, addressV6: v6 }: Reserved): Pair {

@@ -9,13 +9,13 @@ import {
   rtnetlinkRouting,
 } from "../../../native/index.ts";
 import { defined } from "../../../proto/base/assert.ts";
+import { ipBytes } from "../../../proto/base/ip.ts";
 import type { DirectPlan, Uplink } from "./direct-plan.ts";
 import { HostFirewall } from "../bridge/host-firewall.ts";
-import { networkOf } from "../mesh/mesh-constants.ts";
+import { subnetOf } from "../mesh/mesh-constants.ts";
 import { MESH } from "../mesh/mesh-names.ts";
 import { macOf } from "../mesh/mesh-plan.ts";
 import { MeshSpace } from "../mesh/mesh-space.ts";
-import { toNumber } from "../bridge/subnet.ts";
 
 /** The node's ends of veths begin so; the container's address follows, in hexadecimal. */
 const VETH = "tsd";
@@ -95,7 +95,7 @@ export class DirectKernel {
     await this.#space.ensure({ pid }, [rtnetlink.addAddress({ index, address, prefix: 32 })]);
     await this.#space.route({ pid }, [
       rtnetlinkNeighbours.putNeighbour({ index, address: hop, mac: MESH.gateway.mac }),
-      rtnetlinkRouting.putRoute({ to: networkOf(subnet), via: hop, index, onlink: true, source: address }),
+      rtnetlinkRouting.putRoute({ to: subnetOf(subnet), via: hop, index, onlink: true, source: address }),
     ]);
     // Containers are no routers, whatever this node listens to elsewhere.
     await this.#space.set("host", [[`net/ipv6/conf/${name}/accept_ra`, "0"]]);
@@ -211,7 +211,7 @@ function routeText({
 }
 
 function nameOf(address: string): string {
-  return `${VETH}${(toNumber(address) >>> 0).toString(16).padStart(8, "0")}`;
+  return `${VETH}${ipBytes(address).toString("hex")}`;
 }
 
 function addressOf(name: string): string | undefined {

@@ -3,7 +3,7 @@
 
 import type { NetworkEntry } from "../../../proto/gen/networks.ts";
 import { isDirect } from "../../../proto/model/network-driver.ts";
-import { networkOf } from "../mesh/mesh-constants.ts";
+import { subnetOf } from "../mesh/mesh-constants.ts";
 import { addressesOn, pairOf } from "../mesh/mesh-plan.ts";
 import type { NetworkTable } from "../part.ts";
 
@@ -36,7 +36,7 @@ export function planDirect(
   const beyond = new Set<string>();
   for (const network of networks) {
     const subnets = pairOf(network.subnets);
-    if (subnets !== undefined) routes.set(networkOf(subnets.v4), undefined);
+    if (subnets !== undefined) routes.set(subnetOf(subnets.v4), undefined);
     for (const endpoint of table.endpoints.values()) {
       const address = pairOf(addressesOn(endpoint, network))?.v4;
       if (address === undefined) continue;
@@ -66,5 +66,5 @@ export function isDirectEntry(network: NetworkEntry): boolean {
 
 function isNeighbour(uplink: Uplink, address: string): boolean {
   const [, prefix = "32"] = uplink.address.split("/");
-  return !address.includes(":") && address !== "" && networkOf(`${address}/${prefix}`) === networkOf(uplink.address);
+  return !address.includes(":") && address !== "" && subnetOf(`${address}/${prefix}`) === subnetOf(uplink.address);
 }

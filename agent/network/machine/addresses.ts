@@ -1,11 +1,9 @@
 // Which subnets a new network of this machine gets, and which address a container gets there. Pure.
 
-import { defined } from "../../../proto/base/assert.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
+import { type IpRange, covers, overlaps, printAddress, printCidr, toIpRange } from "../../../proto/base/ip.ts";
 import { IpamConfig, type NetworkSpec } from "../../../proto/gen/specs.ts";
-import { type IpRange, parseIpRange } from "../../../proto/model/ip-range.ts";
 import { complete, isHostIn, partsOf } from "../../../proto/model/ipam.ts";
-import { covers, overlaps, printAddress, printCidr } from "../../../proto/model/subnet.ts";
 
 /** Docker's, in smaller parts: a bridge has 1,023 ports at most. */
 const POOLS = {
@@ -24,11 +22,11 @@ export interface UsedSubnet {
 
 /** Throws PermissionDenied, as Docker does, for a subnet that somebody has, and ResourceExhausted when none is left. */
 export function allotSubnets(spec: NetworkSpec, used: readonly UsedSubnet[]): readonly IpamConfig[] {
-  const others = used.map((each) => ({ ...each, range: rangeOf(each.subnet) }));
+  const others = used.map((each) => ({ ...each, range: toIpRange(each.subnet) }));
   return (spec.ipv6 ? ([32, 128] as const) : ([32] as const)).map((bits) => {
-    const asked = spec.ipam.find(({ subnet }) => rangeOf(subnet).bits === bits);
+    const asked = spec.ipam.find(({ subnet }) => toIpRange(subnet).bits === bits);
     if (asked === undefined) return complete(IpamConfig.create({ subnet: freeSubnet(bits, others) }));
-    const own = rangeOf(asked.subnet);
+    const own = toIpRange(asked.subnet);
     const other = others.find(({ isWide, range }) => (isWide ? covers(own, range) : overlaps(own, range)));
     if (other === undefined) return complete({ ...asked, gateway: asked.gateway && canonical(asked.gateway) });
     throw new SwarmError(
@@ -41,7 +39,7 @@ export function allotSubnets(spec: NetworkSpec, used: readonly UsedSubnet[]): re
 function freeSubnet(bits: 32 | 128, others: readonly { readonly range: IpRange }[]): string {
   const { bases, prefix } = POOLS[bits];
   for (const base of bases)
-    for (const part of partsOf(rangeOf(base), prefix))
+    for (const part of partsOf(toIpRange(base), prefix))
       if (!others.some(({ range }) => overlaps(range, part))) return printCidr(part);
   throw new SwarmError(
     "ResourceExhausted",
@@ -63,14 +61,14 @@ export function chooseAddress(
   { gateway, ipRange, subnet }: IpamConfig,
   { asked, network, taken }: AddressQuestion,
 ): string {
-  const { bits, prefix } = rangeOf(subnet);
+  const { bits, prefix } = toIpRange(subnet);
   const holderOf = (address: string): string | undefined => (address === gateway ? "the gateway" : taken.get(address));
   if (asked !== "") {
     const holder = holderOf(canonical(asked));
     if (holder === undefined) return `${canonical(asked)}/${prefix}`;
     throw new SwarmError("PermissionDenied", `Address already in use: ${holder} has ${asked} on network ${network}`);
   }
-  for (const each of partsOf(rangeOf(ipRange), bits)) {
+  for (const each of partsOf(toIpRange(ipRange), bits)) {
     const address = printAddress(each);
     if (holderOf(address) === undefined && isHostIn({ subnet, address })) return `${address}/${prefix}`;
   }
@@ -82,9 +80,5 @@ export function chooseAddress(
 
 /** The one way to write an address. */
 export function canonical(address: string): string {
-  return printAddress(rangeOf(address));
-}
-
-export function rangeOf(text: string): IpRange {
-  return defined(parseIpRange(text), "an address that was checked");
+  return printAddress(toIpRange(address));
 }

@@ -2,13 +2,14 @@
 
 import { type NetworkWorker, rtnetlink, rtnetlinkRouting } from "../../../native/index.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
+import { toIpRange } from "../../../proto/base/ip.ts";
 import type { NetworkEntry } from "../../../proto/gen/networks.ts";
 import { LINK_LOCAL } from "../bridge/bridge-addresses.ts";
 import { HostFirewall } from "../bridge/host-firewall.ts";
 import { speaks } from "../device/plug.ts";
 import { macOf } from "../mesh/mesh-plan.ts";
 import { MeshSpace } from "../mesh/mesh-space.ts";
-import { type UsedSubnet, rangeOf } from "./addresses.ts";
+import type { UsedSubnet } from "./addresses.ts";
 import { DEVICE_PREFIX, OPTION, bridgeOf } from "./network.ts";
 
 const { INET, INET6 } = rtnetlink.AF;
@@ -38,7 +39,7 @@ export class Bridges {
       throw new SwarmError("FailedPrecondition", `the network device ${name} is no bridge; rename or remove it`);
     const hasV6 = subnets.length > 1;
     await this.#space.set("host", [[`net/ipv4/conf/${name}/route_localnet`, "1"], ...settingsV6(name, hasV6)]);
-    const own = subnets.map((subnet, at) => ({ address: gateways[at] ?? "", prefix: rangeOf(subnet).prefix }));
+    const own = subnets.map((subnet, at) => ({ address: gateways[at] ?? "", prefix: toIpRange(subnet).prefix }));
     const { index } = link;
     const addresses = (hasV6 ? [...own, LINK_LOCAL] : own).map((each) => rtnetlink.addAddress({ index, ...each }));
     await this.#space.ensure("host", [rtnetlink.setUp(index), ...addresses]);
@@ -68,11 +69,11 @@ export class Bridges {
   async routed(): Promise<readonly UsedSubnet[]> {
     return rtnetlinkRouting
       .routesOf(await this.#dump(rtnetlinkRouting.dumpRoutes))
-      .filter(({ to }) => rangeOf(to).prefix >= ROUTE.narrow)
+      .filter(({ to }) => toIpRange(to).prefix >= ROUTE.narrow)
       .map(({ to, via }) => ({
         subnet: to,
         by: "this machine's routes",
-        isWide: via !== undefined || rangeOf(to).prefix < ROUTE.lan,
+        isWide: via !== undefined || toIpRange(to).prefix < ROUTE.lan,
       }));
   }
 

@@ -3,12 +3,12 @@
 
 import type { Clock } from "../../../proto/base/clock.ts";
 import { SwarmError, errorText, isSwarmError } from "../../../proto/base/errors.ts";
+import { parseAddress } from "../../../proto/base/ip.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import { PublishedPort } from "../../../proto/gen/containers.ts";
 import { PortConfig, PortConfig_Protocol } from "../../../proto/gen/specs.ts";
 import type { OwnPort } from "../../../proto/model/own-ports.ts";
 import { protocolName } from "../../../proto/model/port.ts";
-import { parseAddress } from "../../../proto/model/subnet.ts";
 import { relayTcp, relayUdp } from "../bridge/loopback-relay.ts";
 import { DYNAMIC_PORTS, type PortClaims } from "../bridge/port-claims.ts";
 import { canonical } from "./addresses.ts";

@@ -2,15 +2,15 @@
 // given back. Nothing of the kernel is touched.
 
 import { SwarmError } from "../../../proto/base/errors.ts";
+import { overlaps, toIpRange } from "../../../proto/base/ip.ts";
 import { NetworkPlace } from "../../../proto/gen/containers.ts";
 import { isAlias } from "../../../proto/model/network-driver.ts";
-import { overlaps } from "../../../proto/model/subnet.ts";
 import type { NodeNetwork } from "../bridge/node-network.ts";
 import { isMacvlan } from "../device/macvlan.ts";
 import { macOf } from "../mesh/mesh-plan.ts";
 import { bare } from "../names/dns-names.ts";
 import type { MachineRequest } from "../request.ts";
-import { canonical, chooseAddress, rangeOf } from "./addresses.ts";
+import { canonical, chooseAddress } from "./addresses.ts";
 import type { Catalog } from "./catalog.ts";
 import type { ClusterPlaces } from "./cluster.ts";
 import type { Member, Members } from "./members.ts";
@@ -147,7 +147,7 @@ function needsWayOut(places: readonly FoundPlace[], { ports }: MachineRequest): 
 /** A machine does not know all subnets of the cluster when it makes a network. */
 function checkApart(places: readonly FoundPlace[]): void {
   const all = places.flatMap(({ network: { name, subnets } }) =>
-    subnets.map((subnet) => ({ title: `${name} (${subnet})`, range: rangeOf(subnet) })),
+    subnets.map((subnet) => ({ title: `${name} (${subnet})`, range: toIpRange(subnet) })),
   );
   for (const one of all) {
     const other = all.find((each) => each !== one && overlaps(each.range, one.range));

@@ -9,6 +9,7 @@ import {
   nftablesSets,
   statements,
 } from "../../../native/index.ts";
+import { ipBytes } from "../../../proto/base/ip.ts";
 import type { NetworkEntry } from "../../../proto/gen/networks.ts";
 import { protocolName } from "../../../proto/model/port.ts";
 import { CHAINS, type Family, LOOPBACK, WAY_OUT, portMap, tableRules, toMappedPort } from "../bridge/rules.ts";
@@ -22,16 +23,7 @@ import {
   type TableName,
   type TableRule,
 } from "../rule-parts.ts";
-import {
-  addressBytes,
-  asMessage,
-  dropTable,
-  elementKey,
-  lengthOf,
-  notLedOn,
-  placeBytes,
-  within,
-} from "../rule-parts.ts";
+import { asMessage, dropTable, elementKey, lengthOf, notLedOn, placeBytes, within } from "../rule-parts.ts";
 import { type BoundPort, isEverywhere } from "./host-ports.ts";
 import { OPTION, bridgeOf, isOff } from "./network.ts";
 
@@ -123,7 +115,7 @@ export function leadsOf(ports: readonly BoundPort[], addresses: readonly string[
     const key = elementKey({ protocol: protocolName(port.protocol), port: port.publishedPort });
     const data = placeBytes({ address, port: port.targetPort });
     if (isEverywhere(hostIp)) return [{ family, map: "ports", key, data }];
-    return [{ family, map: "bound", key: Buffer.concat([key, addressBytes(hostIp)]), data }];
+    return [{ family, map: "bound", key: Buffer.concat([key, ipBytes(hostIp)]), data }];
   });
 }
 

@@ -2,12 +2,12 @@
 
 import { isIPv4 } from "node:net";
 import { SwarmError } from "../../../proto/base/errors.ts";
+import { parseAddress } from "../../../proto/base/ip.ts";
 import type { NetworkPlace } from "../../../proto/gen/containers.ts";
 import type { NetworkEntry } from "../../../proto/gen/networks.ts";
 import { NetworkSpec } from "../../../proto/gen/specs.ts";
 import { ipamFault, isHostIn, mtuFault } from "../../../proto/model/ipam.ts";
 import { ALIASES_MAX, BRIDGE_DRIVER, MTU_OPTION, isAlias } from "../../../proto/model/network-driver.ts";
-import { parseAddress } from "../../../proto/model/subnet.ts";
 import { BRIDGE, HOST, NONE, type NetworkWish, OPTION, isPredefined } from "./network.ts";
 
 export const INTERFACE_OPTION = "com.docker.network.endpoint.ifname";

@@ -4,11 +4,11 @@
 import { rtnetlink, rtnetlinkRouting } from "../../../native/index.ts";
 import { defined } from "../../../proto/base/assert.ts";
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
+import { ipBytes, toIpRange } from "../../../proto/base/ip.ts";
 import { GUEST_VETH } from "../bridge/guests.ts";
 import type { MeshSpace, Where } from "../mesh/mesh-space.ts";
 import { bare } from "../names/dns-names.ts";
-import { type Message, addressBytes } from "../rule-parts.ts";
-import { rangeOf } from "./addresses.ts";
+import type { Message } from "../rule-parts.ts";
 import { settingsV6 } from "./bridges.ts";
 import { type Member, isBridged, waysOut } from "./members.ts";
 import { OPTION, bridgeOf, isOff } from "./network.ts";
@@ -40,7 +40,7 @@ export class Veths {
       this.#space.set({ pid }, [announce, ...settingsV6(name, addresses.length > 1)]),
     ]);
     const own = addresses.map((each) =>
-      rtnetlink.addAddress({ index, address: bare(each), prefix: rangeOf(each).prefix }),
+      rtnetlink.addAddress({ index, address: bare(each), prefix: toIpRange(each).prefix }),
     );
     await this.#space.route({ pid }, [...own.slice(0, 1), rtnetlink.setUp(index), ...own.slice(1)]);
   }
@@ -94,5 +94,5 @@ function portSettings(member: Member): readonly Message[] {
 }
 
 function vethOf({ addresses }: Member): string {
-  return `${GUEST_VETH}${addressBytes(bare(addresses[0] ?? "")).toString("hex")}`;
+  return `${GUEST_VETH}${ipBytes(bare(addresses[0] ?? "")).toString("hex")}`;
 }

@@ -1,9 +1,9 @@
 // Brings a container's network namespace from what it had to what it is to have: veths, routes, devices on the cluster's networks,
 // its DNS server, and the ways from its published ports.
 
-import type { Resolver, Resolvers } from "../names/resolvers.ts";
+import { type Resolver, type Wiring, isEnclosed } from "../part.ts";
+import type { Resolvers } from "../names/resolvers.ts";
 import type { NodeNetworks } from "../node-networks.ts";
-import { type Wiring, isEnclosed } from "../part.ts";
 import type { Reservation } from "../request.ts";
 import type { Firewall, Published } from "./firewall.ts";
 import type { BoundPort } from "./host-ports.ts";

@@ -1,13 +1,8 @@
 // What of the mesh is the same whatever tasks and other nodes there are: addresses, routes, rules and settings of the two namespaces.
 // Answers find their way by one rule and one route a family, for all nodes. Pure.
 
-import {
-  type rtnetlink,
-  ipBytes,
-  ipText,
-  type rtnetlinkNeighbours,
-  type rtnetlinkRouting,
-} from "../../../native/index.ts";
+import type { rtnetlink, rtnetlinkNeighbours, rtnetlinkRouting } from "../../../native/index.ts";
+import { networkOf, printCidr, toIpRange } from "../../../proto/base/ip.ts";
 import { markOf } from "./mesh-ingress-rules.ts";
 import { MESH } from "./mesh-names.ts";
 import type { MeshPlan } from "./mesh-plan.ts";
@@ -39,8 +34,8 @@ export function constantsOf(
   devices: { readonly host: number; readonly ingress: number; readonly vxlan: number },
 ): MeshConstants {
   const { host, ingress, vxlan } = devices;
-  const subnet4 = networkOf(plan.subnets.v4);
-  const subnet6 = plan.subnets.v6 === undefined ? undefined : networkOf(plan.subnets.v6);
+  const subnet4 = subnetOf(plan.subnets.v4);
+  const subnet6 = plan.subnets.v6 === undefined ? undefined : subnetOf(plan.subnets.v6);
   const hasV6 = subnet6 !== undefined;
   const { mask, value } = markOf(plan);
   const rule = {
@@ -130,9 +125,6 @@ export function ingressSettings(): readonly (readonly [string, string])[] {
 }
 
 /** CIDR form with the bits behind the prefix zero, as the kernel lists it. */
-export function networkOf(cidr: string): string {
-  const [address = "", prefix = ""] = cidr.split("/");
-  const ones = Number(prefix);
-  const bytes = ipBytes(address).map((byte, at) => byte & (0xff00 >> Math.max(0, Math.min(8, ones - 8 * at))));
-  return `${ipText(Buffer.from(bytes))}/${ones}`;
+export function subnetOf(cidr: string): string {
+  return printCidr(networkOf(toIpRange(cidr)));
 }

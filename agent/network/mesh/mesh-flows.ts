@@ -4,7 +4,7 @@
 import type { conntrack } from "../../../native/index.ts";
 import { PROTOCOL_NUMBER } from "../../../proto/model/port.ts";
 import { type Delivery, FLOW_PROTOCOLS, type Place, deliveriesOf } from "../flows/port-flows.ts";
-import { networkOf } from "./mesh-constants.ts";
+import { subnetOf } from "./mesh-constants.ts";
 import { type MeshPlan, type MeshPort, addressTexts, portKey } from "./mesh-plan.ts";
 
 /** The protocols whose flows must be checked after a change. Without `from`, the previous rules are unknown. */
@@ -61,5 +61,5 @@ function isOfMesh({ subnets }: MeshPlan, address: string): boolean {
   const subnet = address.includes(":") ? subnets.v6 : subnets.v4;
   if (subnet === undefined) return false;
   const prefix = subnet.split("/")[1] ?? "";
-  return networkOf(`${address}/${prefix}`) === networkOf(subnet);
+  return subnetOf(`${address}/${prefix}`) === subnetOf(subnet);
 }

@@ -3,6 +3,7 @@
 // destination MAC: so answers go back by the node that knows the client, for any number of nodes. Pure.
 
 import { expressions, nftables, nftablesSets, statements } from "../../../native/index.ts";
+import { ipBytes } from "../../../proto/base/ip.ts";
 import { type SetName, familiesOf } from "./mesh-rules.ts";
 import {
   DESTINATION,
@@ -11,7 +12,6 @@ import {
   PRIORITY,
   R,
   SOURCE,
-  addressBytes,
   asMessage,
   dropTable,
   hostU32,
@@ -228,6 +228,6 @@ export function localSets(local: readonly LocalTask[]): readonly (readonly [SetN
 function keysOf(local: readonly LocalTask[], family: keyof Pair): readonly Buffer[] {
   return local.flatMap(({ address }) => {
     const text = address[family];
-    return text === undefined ? [] : [addressBytes(text)];
+    return text === undefined ? [] : [ipBytes(text)];
   });
 }

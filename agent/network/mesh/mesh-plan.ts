@@ -1,12 +1,12 @@
 // What the mesh of published ports is to be on this node, worked out from the leader's table: who the other nodes are, where the
 // tasks on the ingress network are, and which of them answer for which port. Pure; knows nothing of the kernel.
 
-import { ipBytes, ipText } from "../../../native/index.ts";
+import { ipBytes, ipText, parseAddress, printAddress, toIpRange } from "../../../proto/base/ip.ts";
 import { type EndpointEntry, type NetworkEntry, type NodeEntry } from "../../../proto/gen/networks.ts";
 import { type PortConfig, PortConfig_PublishMode } from "../../../proto/gen/specs.ts";
 import { type ProtocolName, protocolName } from "../../../proto/model/port.ts";
 import type { NetworkTable } from "../part.ts";
-import { parseSubnet, toNumber, toText } from "../bridge/subnet.ts";
+import { parseSubnet } from "../bridge/subnet.ts";
 
 /** Bare addresses. The IPv6 one is absent where the ingress network has none. */
 export interface Pair {
@@ -83,7 +83,7 @@ export function planMesh(table: NetworkTable, nodeId: string): MeshPlan | undefi
     const peer = peers.get(each.entry.nodeId);
     return peer === undefined ? [] : [{ address: each.address, peer, serving: each.entry.serving }];
   });
-  const turn = toNumber(address.v4) >>> 0;
+  const turn = toNumber(address.v4);
   return {
     self: { address, mac: macOf(address.v4) },
     subnets,
@@ -195,26 +195,30 @@ export function bare(address: string): string {
 
 function peerOf(node: NodeEntry): MeshPeer | undefined {
   const address = addressOf(node)?.v4;
-  if (address === undefined || node.dataPathAddr === "") return undefined;
+  const underlay = parseAddress(node.dataPathAddr);
+  if (address === undefined || underlay === undefined) return undefined;
   return {
     id: node.id,
     address,
     linkLocal: linkLocalOf(address),
     mac: macOf(address),
-    underlay: normal(node.dataPathAddr),
+    underlay: printAddress(underlay),
   };
 }
 
 /** Docker's convention: 02:42 and the four bytes of the address. An exit node reads the way back out of it. */
 export function macOf(address: string): string {
-  const bytes = toText(toNumber(address)).split(".").map(Number);
-  return ["02", "42", ...bytes.map((byte) => byte.toString(16).padStart(2, "0"))].join(":");
+  return ["02", "42", ...[...ipBytes(address)].map((byte) => byte.toString(16).padStart(2, "0"))].join(":");
 }
 
 /** fe80:: with the four bytes of the address at its end. */
 export function linkLocalOf(address: string): string {
-  const value = toNumber(address) >>> 0;
+  const value = toNumber(address);
   return `fe80::${(value >>> 16).toString(16)}:${(value & 0xffff).toString(16)}`;
+}
+
+function toNumber(ipv4Address: string): number {
+  return Number(toIpRange(ipv4Address).address);
 }
 
 /** From the element at `by` on, and round. */

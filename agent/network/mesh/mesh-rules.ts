@@ -2,16 +2,8 @@
 // are translated, and encapsulated packets are taken from the cluster's nodes alone. One chain a published port; all else is constant. Pure.
 
 import { createHash } from "node:crypto";
-import {
-  expressions,
-  interfaceName,
-  ipv4,
-  ipv6,
-  nftables,
-  nftablesSets,
-  statements,
-  u16be,
-} from "../../../native/index.ts";
+import { expressions, interfaceName, nftables, nftablesSets, statements, u16be } from "../../../native/index.ts";
+import { ipBytes } from "../../../proto/base/ip.ts";
 import { PROTOCOL_NUMBER } from "../../../proto/model/port.ts";
 import { MESH } from "./mesh-names.ts";
 import { type MeshPlan, type MeshPort, type Pair, portKey } from "./mesh-plan.ts";
@@ -26,7 +18,6 @@ import {
   TRANSLATED,
   type TableName,
   UNASKED,
-  addressBytes,
   asMessage,
   dropTable,
   elementKey,
@@ -119,7 +110,7 @@ export function hostRules({ plan, device, dataPathPort, bridge }: HostOptions): 
     ],
   });
   const perFamily = familiesOf(plan).flatMap((family): readonly TableRule[] => {
-    const own = addressBytes(MESH.host[family]);
+    const own = ipBytes(MESH.host[family]);
     const toOwn = [
       statements.immediate(R.A, own),
       statements.translate({ to: "source", family: family === "v4" ? NF_FAMILY.IPV4 : NF_FAMILY.IPV6, address: R.A }),
@@ -176,7 +167,7 @@ export function hostRules({ plan, device, dataPathPort, bridge }: HostOptions): 
         ...TRANSLATED,
         ...ofFamily("v4"),
         ...within("127.0.0.0/8", SOURCE),
-        statements.immediate(R.A, ipv4(MESH.host.v4)),
+        statements.immediate(R.A, ipBytes(MESH.host.v4)),
         statements.translate({ to: "source", family: NF_FAMILY.IPV4, address: R.A }),
       ],
     },
@@ -215,8 +206,8 @@ export function hostMessages(options: HostOptions): readonly Message[] {
 export function hostSets(plan: MeshPlan): ReadonlyMap<string, readonly Buffer[]> {
   const underlays = [...new Set(plan.peers.map(({ underlay }) => underlay))];
   return new Map([
-    [PEERS.v4.set, underlays.filter((each) => !each.includes(":")).map(ipv4)],
-    [PEERS.v6.set, underlays.filter((each) => each.includes(":")).map(ipv6)],
+    [PEERS.v4.set, underlays.filter((each) => !each.includes(":")).map(ipBytes)],
+    [PEERS.v6.set, underlays.filter((each) => each.includes(":")).map(ipBytes)],
     [VNIS.set, plan.vnis.map((vni) => Buffer.from([(vni >> 16) & 255, (vni >> 8) & 255, vni & 255, 0]))],
   ]);
 }
@@ -308,7 +299,7 @@ function keptRules(port: MeshPort): readonly PortRule[] {
       expressions: [
         ...ofFamily(family),
         payload({ base: 1, offset: DESTINATION[family], length: lengthOf(family) }, R.A),
-        compare(R.A, addressBytes(address)),
+        compare(R.A, ipBytes(address)),
         verdict(VERDICT.ACCEPT),
       ],
     };

@@ -2,7 +2,6 @@
 // family, and no rule; the node has a route and a neighbour for each address, and the address in a set.
 
 import {
-  ipText,
   nftables,
   nftablesSets,
   rtnetlink,
@@ -11,6 +10,7 @@ import {
   rtnetlinkRouting,
 } from "../../../native/index.ts";
 import { defined } from "../../../proto/base/assert.ts";
+import { ipText } from "../../../proto/base/ip.ts";
 import { ENCLOSED, type LocalTask, localMessages, localSets } from "./mesh-ingress-rules.ts";
 import { MESH } from "./mesh-names.ts";
 import { type Pair, macOf } from "./mesh-plan.ts";

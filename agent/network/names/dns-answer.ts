@@ -12,6 +12,7 @@ import {
   encode,
   encodingLength,
 } from "dns-packet";
+import { ipBytes, ipText } from "../../../proto/base/ip.ts";
 import type { NameRecord } from "./network-names.ts";
 
 export const RCODE = { NO_ERROR: 0, FORMAT: 1, SERVER_FAILURE: 2, NO_NAME: 3, NOT_IMPLEMENTED: 4, REFUSED: 5 } as const;
@@ -106,10 +107,5 @@ export function addressOf(name: string): string | undefined {
   if (labels.length !== 34 || labels.slice(32).join(".") !== "ip6.arpa") return undefined;
   const digits = labels.slice(0, 32).reverse().join("");
   const full = digits.match(/.{4}/g)?.join(":") ?? "";
-  return isIPv6(full) ? canonicalIpv6(full) : undefined;
-}
-
-/** The one text of an IPv6 address (RFC 5952). */
-export function canonicalIpv6(text: string): string {
-  return new URL(`http://[${text}]/`).hostname.slice(1, -1);
+  return isIPv6(full) ? ipText(ipBytes(full)) : undefined;
 }

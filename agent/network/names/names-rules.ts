@@ -1,7 +1,8 @@
 // The rules in a container's own namespace that lead its DNS queries to the server's sockets, and have it ask again where nobody listens
 // at them for a moment. Pure.
 
-import { expressions, ipv4, nftables, statements, u16be } from "../../../native/index.ts";
+import { expressions, nftables, statements, u16be } from "../../../native/index.ts";
+import { ipBytes } from "../../../proto/base/ip.ts";
 import { PROTOCOL_NUMBER } from "../../../proto/model/port.ts";
 import { type Message, PRIORITY, SOURCE, type TableRule, dropTable } from "../rule-parts.ts";
 
@@ -34,17 +35,17 @@ export function nameRules(ports: DnsPorts): readonly TableRule<Chain>[] {
     comment: `${protocol} names by port ${ports[protocol]}`,
     expressions: [
       payload({ base: 1, offset: 16, length: 4 }, R.A),
-      compare(R.A, ipv4(DNS_ADDRESS)),
+      compare(R.A, ipBytes(DNS_ADDRESS)),
       meta(META.L4PROTO, R.A),
       compare(R.A, Buffer.from([PROTOCOL_NUMBER[protocol]])),
       payload({ base: 2, offset: 2, length: 2 }, R.A),
       compare(R.A, u16be(DNS_PORT)),
-      statements.immediate(R.A, ipv4(DNS_ADDRESS)),
+      statements.immediate(R.A, ipBytes(DNS_ADDRESS)),
       statements.immediate(R.B, u16be(ports[protocol])),
       dnat({ address: R.A, port: R.B }),
     ],
   }));
-  const ofServer = [payload({ base: 1, offset: SOURCE.v4, length: 4 }, R.A), compare(R.A, ipv4(DNS_ADDRESS))];
+  const ofServer = [payload({ base: 1, offset: SOURCE.v4, length: 4 }, R.A), compare(R.A, ipBytes(DNS_ADDRESS))];
   const isError = [
     ...[meta(META.L4PROTO, R.A), compare(R.A, Buffer.from([ICMP.PROTOCOL]))],
     ...[payload({ base: 2, offset: 0, length: 1 }, R.A), compare(R.A, Buffer.from([ICMP.UNREACHABLE]))],

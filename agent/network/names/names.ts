@@ -1,10 +1,17 @@
 // The names of the cluster's networks: a container's DNS server answers for its networks from the table as it is at that moment.
 
-import { type NetworkPart, type NetworkTable, type TableChanges, type Wiring, isEnclosed } from "../part.ts";
+import {
+  type NetworkPart,
+  type NetworkTable,
+  type Resolver,
+  type TableChanges,
+  type Wiring,
+  isEnclosed,
+} from "../part.ts";
 import { NO_CHANGES } from "../table/seen.ts";
 import { NameIndex } from "./dns-index.ts";
 import { bare } from "./dns-names.ts";
-import { type Resolver, Resolvers, type ResolversOptions } from "./resolvers.ts";
+import { Resolvers, type ResolversOptions } from "./resolvers.ts";
 
 export interface NamesOptions extends ResolversOptions {
   readonly nodeId: string;

@@ -2,18 +2,18 @@
 // servers, or of the container's own.
 
 import { type DecodedPacket, decode, encode } from "dns-packet";
+import { type Resolver, hasEnded } from "../part.ts";
 import { errorText, isSwarmError } from "../../../proto/base/errors.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import type { Random } from "../../../proto/base/random.ts";
 import { type NetworkWorker, nftables } from "../../../native/index.ts";
-import { type Names, RCODE, answer, encoded, response } from "./dns-answer.ts";
+import { RCODE, answer, encoded, response } from "./dns-answer.ts";
 import { type AskedFrom, Forwarder } from "./dns-forward.ts";
 import { DNS_ADDRESS, type DnsPorts, NAMES_TABLE, nameMessages, nameRules, udpPortOf } from "./names-rules.ts";
 import { DnsServer } from "./dns-server.ts";
 import { Turns } from "./dns-turns.ts";
 import { InTurn } from "../in-turn.ts";
-import { hasEnded } from "../part.ts";
 
 export interface ResolversOptions {
   readonly worker: NetworkWorker;
@@ -22,20 +22,6 @@ export interface ResolversOptions {
   readonly logger: Logger;
   /** Servers that this machine asks, as they are now. */
   readonly machineServers: () => Promise<readonly string[]>;
-}
-
-/** A container, and the names that it knows. */
-export interface Resolver extends Names {
-  readonly containerId: string;
-  /** For sentences: "task x". */
-  readonly title: string;
-  readonly pid: number;
-  /** Empty: this machine's. */
-  readonly dnsServers: readonly string[];
-  /** It has no way out. */
-  readonly isEnclosed: boolean;
-  /** Settles when its packets to these virtual addresses are led to their services. */
-  lead(addresses: readonly string[]): Promise<void>;
 }
 
 /** A query of a container. */

@@ -1,7 +1,7 @@
 // What an overlay network is to be on this node, worked out from the leader's table: its VXLAN device, and what that device knows of
 // containers on other nodes. Pure; knows nothing of the kernel.
 
-import { ipBytes, ipText } from "../../../native/index.ts";
+import { parseAddress, printAddress } from "../../../proto/base/ip.ts";
 import type { EndpointEntry, NetworkEntry } from "../../../proto/gen/networks.ts";
 import { BRIDGE_DRIVER, OVERLAY_DRIVER, isDirect } from "../../../proto/model/network-driver.ts";
 import { type Pair, addressesOn, bare, macOf, pairOf } from "../mesh/mesh-plan.ts";
@@ -51,12 +51,13 @@ export function entriesOf(
   on: { readonly network: NetworkEntry; readonly table: NetworkTable; readonly nodeId: string },
 ): ReadonlyMap<string, OverlayEntry> {
   const { network, nodeId, table } = on;
-  const underlay = table.nodes.get(endpoint.nodeId)?.dataPathAddr ?? "";
-  if (endpoint.nodeId === nodeId || underlay === "" || !isReached(network, { endpoint, nodeId })) return new Map();
+  const underlay = parseAddress(table.nodes.get(endpoint.nodeId)?.dataPathAddr ?? "");
+  if (endpoint.nodeId === nodeId || underlay === undefined || !isReached(network, { endpoint, nodeId }))
+    return new Map();
   const pair = pairOf(addressesOn(endpoint, network));
   if (pair === undefined) return new Map();
   const mac = macOf(pair.v4);
-  const forward: OverlayEntry = { kind: "forward", mac, underlay: ipText(ipBytes(underlay)) };
+  const forward: OverlayEntry = { kind: "forward", mac, underlay: printAddress(underlay) };
   const neighbours = textsOf(pair).map((address): OverlayEntry => ({ kind: "neighbour", address, mac }));
   return new Map([forward, ...neighbours].map((entry) => [overlayText(entry), entry]));
 }

@@ -3,10 +3,11 @@
 import { readFile } from "node:fs/promises";
 import { type NetworkWorker, ethtool, rtnetlink, rtnetlinkRouting } from "../../../native/index.ts";
 import { isSwarmError } from "../../../proto/base/errors.ts";
+import { printCidr } from "../../../proto/base/ip.ts";
 import type { DataPath } from "../../../proto/gen/objects.ts";
 import { type PathEnds, PathMeter, type PathMeterOptions } from "./path-meter.ts";
 import { PATH_MTU_MIN } from "./path-search.ts";
-import { routesOf, toText } from "../bridge/subnet.ts";
+import { routesOf } from "../bridge/subnet.ts";
 
 const { INET, INET6 } = rtnetlink.AF;
 /** The host's end of the veth into the ingress namespace: what it leads to are the cluster's own networks. */
@@ -59,7 +60,7 @@ export class DataPaths {
     const holder = rtnetlink.addressesOf(addressList).find(({ address }) => address === addr);
     const link = rtnetlink.linksOf(linkList).find(({ index }) => index === holder?.index);
     const routes = routesOf(await readFile("/proc/thread-self/net/route", "utf8"), OWN_DEVICE);
-    const subnets = routes.map(({ base, prefix }) => `${toText(base)}/${prefix}`);
+    const subnets = routes.map(printCidr);
     return {
       addr: of.dataPathAddr,
       mtu: link === undefined ? 0 : await this.#mtu({ from: addr, mtu: link.mtu, peers: of.peers.slice(0, PEERS_MAX) }),

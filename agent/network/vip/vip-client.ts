@@ -1,7 +1,7 @@
 // One container's rules for the addresses that it has to do with: it is given those that it asks for, and follows their changes from then on.
 // Of the thousands of others on its networks its namespace knows nothing.
 
-import { ipText } from "../../../native/index.ts";
+import { ipText } from "../../../proto/base/ip.ts";
 import { Slots } from "../../../proto/base/slots.ts";
 import { PROTOCOL_NUMBER } from "../../../proto/model/port.ts";
 import type { Meaning } from "../direct/directory.ts";

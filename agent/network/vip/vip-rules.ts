@@ -3,11 +3,12 @@
 
 import { createHash } from "node:crypto";
 import { expressions, nftables, nftablesSets, statements } from "../../../native/index.ts";
+import { ipBytes } from "../../../proto/base/ip.ts";
 import { PROTOCOL_NUMBER } from "../../../proto/model/port.ts";
 import type { Meaning } from "../direct/directory.ts";
 import { rotated } from "../mesh/mesh-plan.ts";
 import { DESTINATION, type TableRule, type Message, PRIORITY, R, asMessage, dropTable } from "../rule-parts.ts";
-import { addressBytes, hostU32, lengthOf, ofFamily } from "../rule-parts.ts";
+import { hostU32, lengthOf, ofFamily } from "../rule-parts.ts";
 import { type QueueKind, askRules } from "./vip-ask-rules.ts";
 
 type SetName = Parameters<typeof nftablesSets.addSet>[0];
@@ -133,7 +134,7 @@ export function leadMessages(changes: readonly LeadChange[], turn: number): read
   let id = FIRST_MAP_ID;
   for (const { address, before, after } of changes) {
     const family = familyOf(address);
-    const key = [addressBytes(address)];
+    const key = [ipBytes(address)];
     const name = chainOf(address);
     const chain = { ...VIP_TABLE, chain: name };
     const [was, is] = [before?.kind === "service", after?.kind === "service"];
@@ -146,8 +147,7 @@ export function leadMessages(changes: readonly LeadChange[], turn: number): read
       messages.push(was ? nftablesSets.flushChain(chain) : nftablesSets.addChain(chain));
       id += 1;
       if (backends.length > 0) messages.push(...turnMessages({ address, backends: rotated(backends, turn), id }));
-      if (!was)
-        messages.push(...nftablesSets.addVerdicts(LEADS[family], [{ key: addressBytes(address), chain: name }]));
+      if (!was) messages.push(...nftablesSets.addVerdicts(LEADS[family], [{ key: ipBytes(address), chain: name }]));
     }
     if (isNobody(before) && !isNobody(after)) messages.push(...nftablesSets.deleteKeys(GONE[family], key));
     if (!isNobody(before) && isNobody(after)) messages.push(...nftablesSets.addKeys(GONE[family], key));
@@ -159,7 +159,7 @@ export function leadMessages(changes: readonly LeadChange[], turn: number): read
 /** The sets and maps that rules look addresses up in, and what is to be in them, as hexadecimal bytes. */
 export function vipKeys(leads: Leads): readonly (readonly [SetName, ReadonlySet<string>])[] {
   const hex = (addresses: readonly string[], family: Family): ReadonlySet<string> =>
-    new Set(addresses.filter((each) => familyOf(each) === family).map((each) => addressBytes(each).toString("hex")));
+    new Set(addresses.filter((each) => familyOf(each) === family).map((each) => ipBytes(each).toString("hex")));
   const all = [...leads.keys()];
   const services = all.filter((address) => leads.get(address)?.kind === "service");
   return FAMILIES.flatMap((family) => [
@@ -190,7 +190,7 @@ function turnMessages(lead: {
     id,
     key: { type: TYPE.INTEGER, length: 4 },
     data: { type: isV4 ? TYPE.IPV4 : TYPE.IPV6, length: isV4 ? 4 : 16 },
-    elements: backends.map((each, index) => ({ key: hostU32(index), data: addressBytes(each) })),
+    elements: backends.map((each, index) => ({ key: hostU32(index), data: ipBytes(each) })),
   };
   const rule: TableRule = {
     chain: chainOf(address),
@@ -221,7 +221,7 @@ function turnText(backends: readonly string[]): string {
 
 /** Of one virtual address. */
 export function chainOf(address: string): string {
-  return `s-${addressBytes(address).toString("hex")}`;
+  return `s-${ipBytes(address).toString("hex")}`;
 }
 
 function familyOf(address: string): Family {

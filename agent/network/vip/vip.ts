@@ -3,7 +3,7 @@
 
 import { type NetworkWorker, PacketListener, type QueuedPacket, nftables, statements } from "../../../native/index.ts";
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
-import { covers, parseAddress, parseCidr } from "../../../proto/model/subnet.ts";
+import { covers, parseAddress, parseCidr } from "../../../proto/base/ip.ts";
 import { isDirectEntry } from "../direct/direct-plan.ts";
 import { Directory, type Meaning } from "../direct/directory.ts";
 import { InTurn } from "../in-turn.ts";

@@ -1,9 +1,8 @@
 // `tsswarm network create`.
 
 import { SwarmError } from "../../../proto/base/errors.ts";
+import { covers, parseCidr, parseIpRange } from "../../../proto/base/ip.ts";
 import { type IpamConfig, NetworkSpec } from "../../../proto/gen/specs.ts";
-import { parseIpRange } from "../../../proto/model/ip-range.ts";
-import { covers, parseCidr } from "../../../proto/model/subnet.ts";
 import { type Context, print, warn } from "../context.ts";
 import { labelsOf } from "../options.ts";
 import { isOnManager } from "./machine.ts";

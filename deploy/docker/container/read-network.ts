@@ -1,9 +1,9 @@
 // A container's networks, ports and names, from Docker's JSON. Networks stay as the client named them.
 
 import { SwarmError } from "../../../proto/base/errors.ts";
+import { parseAddress } from "../../../proto/base/ip.ts";
 import { type NetworkPlace, PublishedPort } from "../../../proto/gen/containers.ts";
 import { type ContainerSpec, PortConfig_Protocol, PortConfig_PublishMode } from "../../../proto/gen/specs.ts";
-import { parseAddress } from "../../../proto/model/subnet.ts";
 import type { Fields } from "../fields.ts";
 
 /** In place of an address in ExtraHosts: the machine's, as containers reach it. */

@@ -5,7 +5,7 @@ import assert from "node:assert/strict";
 import { setTimeout } from "node:timers/promises";
 
 import { check, errnoName, lastErrno, libc } from "../../../native/ffi.ts";
-import { ipBytes, ipText } from "../../../native/index.ts";
+import { ipBytes, ipText } from "../../../proto/base/ip.ts";
 import { Remote, answerCalls } from "./remote.ts";
 
 const AF = { v4: 2, v6: 10 } as const;

@@ -11,24 +11,16 @@ import { ReservationFile, type SavedNetwork } from "../../../agent/network/bridg
 import { PASS_RULES, addPorts, passMessages, portElements, tableRules } from "../../../agent/network/bridge/rules.ts";
 import {
   CANDIDATES,
+  addressAt,
   gatewayOf,
-  maskText,
   nextAddress,
   offsetOf,
-  overlap,
   parseSubnet,
   routesOf,
-  toNumber,
-  toText,
 } from "../../../agent/network/bridge/subnet.ts";
-import {
-  CANDIDATES_V6,
-  addressV6,
-  gatewayV6Of,
-  isFreeV6,
-  routesV6Of,
-} from "../../../agent/network/bridge/subnet-v6.ts";
+import { CANDIDATES_V6, isFreeV6, routesV6Of } from "../../../agent/network/bridge/subnet-v6.ts";
 import { encodeMessage } from "../../../native/network/netlink-bytes.ts";
+import { netmaskOf, overlaps, printAddress, printCidr, toIpRange } from "../../../proto/base/ip.ts";
 import { createLogger } from "../../../proto/base/log.ts";
 import { PortConfig, PortConfig_Protocol } from "../../../proto/gen/specs.ts";
 
@@ -63,9 +55,9 @@ test("an address that was given back rests until the others had their turn", () 
 
 test("subnets are read, and what is none is refused with its text", () => {
   const subnet = parseSubnet("172.30.7.9/16");
-  assert.equal(toText(subnet.base), "172.30.0.0");
-  assert.deepEqual([gatewayOf(subnet), maskText(subnet)], ["172.30.0.1", "255.255.0.0"]);
-  for (const text of ["172.30.0.0", "172.30.0.0/30", "172.30.0.0/7", "fd00::/64", ""])
+  assert.equal(printAddress(subnet), "172.30.0.0");
+  assert.deepEqual([gatewayOf(subnet), printAddress(netmaskOf(subnet))], ["172.30.0.1", "255.255.0.0"]);
+  for (const text of ["172.30.0.0", "172.30.0.0/30", "172.30.0.0/7", "fd00::/64", "172.300.0.0/16", ""])
     assert.throws(() => parseSubnet(text), {
       code: "InvalidArgument",
       message: new RegExp(`invalid subnet "${text}"`),
@@ -80,11 +72,11 @@ test("subnets overlap when one lies in the other", () => {
     ["10.0.0.0/8", "172.30.0.0/16", false],
   ];
   for (const [a, b, expected] of pairs) {
-    assert.equal(overlap(parseSubnet(a), parseSubnet(b)), expected, `${a} ${b}`);
-    assert.equal(overlap(parseSubnet(b), parseSubnet(a)), expected, `${b} ${a}`);
+    assert.equal(overlaps(parseSubnet(a), parseSubnet(b)), expected, `${a} ${b}`);
+    assert.equal(overlaps(parseSubnet(b), parseSubnet(a)), expected, `${b} ${a}`);
   }
   assert.ok(
-    CANDIDATES.every((one) => CANDIDATES.every((two) => one === two || !overlap(parseSubnet(one), parseSubnet(two)))),
+    CANDIDATES.every((one) => CANDIDATES.every((two) => one === two || !overlaps(parseSubnet(one), parseSubnet(two)))),
   );
 });
 
@@ -96,16 +88,13 @@ wg0\t00801EAC\t00000000\t0001\t0\t0\t0\t00F0FFFF\t0\t0\t0
 wg0\t05801EAC\t00000000\t0005\t0\t0\t0\tFFFFFFFF\t0\t0\t0
 tsswarm0\t00001EAC\t00000000\t0001\t0\t0\t0\t0000FFFF\t0\t0\t0
 `;
-  assert.deepEqual(
-    routesOf(table, "tsswarm0").map(({ base, prefix }) => `${toText(base)}/${prefix}`),
-    ["10.0.0.0/16", "172.30.128.0/20", "172.30.128.5/32"],
-  );
+  assert.deepEqual(routesOf(table, "tsswarm0").map(printCidr), ["10.0.0.0/16", "172.30.128.0/20", "172.30.128.5/32"]);
 });
 
 test("a container's IPv6 address has the place of its IPv4 one, in a subnet that no route of the host leads to", () => {
   const [first = "", second = ""] = CANDIDATES_V6;
-  assert.equal(gatewayV6Of(first), "fd00:254:1::1");
-  assert.equal(addressV6(first, offsetOf(parseSubnet("172.30.0.0/16"), "172.30.1.2")), "fd00:254:1::102");
+  assert.equal(gatewayOf(toIpRange(first)), "fd00:254:1::1");
+  assert.equal(addressAt(toIpRange(first), offsetOf(parseSubnet("172.30.0.0/16"), "172.30.1.2")), "fd00:254:1::102");
   const line = (address: string, prefix: string, device: string): string =>
     `${address.padEnd(32, "0")} ${prefix} ${"0".repeat(32)} 00 ${"0".repeat(32)} 00000100 00000001 00000000 00000001 ${device.padStart(8)}`;
   const routes = routesV6Of(
@@ -126,7 +115,7 @@ test("a container's IPv6 address has the place of its IPv4 one, in a subnet that
 test("a number and its address are the same", () => {
   fc.assert(
     fc.property(fc.ipV4(), (address) => {
-      assert.equal(toText(toNumber(address)), address);
+      assert.equal(printAddress(toIpRange(address)), address);
     }),
   );
 });

@@ -3,6 +3,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { overlaps, parseCidr } from "../../../proto/base/ip.ts";
 import { fc } from "../../support/fast-check.ts";
 import { Network, NodeStatus_State, UpdateStatus_State } from "../../../proto/gen/objects.ts";
 import {
@@ -19,7 +20,6 @@ import {
 import { allot } from "../../../manager/addresses/subnets.ts";
 import { DEFAULTS } from "../../../proto/model/defaults.ts";
 import { type WholeServiceSpec, wholeNetwork, wholeNode, wholeServiceSpec } from "../../../proto/model/objects.ts";
-import { overlaps, parseCidr } from "../../../proto/model/subnet.ts";
 import { TaskState, isEnded } from "../../../proto/model/task-state.ts";
 import { FakeCluster } from "../../support/fake-cluster.ts";
 

@@ -4,14 +4,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import * as conntrack from "../../../native/network/conntrack.ts";
-import {
-  type Attribute,
-  decodeMessages,
-  encodeMessage,
-  ipBytes,
-  u16be,
-  u32be,
-} from "../../../native/network/netlink-bytes.ts";
+import { type Attribute, decodeMessages, encodeMessage, u16be, u32be } from "../../../native/network/netlink-bytes.ts";
+import { ipBytes } from "../../../proto/base/ip.ts";
 
 function tuple(of: conntrack.Tuple, zone?: number): readonly Attribute[] {
   const v6 = of.source.includes(":") ? 2 : 0;

@@ -11,8 +11,6 @@ import {
   decodeMessages,
   encodeAttributes,
   encodeMessage,
-  ipv4,
-  ipv4Text,
   mac,
   text,
   u16be,
@@ -20,6 +18,7 @@ import {
 } from "../../../native/network/netlink-bytes.ts";
 import * as nftables from "../../../native/network/nftables.ts";
 import { interfaceName, meta, verdict } from "../../../native/network/nftables-expressions.ts";
+import { ipBytes, ipText } from "../../../proto/base/ip.ts";
 import * as rtnetlink from "../../../native/network/rtnetlink.ts";
 
 /** Spaces and line ends are for the reader. */
@@ -83,8 +82,8 @@ test("the messages of one datagram are read one after the other, and one that is
 });
 
 test("addresses and numbers are in the order of the network", () => {
-  assert.equal(ipv4("172.30.0.1").toString("hex"), "ac1e0001");
-  assert.equal(ipv4Text(Buffer.from("ac1e0001", "hex")), "172.30.0.1");
+  assert.equal(ipBytes("172.30.0.1").toString("hex"), "ac1e0001");
+  assert.equal(ipText(Buffer.from("ac1e0001", "hex")), "172.30.0.1");
   assert.equal(mac("02:42:ac:1e:00:01").toString("hex"), "0242ac1e0001");
   assert.equal(u16be(8_080).toString("hex"), "1f90");
   assert.equal(u32be(0xffffffff).toString("hex"), "ffffffff");
@@ -149,8 +148,8 @@ test("links and addresses are read from what the kernel lists", () => {
     flags: 2,
     header: Buffer.from("0210000009000000", "hex"),
     attributes: [
-      [1, ipv4("10.0.0.9")],
-      [2, ipv4("10.0.0.2")],
+      [1, ipBytes("10.0.0.9")],
+      [2, ipBytes("10.0.0.2")],
     ],
   } as const;
   const received = decodeMessages(Buffer.concat([encodeMessage(link, 1), encodeMessage(address, 1)]));

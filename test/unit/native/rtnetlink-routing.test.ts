@@ -4,7 +4,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { fc } from "../../support/fast-check.ts";
 
-import { decodeMessages, encodeMessage, ipBytes, ipText } from "../../../native/network/netlink-bytes.ts";
+import { decodeMessages, encodeMessage } from "../../../native/network/netlink-bytes.ts";
+import { ipBytes, ipText } from "../../../proto/base/ip.ts";
 import * as links from "../../../native/network/rtnetlink-links.ts";
 import * as neighbours from "../../../native/network/rtnetlink-neighbours.ts";
 import * as routing from "../../../native/network/rtnetlink-routing.ts";

@@ -1,10 +1,19 @@
-// Addresses and subnets as constraints name them.
+// Parsing, matching and encoding of IP addresses and subnets.
 
 import assert from "node:assert/strict";
 import { isIP } from "node:net";
 import { test } from "node:test";
+import {
+  ipBytes,
+  isInRange,
+  netmaskOf,
+  networkOf,
+  parseIpRange,
+  printAddress,
+  printCidr,
+  toIpRange,
+} from "../../../proto/base/ip.ts";
 import { fc } from "../../support/fast-check.ts";
-import { isInRange, parseIpRange } from "../../../proto/model/ip-range.ts";
 
 function holds(range: string, address: string): boolean {
   const parsed = parseIpRange(range);
@@ -43,4 +52,24 @@ test("what is an address is what the platform takes for one", () => {
     }),
     { numRuns: 500 },
   );
+});
+
+test("addresses are encoded in the family of their notation, and invalid ones throw", () => {
+  const hex = (text: string) => ipBytes(text).toString("hex");
+  assert.equal(hex("10.0.0.7"), "0a000007");
+  assert.equal(hex("::ffff:10.0.0.7"), "00000000000000000000ffff0a000007");
+  assert.equal(hex("fe80::1%eth0"), "fe800000000000000000000000000001");
+  for (const text of ["", "node1", "10.0.0.256", "1::2::3"]) assert.throws(() => ipBytes(text), /valid IP address/);
+});
+
+test("masks cover the prefix, also when it ends inside a byte", () => {
+  for (const [cidr, network, netmask] of [
+    ["200.1.2.3/0", "0.0.0.0/0", "0.0.0.0"],
+    ["172.31.255.9/20", "172.31.240.0/20", "255.255.240.0"],
+    ["200.1.2.3/32", "200.1.2.3/32", "255.255.255.255"],
+    ["fd00:0:0:ffff::9/57", "fd00:0:0:ff80::/57", "ffff:ffff:ffff:ff80::"],
+  ] as const) {
+    assert.equal(printCidr(networkOf(toIpRange(cidr))), network);
+    assert.equal(printAddress(netmaskOf(toIpRange(cidr))), netmask);
+  }
 });
