@@ -1,4 +1,4 @@
-// `commit --change`: instructions of a Dockerfile laid over a configuration, as a build would.
+// `commit --change` and `import --change`: applies Dockerfile instructions to an image configuration, as a build would.
 
 import type { ImageRunConfig } from "../image/image-config.ts";
 import { instructionOf } from "./dockerfile/instruction.ts";

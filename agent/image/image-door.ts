@@ -5,6 +5,7 @@ import { ImageStep, type ImageUpload, type ImageUploadHeader, type LocalService 
 import { type Labels, compileFilters } from "../../proto/model/filters.ts";
 import { labelFilters } from "../../proto/model/prune-filters.ts";
 import type { Handlers } from "../../proto/rpc/methods.ts";
+import type { ImageRunConfig } from "./image-config.ts";
 import type { ImageStore } from "./image-store.ts";
 import type { ImageLookup } from "./lookup.ts";
 import type { RegistryClient } from "./registry/registries.ts";
@@ -41,7 +42,11 @@ const REFS_MAX = 1_000;
 const TERM_LENGTH_MAX = 1_000;
 const PRUNE_FILTERS = labelFilters<Labels>((labels) => labels);
 
-export function createImageDoor({ images, lookup, registries, transfers }: ImageDoorParts): ImageHandlers {
+/** `applyChanges` evaluates the Dockerfile instructions of `import --change`. It is passed in because the builder depends on this layer. */
+export function createImageDoor(
+  { images, lookup, registries, transfers }: ImageDoorParts,
+  applyChanges: (config: ImageRunConfig, changes: readonly string[]) => ImageRunConfig,
+): ImageHandlers {
   return {
     loadImage: async function* (requests, { signal }) {
       const upload = await openUpload(requests);
@@ -49,7 +54,7 @@ export function createImageDoor({ images, lookup, registries, transfers }: Image
     },
     importImage: async function* (requests, { signal }) {
       const { header, chunks } = await openUpload(requests);
-      yield* images.importTar(header, chunks, signal);
+      yield* images.importTar({ ...header, config: applyChanges({}, header.changes) }, chunks, signal);
     },
     listImages: async () => ({ images: await images.list() }),
     inspectImage: async ({ ref }) => ({ image: await images.inspect(ref) }),

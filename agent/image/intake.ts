@@ -10,12 +10,11 @@ import { ImageProgress } from "../../proto/gen/local.ts";
 import { Archive, spool } from "./archive.ts";
 import { ArchiveContent, type ArchiveImage } from "./archive-image.ts";
 import { archiveImages, made } from "./archive-images.ts";
-import { applyChanges } from "./changes.ts";
 import type { ChosenImage } from "./choose-image.ts";
 import type { Descriptor, Origin } from "./content.ts";
 import type { ImageParts } from "./image-parts.ts";
 import type { ImageRoot } from "./image-facts.ts";
-import { sha256 } from "./image-config.ts";
+import { type ImageRunConfig, sha256 } from "./image-config.ts";
 import { storedImage } from "./image-index.ts";
 import { localOrigin, noted } from "./local-origin.ts";
 import { tagToGive, withTags } from "./naming.ts";
@@ -26,8 +25,7 @@ import { fetchBeside, type MakeRoom, takeImage } from "./take-image.ts";
 export interface ImportOptions {
   /** "web:1"; "": the image gets no name. */
   readonly reference: string;
-  /** Dockerfile instructions: CMD, ENTRYPOINT, ENV, EXPOSE, HEALTHCHECK, LABEL, ONBUILD, STOPSIGNAL, USER, VOLUME, WORKDIR. */
-  readonly changes: readonly string[];
+  readonly config: ImageRunConfig;
   readonly message: string;
 }
 
@@ -189,7 +187,6 @@ export class ImageIntake {
   ): AsyncGenerator<ImageProgress> {
     const { clock, layers } = this.#parts;
     const tags = options.reference === "" ? [] : [tagToGive(options.reference)];
-    const config = applyChanges({}, options.changes);
     if (options.message.length > MESSAGE_LENGTH_MAX) {
       throw new SwarmError("InvalidArgument", `The message is longer than ${MESSAGE_LENGTH_MAX} characters.`);
     }
@@ -210,7 +207,7 @@ export class ImageIntake {
         architecture: this.#machine.architecture,
         os: "linux",
         created,
-        config,
+        config: options.config,
         rootfs: { type: "layers", diff_ids: [diffId] },
         history: [{ created, comment: options.message === "" ? "Imported from -" : options.message }],
       };

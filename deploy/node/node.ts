@@ -10,6 +10,7 @@ import {
   createVolumeDoor,
   endStrays,
   joinCluster,
+  withChanges,
 } from "../../agent/index.ts";
 import type {
   Bootstrapped,
@@ -83,7 +84,7 @@ export class SwarmNode {
 
   constructor(options: SwarmNodeOptions) {
     this.#options = options;
-    this.imageDoor = withImageEvents(createImageDoor(options.machine), options.machine.engine.events);
+    this.imageDoor = withImageEvents(createImageDoor(options.machine, withChanges), options.machine.engine.events);
     this.volumeDoor = createVolumeDoor(options.machine.volumes, () =>
       this.#membership === undefined && this.#damage === "" ? undefined : options.machine.volumeReporter,
     );

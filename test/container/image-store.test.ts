@@ -6,7 +6,7 @@ import { readFileSync, readdirSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { gzipSync, zstdCompressSync } from "node:zlib";
-import { RegistryClient, ImageLookup, Transfers, createImageDoor } from "../../agent/index.ts";
+import { RegistryClient, ImageLookup, Transfers, createImageDoor, withChanges } from "../../agent/index.ts";
 import { buildDemoImage } from "../../deploy/demo-image/build.ts";
 import { writeTar } from "../../deploy/demo-image/tar-writer.ts";
 import { systemClock } from "../../proto/base/clock.ts";
@@ -164,7 +164,8 @@ test("an image in use is not removed", async () => {
 
 test("a root file system is imported with its changes", async () => {
   const { store, dir } = await openStore();
-  const options = { reference: "mine", changes: ["CMD /bin/x", "ENV A=1", "EXPOSE 80"], message: "by hand" };
+  const config = withChanges({}, ["CMD /bin/x", "ENV A=1", "EXPOSE 80"]);
+  const options = { reference: "mine", config, message: "by hand" };
   const lines = await statuses(store.importTar(options, pieces(gzipSync(base), 10), signal));
   const image = await store.inspect("mine:latest");
   assert.deepEqual(lines, [image.id]);
@@ -175,13 +176,9 @@ test("a root file system is imported with its changes", async () => {
   assert.deepEqual(document.config, { Cmd: ["/bin/sh", "-c", "/bin/x"], Env: ["A=1"], ExposedPorts: { "80/tcp": {} } });
   assert.equal(document.history[0]?.comment, "by hand");
   assert.deepEqual(image.layers, [`sha256:${hex(base)}`]);
-  const nameless = await statuses(store.importTar({ reference: "", changes: [], message: "" }, pieces(base), signal));
+  const nameless = await statuses(store.importTar({ reference: "", config: {}, message: "" }, pieces(base), signal));
   assert.deepEqual((await store.inspect(nameless[0] ?? "")).tags, []);
   assert.equal(layerFolders(dir).length, 1, "the same file system is kept once");
-  await refused(
-    statuses(store.importTar({ ...options, changes: ["RUN x"] }, pieces(base), signal)),
-    /RUN is not a valid/,
-  );
   await refused(statuses(store.importTar({ ...options, reference: "A" }, pieces(base), signal)), /lowercase/);
   await refused(statuses(store.importTar(options, pieces(Buffer.alloc(0)), signal)), /empty/);
   await refused(statuses(store.importTar(options, pieces(Buffer.alloc(3000, "x")), signal)), /tar archive is damaged/);
@@ -205,15 +202,22 @@ test("the door takes uploads as the Local service brings them", async () => {
     loginsFor: () => Promise.resolve([]),
   };
   const lookup = new ImageLookup({ ...alone, images: store, registries, clock: systemClock });
-  const door = createImageDoor({ images: store, lookup, transfers, registries });
+  const door = createImageDoor({ images: store, lookup, transfers, registries }, withChanges);
   const context = { signal, caller: { kind: "local" } } as const;
-  const header = { reference: "door:1", changes: [], message: "" };
+  const changes = ['CMD ["hello"]', 'ENTRYPOINT ["echo"]', "ENV A=/opt", "ENV B=$A/bin"];
+  const header = { reference: "door:1", changes, message: "" };
   async function* upload(bytes: Uint8Array, first = true): AsyncGenerator<ImageUpload> {
     if (first) yield { part: { $case: "header", value: header } };
     for await (const value of pieces(bytes)) yield { part: { $case: "chunk", value } };
   }
   assert.deepEqual(await statuses(door.loadImage(upload(dockerArchive([webOne])), context)), ["Loaded image: web:1"]);
   assert.equal((await statuses(door.importImage(upload(base), context))).length, 1);
+  assert.deepEqual(
+    (JSON.parse(Buffer.from((await store.inspect("door:1")).configJson).toString()) as { config: object }).config,
+    { Cmd: ["hello"], Entrypoint: ["echo"], Env: ["A=/opt", "B=/opt/bin"] },
+  );
+  changes.push("RUN x");
+  await refused(statuses(door.importImage(upload(base), context)), /RUN is not a valid/);
   assert.equal((await door.listImages({}, context)).images.length, 2);
   assert.deepEqual((await door.inspectImage({ ref: "door:1" }, context)).image?.tags, ["door:1"]);
   await door.tagImage({ ref: "door:1", target: "other:1" }, context);

@@ -140,8 +140,8 @@ export function contextOf(files: Files): ContextSource {
 }
 
 export async function importBase(images: ImageStore, reference: string, tar: Uint8Array): Promise<void> {
-  const changes = [`ENV PATH=${DEFAULT_PATH}`, 'CMD ["sh"]'];
-  await statuses(images.importTar({ reference, changes, message: "" }, pieces(tar), NEVER));
+  const config = { Env: [`PATH=${DEFAULT_PATH}`], Cmd: ["sh"] };
+  await statuses(images.importTar({ reference, config, message: "" }, pieces(tar), NEVER));
 }
 
 /** With the folders and accounts that the conformance cases count on. */

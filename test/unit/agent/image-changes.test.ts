@@ -1,15 +1,14 @@
-// `image import --change`: the instructions that are taken, and what is said of the others.
+// `import --change` and `commit --change`: the accepted instructions, and the errors for the others.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { fc } from "../../support/fast-check.ts";
 import { withChanges } from "../../../agent/build/commit-changes.ts";
-import { applyChanges } from "../../../agent/image/changes.ts";
 import { isSwarmError } from "../../../proto/base/errors.ts";
 
 test("each instruction sets its part of the configuration", () => {
   assert.deepEqual(
-    applyChanges({}, [
+    withChanges({}, [
       'ENTRYPOINT ["/bin/app", "-v"]',
       "CMD echo hello world",
       "ENV A=1 B=\"two words\" C='$x'",
@@ -27,7 +26,7 @@ test("each instruction sets its part of the configuration", () => {
     {
       Entrypoint: ["/bin/app", "-v"],
       Cmd: ["/bin/sh", "-c", "echo hello world"],
-      Env: ["B=two words", "C=$x", "D=four words", "A=2"],
+      Env: ["A=2", "B=two words", "C=$x", "D=four words"],
       ExposedPorts: { "80/tcp": {}, "53/udp": {}, "8000/tcp": {}, "8001/tcp": {}, "8002/tcp": {} },
       Labels: { a: "b", "c d": "e f" },
       StopSignal: "SIGQUIT",
@@ -41,21 +40,20 @@ test("each instruction sets its part of the configuration", () => {
 test("what is no instruction, or a wrong one, is refused by name", () => {
   const cases: readonly (readonly [string, RegExp])[] = [
     ["RUN make", /RUN is not a valid change command/],
-    ["", /not a valid change command/],
-    ["constructor x", /not a valid change command/],
-    ["CMD", /CMD requires at least one argument/],
-    ["ENV =x", /NAME=VALUE/],
-    ["EXPOSE http", /port like 80/],
-    ["EXPOSE 70000", /port like 80/],
-    ["EXPOSE 90-80", /port like 80/],
-    ["USER a b", /exactly one/],
-    ["STOPSIGNAL SIGNOPE", /is no signal/],
-    ['LABEL a="b', /quote is not closed/],
-    [`CMD ${"x".repeat(70_000)}`, /too long/],
+    ["constructor x", /CONSTRUCTOR is not a valid change command/],
+    ["USER", /USER requires exactly one argument/],
+    ["ENV =x", /ENV names can not be blank/],
+    ["ENV A=a\0b", /zero byte/],
+    ["EXPOSE http", /invalid containerPort: http/],
+    ["EXPOSE 70000", /invalid containerPort: 70000/],
+    ["EXPOSE 90-80", /invalid containerPort: 90-80/],
+    ["STOPSIGNAL SIGNOPE", /invalid signal: SIGNOPE/],
+    ['LABEL a="b', /looking for matching double-quote/],
+    [`CMD ${"x".repeat(70_000)}`, /line greater than max allowed size/],
   ];
   for (const [line, words] of cases) {
     assert.throws(
-      () => applyChanges({}, [line]),
+      () => withChanges({}, [line]),
       (error) => {
         assert.ok(isSwarmError(error, "InvalidArgument"), line);
         assert.match(error.message, words);
@@ -65,7 +63,7 @@ test("what is no instruction, or a wrong one, is refused by name", () => {
   }
   assert.throws(
     () =>
-      applyChanges(
+      withChanges(
         {},
         Array.from({ length: 501 }, () => "USER a"),
       ),
@@ -73,12 +71,16 @@ test("what is no instruction, or a wrong one, is refused by name", () => {
   );
 });
 
+test("blank lines, a bare CMD and a USER with a space mean what they do in a Dockerfile", () => {
+  assert.deepEqual(withChanges({}, ["", "CMD", "USER a b"]), { Cmd: ["/bin/sh", "-c"], User: "a b" });
+});
+
 test("any line is either taken or refused as InvalidArgument", () => {
   const names = fc.constantFrom("CMD", "ENV", "LABEL", "EXPOSE", "VOLUME", "WORKDIR", "");
   fc.assert(
     fc.property(names, fc.string(), (name, rest) => {
       try {
-        applyChanges({}, [`${name} ${rest}`]);
+        withChanges({}, [`${name} ${rest}`]);
       } catch (error) {
         if (!isSwarmError(error, "InvalidArgument")) throw error;
       }
@@ -86,7 +88,7 @@ test("any line is either taken or refused as InvalidArgument", () => {
   );
 });
 
-test("those of a commit fill variables in, and keep their own CMD", () => {
+test("variables are expanded, and ENTRYPOINT keeps a CMD from the same changes", () => {
   const changes = [
     'CMD ["$A"]',
     'ENTRYPOINT ["app"]',
