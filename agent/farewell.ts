@@ -6,7 +6,8 @@ import { AssertionError } from "../proto/base/assert.ts";
 import type { Clock } from "../proto/base/clock.ts";
 import { errorText } from "../proto/base/errors.ts";
 import type { Logger } from "../proto/base/log.ts";
-import type { ManagerLink } from "./agent.ts";
+import type { DispatcherService } from "../proto/gen/dispatcher.ts";
+import type { Client } from "../proto/rpc/methods.ts";
 
 const ANSWER_MS_MAX = 2_000;
 const ALL_MS_MAX = 5_000;
@@ -14,7 +15,7 @@ const ALL_MS_MAX = 5_000;
 /** Asks the managers (host:port) in turn until one has written it down. Rejects with the signal's reason alone. */
 export async function sayFarewell(
   options: {
-    readonly dial: (address: string) => ManagerLink;
+    readonly dial: (address: string) => { readonly client: Client<typeof DispatcherService>; close(): void };
     readonly managers: readonly string[];
     readonly clock: Clock;
     readonly logger: Logger;

@@ -5,7 +5,7 @@ import { appendFile, mkdir, readFile, rename } from "node:fs/promises";
 import { join } from "node:path";
 import { errorText } from "../../proto/base/errors.ts";
 import type { Logger } from "../../proto/base/log.ts";
-import { EVENTS_KEPT, type EngineEvent } from "./events.ts";
+import { EVENTS_KEPT, type EngineEvent, type EventStore } from "./events.ts";
 
 /** With the version of the format. */
 const [OLDER, NEWER] = ["older-1.jsonl", "newer-1.jsonl"];
@@ -17,7 +17,7 @@ interface Options {
   readonly logger: Logger;
 }
 
-export class EventFiles {
+export class EventFiles implements EventStore {
   readonly #options: Options;
   #newer = { events: 0, bytes: 0 };
   #waiting = { events: 0, bytes: 0, text: "" };
@@ -28,7 +28,6 @@ export class EventFiles {
     this.#options = options;
   }
 
-  /** Oldest first. `isAll`: there were none before them. */
   async load(): Promise<{ readonly events: readonly EngineEvent[]; readonly isAll: boolean }> {
     // What is not there, or unreadable, must not keep the daemon from starting.
     const read = (name: string): Promise<string> => readFile(join(this.#options.dir, name), "utf8").catch(() => "");

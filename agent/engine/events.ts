@@ -5,7 +5,6 @@ import { AsyncLocalStorage } from "node:async_hooks";
 import type { Clock } from "../../proto/base/clock.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
 import { Notice } from "../../proto/base/notice.ts";
-import type { EventFiles } from "./event-files.ts";
 
 export interface EngineEvent {
   /** "container", "image", "volume", "network", "service" ... */
@@ -17,6 +16,14 @@ export interface EngineEvent {
   readonly scope?: "local" | "swarm";
   /** Unix time; later than that of the event before. */
   readonly atUs: number;
+}
+
+/** Persists events across daemon restarts. */
+export interface EventStore {
+  /** Oldest first. `isAll` is true if no older events were dropped. */
+  load(): Promise<{ readonly events: readonly EngineEvent[]; readonly isAll: boolean }>;
+  add(event: EngineEvent): void;
+  flush(): Promise<void>;
 }
 
 export const EVENTS_KEPT = 4_096;
@@ -42,7 +49,7 @@ export class EventBus {
   readonly #listeners = new Set<Notice>();
   #count = 0;
   #lastUs = 0;
-  #files: EventFiles | undefined;
+  #files: EventStore | undefined;
   #hasForgotten = false;
   #copy: ((event: EngineEvent) => void) | undefined;
 
@@ -51,7 +58,7 @@ export class EventBus {
   }
 
   /** One that goes on where the daemon before it ended. */
-  static async open(clock: Clock, files: EventFiles): Promise<EventBus> {
+  static async open(clock: Clock, files: EventStore): Promise<EventBus> {
     const bus = new EventBus(clock);
     const { events, isAll } = await files.load();
     bus.#count = bus.#ring.push(...events);
