@@ -1,14 +1,14 @@
-// Asks a running container again and again whether it serves, and tells who waits: that it is healthy, or no longer. It decides
-// nothing about the container.
+// Runs a container's health check periodically and tracks the result. The owner decides what "unhealthy" causes: a task is stopped, while
+// a standalone container keeps running and can recover.
 
 import type { Container } from "../../native/index.ts";
 import type { Clock } from "../../proto/base/clock.ts";
 import { Notice } from "../../proto/base/notice.ts";
 import { ContainerStatus_Health } from "../../proto/gen/objects.ts";
 import type { HealthCheck } from "./health-config.ts";
-import type { HealthLog } from "./health-log.ts";
+import { HealthLog, type HealthResult } from "./health-log.ts";
 import { probe } from "./health-probe.ts";
-import { HEALTHY, type HealthState, STARTING, afterCheck, untilNextMs } from "./health-state.ts";
+import { type HealthState, afterCheck, untilNextMs } from "./health-state.ts";
 
 /** A check fails too when the container ends under it: its end is let come first. */
 const END_MS = 200;
@@ -18,17 +18,17 @@ export interface HealthMonitorOptions {
   readonly clock: Clock;
   /** When the container was started. */
   readonly startedAtMs: number;
-  /** It was found healthy before, by an earlier daemon. */
-  readonly healthy: boolean;
-  readonly log: HealthLog;
+  /** The last known health, which an earlier daemon may have recorded. */
+  readonly initial: ContainerStatus_Health;
   /** [0, 1): part of the interval before the first check of a container that an earlier daemon started; they spread over it. */
-  readonly phase: number | undefined;
+  readonly phase?: number | undefined;
   /** Its health is another. */
-  readonly onChange?: () => void;
+  readonly onChange: (health: ContainerStatus_Health) => void;
 }
 
 export class HealthMonitor {
   readonly #options: HealthMonitorOptions;
+  readonly #log = new HealthLog();
   readonly #changed = new Notice();
   /** On the clock that never goes back. */
   readonly #startedMs: number;
@@ -39,7 +39,7 @@ export class HealthMonitor {
   constructor(options: HealthMonitorOptions) {
     const { clock } = options;
     this.#options = options;
-    this.#state = options.healthy ? HEALTHY : STARTING;
+    this.#state = { health: options.initial, failures: 0 };
     this.#part = options.phase ?? 1;
     this.#startedMs = clock.monotonicMs() - Math.max(0, clock.now() - options.startedAtMs);
   }
@@ -52,33 +52,39 @@ export class HealthMonitor {
     return this.#state.failures;
   }
 
-  /** Checks until the container is unhealthy, then settles; rejects when `signal` aborts. One run at a time. */
-  async run(container: Pick<Container, "exec">, signal: AbortSignal): Promise<void> {
-    const { check, clock, log } = this.#options;
-    while (this.#state.health !== ContainerStatus_Health.UNHEALTHY) {
+  get results(): readonly HealthResult[] {
+    return this.#log.results;
+  }
+
+  /** Checks until `signal` aborts, then rejects. As in Docker, a paused container is not checked. Only one run may be active. */
+  async run(container: Pick<Container, "exec" | "isPaused">, signal: AbortSignal): Promise<never> {
+    const { check, clock, onChange } = this.#options;
+    for (;;) {
       await clock.sleep(this.#part * untilNextMs(this.#state, check, this.#sinceStartMs()), signal);
       this.#part = 1;
+      if (container.isPaused()) continue;
       const sinceStartMs = this.#sinceStartMs();
       const result = await probe({ container, check, clock }, signal);
+      if (container.isPaused()) continue;
       const state = afterCheck(this.#state, check, { ok: result.exitCode === 0, sinceStartMs });
-      if (state.health === ContainerStatus_Health.UNHEALTHY) await clock.sleep(END_MS, signal);
-      log.add(result);
       const isNew = state.health !== this.#state.health;
+      if (isNew && state.health === ContainerStatus_Health.UNHEALTHY) await clock.sleep(END_MS, signal);
+      this.#log.add(result);
       this.#state = state;
-      if (isNew) this.#options.onChange?.();
+      if (isNew) onChange(state.health);
       this.#changed.raise();
     }
   }
 
-  /** Settles when it is healthy. */
-  async healthy(signal: AbortSignal): Promise<void> {
-    while (this.#state.health !== ContainerStatus_Health.HEALTHY) await this.#changed.wait(signal);
+  /** Resolves when the container is in one of the given states. Needs an active `run`, and supports one waiter at a time. */
+  async until(states: readonly ContainerStatus_Health[], signal: AbortSignal): Promise<void> {
+    while (!states.includes(this.#state.health)) await this.#changed.wait(signal);
   }
 
   /** Why it is unhealthy, for people. */
   get reason(): string {
-    const { check, log } = this.#options;
-    const { last } = log;
+    const { check } = this.#options;
+    const { last } = this.#log;
     const times =
       check.retries === 1 ? "its health check failed" : `its health check failed ${check.retries} times in a row`;
     if (last === undefined) return times;

@@ -10,7 +10,6 @@ export interface HealthState {
   readonly failures: number;
 }
 
-export const STARTING: HealthState = { health: ContainerStatus_Health.STARTING, failures: 0 };
 export const HEALTHY: HealthState = { health: ContainerStatus_Health.HEALTHY, failures: 0 };
 
 /** The state after a check. `sinceStartMs`: when the check began, from the start of the container. */

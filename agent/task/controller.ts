@@ -22,7 +22,7 @@ import type { Found } from "../container/adopt.ts";
 import { containerUsage } from "../container/disk-usage.ts";
 import { LOG_FILE } from "../container/files.ts";
 import { type HealthRecord, writeHealth } from "../container/health-file.ts";
-import { HealthLog } from "../container/health-log.ts";
+import type { HealthResult } from "../container/health-log.ts";
 import { HealthMonitor } from "../container/health-monitor.ts";
 import type { ContainerImage } from "../container/parts.ts";
 import { CLEANUP_MS_MAX, ContainerUnit, notDone } from "../container/unit.ts";
@@ -58,8 +58,6 @@ export class ContainerController implements Controller {
   #health: HealthRecord | undefined;
   /** From the start on, of a container with a check. */
   #monitor: HealthMonitor | undefined;
-  /** What the last checks said; empty after a restart of the daemon, until the next one. */
-  readonly healthLog: HealthLog = new HealthLog();
   /** No traffic is led to it any more. */
   #withdrawn = false;
   /** Of a task that is prepared, and whose container is made only when it starts (block-volumes.ts, trial.ts). */
@@ -96,7 +94,7 @@ export class ContainerController implements Controller {
       ...guestOf(task, parts.node),
       unit: this.#unit,
       health: () =>
-        healthView({ health: this.#healthNow(), failures: this.#monitor?.failures ?? 0 }, this.healthLog.results),
+        healthView({ health: this.#healthNow(), failures: this.#monitor?.failures ?? 0 }, this.healthResults),
       quiesce: (signal) => this.#quiesce(signal),
     });
     if (found.existing.kind === "running") this.#monitor = this.#monitorOf({ adopted: true });
@@ -115,6 +113,11 @@ export class ContainerController implements Controller {
   /** The image it keeps in use; undefined before it has one and after it has ended. */
   get imageId(): string | undefined {
     return this.#unit.imageId ?? this.#readyImage?.id;
+  }
+
+  /** The latest health check results. Empty after a daemon restart, until the next check. */
+  get healthResults(): readonly HealthResult[] {
+    return this.#monitor?.results ?? [];
   }
 
   /** What it takes of the disk; undefined where there is nothing of it. */
@@ -311,8 +314,8 @@ export class ContainerController implements Controller {
     return new HealthMonitor({
       ...this.#health,
       clock: this.#parts.clock,
-      healthy: this.#task.status.state >= TaskState.RUNNING,
-      log: this.healthLog,
+      initial:
+        this.#task.status.state >= TaskState.RUNNING ? ContainerStatus_Health.HEALTHY : ContainerStatus_Health.STARTING,
       onChange: () => this.#shown?.live.healthChanged(),
       phase: adopted ? Number.parseInt(this.#unit.id.slice(0, 8), 16) / 2 ** 32 : undefined,
     });
@@ -333,17 +336,20 @@ export class ContainerController implements Controller {
     const monitor = this.#monitor;
     if (monitor === undefined) return this.#unit.ended(signal);
     const child = childOf(signal);
-    const ended = this.#unit.ended(child.signal);
-    const unhealthy = monitor.run(container, child.signal);
-    const healthy = until === "healthy" ? [monitor.healthy(child.signal)] : [];
+    const { HEALTHY, UNHEALTHY } = ContainerStatus_Health;
+    const waits = [
+      this.#unit.ended(child.signal),
+      monitor.run(container, child.signal),
+      monitor.until(until === "healthy" ? [HEALTHY, UNHEALTHY] : [UNHEALTHY], child.signal),
+    ];
     try {
-      await Promise.race([ended, unhealthy, ...healthy]);
+      await Promise.race(waits);
     } finally {
       child.abort(new SwarmError("Cancelled", "the wait is over"));
       child.release();
-      await Promise.allSettled([ended, unhealthy, ...healthy]);
+      await Promise.allSettled(waits);
     }
-    if (this.#unit.existing.kind !== "running" || monitor.health !== ContainerStatus_Health.UNHEALTHY) return;
+    if (this.#unit.existing.kind !== "running" || monitor.health !== UNHEALTHY) return;
     await this.#stopUntilEnded(container, signal);
     throw new SwarmError("FailedPrecondition", `task: unhealthy container: ${monitor.reason}`);
   }
@@ -412,7 +418,7 @@ export class ContainerController implements Controller {
           task: this.#task,
           exit,
           status: this.status().container,
-          checks: this.healthLog.results,
+          checks: this.healthResults,
           reason: isUnhealthy ? `unhealthy: ${monitor.reason}` : "",
           logPath: join(this.#unit.dir, LOG_FILE),
           clock,

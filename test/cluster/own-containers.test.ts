@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { existsSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { placesOf } from "../../deploy/lab/lab.ts";
 import { ApiClient, demultiplex, filtersQuery } from "../support/api-client.ts";
 import { eventually } from "./support/bound.ts";
@@ -19,6 +20,7 @@ interface State {
   readonly Status: string;
   readonly Pid: number;
   readonly ExitCode: number;
+  readonly Health?: { readonly Status: string };
 }
 
 async function run(name: string, script: string, HostConfig: object = {}): Promise<string> {
@@ -61,6 +63,24 @@ test("a task's container has Docker's name and labels, and killing it ends the t
   await api.ok(`POST /containers/${name}/kill`);
   assert.partialDeepStrictEqual(await stateOf(name), { Status: "exited", ExitCode: 137 });
   await lab.until((view) => view.wanted("job").find(({ id }) => id !== task?.id));
+});
+
+test("health checks are suspended while a container is paused, whether it is a task or standalone", async () => {
+  const flags = ["--health-cmd", "true", "--health-interval", "100ms", "--health-retries", "2"];
+  await lab.create("checked", ...flags, "--stop-grace-period", "0s", DEMO, "sh", "-c", IDLE);
+  const [task] = await lab.untilRunning("checked", 1);
+  const Healthcheck = { Test: ["CMD", "true"], Interval: 100_000_000, Retries: 2 };
+  await api.ok("POST /containers/create?name=checked", { Image: DEMO, Cmd: ["sh", "-c", IDLE], Healthcheck });
+  await api.ok("POST /containers/checked/start");
+  await until(async () => (await stateOf("checked")).Health?.Status === "healthy");
+  const names = ["checked", `checked.1.${task?.id}`];
+  for (const name of names) await api.ok(`POST /containers/${name}/pause`);
+  await sleep(1_500);
+  for (const name of names) {
+    assert.partialDeepStrictEqual(await stateOf(name), { Status: "paused", Health: { FailingStreak: 0 } });
+  }
+  await api.ok("DELETE /containers/checked?force=1");
+  await api.ok("DELETE /services/checked");
 });
 
 test("a killed daemon finds what runs, what is paused, and how the others ended meanwhile", async () => {

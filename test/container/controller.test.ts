@@ -309,10 +309,10 @@ test("a check that takes too long is killed with what it started", async () => {
   await controller.prepare(live);
   const abort = new AbortController();
   const starting = controller.start(abort.signal).catch(() => undefined);
-  await eventually(() => controller.healthLog.results.length >= 3 || undefined);
+  await eventually(() => controller.healthResults.length >= 3 || undefined);
   abort.abort(new Error("over"));
   await starting;
-  assert.match(controller.healthLog.last?.output ?? "", /the health check took longer than 0.1 s/);
+  assert.match(controller.healthResults.at(-1)?.output ?? "", /the health check took longer than 0.1 s/);
   const left = await exec(controller, of, { args: ["sh", "-c", "ps | grep -c 'sleep 7[78]$'; true"] });
   assert.equal(left.out.trim(), "0");
   await controller.shutdown(live);

@@ -44,6 +44,8 @@ export type FakeCall =
 
 /** What is under the controllers of one node. */
 export class FakeGround {
+  /** Applies to every container. */
+  isPaused = false;
   readonly processes: Map<string, Process> = new Map();
   /** Container ids with an address. */
   readonly reserved: Set<string> = new Set();
@@ -209,7 +211,7 @@ export class FakeGround {
       },
       exec: ({ args }) => Promise.resolve(this.check === undefined ? session(args) : checkSession(this.check())),
       attach: () => Promise.resolve(session(["live"])),
-      isPaused: () => false,
+      isPaused: () => this.isPaused,
       resize: () => undefined,
       update: () => undefined,
       usage: () => usageV1(new Map()),

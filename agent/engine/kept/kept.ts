@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { Notice } from "../../../proto/base/notice.ts";
 import { Slots } from "../../../proto/base/slots.ts";
 import type { StoredState } from "../../../proto/gen/containers.ts";
+import type { HealthMonitor } from "../../container/health-monitor.ts";
 import type { ImageConfig } from "../../container/spec-process.ts";
 import { logged, noSuchContainer } from "../errors.ts";
 import { holdFiles } from "../live/hold.ts";
@@ -11,7 +12,6 @@ import { Live } from "../live/live.ts";
 import type { EngineParts } from "../parts.ts";
 import type { ContainerState, ContainerView, HeldContainer } from "../types.ts";
 import { healthView, viewOf } from "../view.ts";
-import type { HealthWatch } from "./health.ts";
 import { type Records, type Stored, writeState, writeStored } from "./records.ts";
 
 /** What goes on between runs. */
@@ -24,7 +24,7 @@ export class Kept {
   readonly imageConfig: ImageConfig;
   readonly live: Live;
   /** Of its latest run under this daemon. */
-  health: HealthWatch | undefined;
+  health: HealthMonitor | undefined;
   readonly #turn = new Slots(1);
   readonly #saving = new Slots(1);
   readonly #holders = new Set<object>();
@@ -143,7 +143,7 @@ export class Kept {
       ...{ error, exitCode, finishedAtMs, oomKilled, restarts, startedAtMs },
       status: this.live.status ?? this.#phase ?? (startedAtMs === 0 ? "created" : "exited"),
       pid: this.live.running?.pid ?? 0,
-      health: healthView({ health, failures: this.health?.failures ?? 0 }, this.health?.log.results ?? []),
+      health: healthView({ health, failures: this.health?.failures ?? 0 }, this.health?.results ?? []),
     };
   }
 }

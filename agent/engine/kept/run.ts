@@ -8,13 +8,13 @@ import type { StoredState } from "../../../proto/gen/containers.ts";
 import { ContainerStatus_Health as Health } from "../../../proto/gen/objects.ts";
 import { type Found, findContainer } from "../../container/adopt.ts";
 import { type HealthCheck, healthCheckOf } from "../../container/health-config.ts";
+import { HealthMonitor } from "../../container/health-monitor.ts";
 import { removeRecord } from "../../container/record.ts";
 import { cgroupParentOf } from "../../container/spec-limits.ts";
 import { ContainerUnit } from "../../container/unit.ts";
 import { logged, programFault } from "../errors.ts";
 import { LOST_EXIT_CODE } from "../live/live.ts";
 import type { TerminalSize } from "../types.ts";
-import { HealthWatch } from "./health.ts";
 import type { Kept } from "./kept.ts";
 import { withPlaces } from "./places.ts";
 import { networkRequestOf, requestOf } from "./request.ts";
@@ -123,15 +123,16 @@ function watchHealth(kept: Kept, check: HealthCheck, signal: AbortSignal): void 
     void kept.save({ health });
     live.healthChanged();
   };
-  kept.health = new HealthWatch({
+  kept.health = new HealthMonitor({
     check,
     clock: parts.clock,
-    live,
     startedAtMs: state.startedAtMs,
-    first: state.health,
+    initial: state.health,
     onChange,
   });
-  kept.health.run(signal).catch(logged({ logger: parts.logger, signal }, { id, what: "check a container's health" }));
+  kept.health
+    .run(live.need(), signal)
+    .catch(logged({ logger: parts.logger, signal }, { id, what: "check a container's health" }));
 }
 
 function unitOf(kept: Kept, found: Pick<Found, "existing" | "record">): ContainerUnit {

@@ -12,7 +12,7 @@ import { ContainerExecutor } from "../../../agent/task/executor.ts";
 import { type HealthCheck, healthCheckOf } from "../../../agent/container/health-config.ts";
 import { HEALTH_OUTPUT_BYTES_MAX, HealthLog } from "../../../agent/container/health-log.ts";
 import { probe } from "../../../agent/container/health-probe.ts";
-import { HEALTHY, STARTING, afterCheck, untilNextMs } from "../../../agent/container/health-state.ts";
+import { HEALTHY, type HealthState, afterCheck, untilNextMs } from "../../../agent/container/health-state.ts";
 import type { Executor } from "../../../agent/exec/executor.ts";
 import { TaskManager } from "../../../agent/task-manager.ts";
 import { containerIdOf } from "../../../proto/base/container-id.ts";
@@ -27,6 +27,7 @@ import { FakeGround } from "../../support/fake-runtime.ts";
 import { ManualClock, settled } from "../../support/manual-clock.ts";
 import { makeTask, taskId } from "../../support/tasks.ts";
 
+const STARTING: HealthState = { health: Health.STARTING, failures: 0 };
 const NS = 1_000_000;
 const id = containerIdOf(taskId("t1"));
 
@@ -248,7 +249,7 @@ test("failures in the start period do not count, those after it stop the task wi
     assert.equal(healthOf(bench.last()), Health.UNHEALTHY);
     assert.deepEqual(bench.ground.process(id).signals, [3], "stopped by its own stop signal");
     assert.ok(bench.ground.calls.includes("withdraw"), "out of load balancing before the stop");
-    assert.equal(bench.controller()?.healthLog.results.length, 5);
+    assert.equal(bench.controller()?.healthResults.length, 5);
     assert.ok(!states(bench).includes(TaskState.RUNNING));
   });
 });
@@ -277,6 +278,32 @@ test("a check that takes too long is a failure, and a success between failures b
     assert.equal(bench.last().status.state, TaskState.RUNNING);
     assert.equal(healthOf(bench.last()), Health.HEALTHY);
     assert.equal(codes.length, 0);
+  });
+});
+
+test("a paused task is not checked, and a check that the pause interrupts does not count", async () => {
+  await withTask(async (bench) => {
+    let checks = 0;
+    bench.ground.check = () => 0;
+    await begun(bench);
+    await bench.clock.advance(1_100);
+    await until(bench, ({ status }) => status.state === TaskState.RUNNING);
+    bench.ground.check = () => {
+      checks += 1;
+      bench.ground.isPaused = true;
+      return new Promise(() => undefined);
+    };
+    await bench.clock.advance(60_000);
+    assert.equal(checks, 1);
+    assert.deepEqual([bench.last().status.state, healthOf(bench.last())], [TaskState.RUNNING, Health.HEALTHY]);
+    assert.deepEqual(
+      bench.controller()?.healthResults.map(({ exitCode }) => exitCode),
+      [0],
+    );
+    bench.ground.check = () => 1;
+    bench.ground.isPaused = false;
+    await bench.clock.advance(5_000);
+    await until(bench, ({ status }) => status.state === TaskState.FAILED);
   });
 });
 
