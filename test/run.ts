@@ -26,6 +26,7 @@ interface Result extends Tally {
   readonly seconds: number;
 }
 
+const NO_TESTS: Tally = { passed: 0, failed: 0, skipped: 0, skipReasons: [], empty: [] };
 const ONCE: Variant = { suffix: "", env: {}, has: () => true };
 
 /** A part as commands; none when it has nothing to do in the quick selection. */
@@ -57,13 +58,13 @@ function jobsOf(part: Part, { isQuick }: { readonly isQuick: boolean }): readonl
 
 /** What a job came to: never better than its exit status, and nothing passes that left no tally. */
 function judge({ tallyPath }: Job, succeeded: boolean): Tally {
-  if (tallyPath === undefined) return { passed: Number(succeeded), failed: Number(!succeeded), skipped: 0, empty: [] };
+  if (tallyPath === undefined) return { ...NO_TESTS, passed: Number(succeeded), failed: Number(!succeeded) };
   let tally: Tally;
   try {
     tally = JSON.parse(readFileSync(tallyPath, "utf8")) as Tally;
   } catch (error) {
     console.log(`the tests ended before their end: ${String(error)}`);
-    return { passed: 0, failed: 1, skipped: 0, empty: [] };
+    return { ...NO_TESTS, failed: 1 };
   }
   for (const file of tally.empty) console.log(`no test in ${file}`);
   const failed = tally.failed + tally.empty.length;
@@ -145,6 +146,8 @@ const results = [
 rmSync(scratch, { recursive: true, force: true });
 
 if (isQuick) sayWhatDidNotRun();
+for (const reason of new Set(results.flatMap(({ skipReasons }) => skipReasons).sort()))
+  console.log(`skipped: ${reason}`);
 console.log("");
 const total = { passed: 0, failed: 0, skipped: 0 };
 for (const { name, seconds, passed, failed, skipped } of results) {

@@ -8,9 +8,8 @@ import { testCases } from "./support/cases.ts";
 import { importBase, openBuildNode } from "./support/node.ts";
 
 const node = await openBuildNode("cases");
-const script = conformanceFiles("build/bases", { ending: "make.sh" });
-if (script.kind === "files") {
-  execFileSync("sh", [...script.files, node.dir], { env: { ...process.env, DOCKER_HOST: "" } });
+for (const script of conformanceFiles("build/bases", { ending: "make.sh" })) {
+  execFileSync("sh", [script, node.dir], { env: { ...process.env, DOCKER_HOST: "" } });
   await importBase(node.images, "base/debian:1", readFileSync(join(node.dir, "debian.tar")));
 }
 testCases(node, () => true);

@@ -7,14 +7,14 @@ import { test } from "node:test";
 import { BIN_DIR, daemonPid } from "../../deploy/lab/process.ts";
 import { dockerHost } from "../cluster/support/python-sdk.ts";
 import { openTestLab } from "../cluster/support/test-lab.ts";
-import { ROOT } from "../support/source-tree.ts";
+import { cachePath } from "../support/setup-cache.ts";
 
 const lab = await openTestLab({ name: "files", workers: 0 });
 const DAEMON_BYTES_MAX = 1024 * 1024 * 1024;
 const FOLDER_FILES = 100;
 
 /** Set-up fetches it where micromamba is installed. */
-const FETCHED = join(ROOT, "node_modules/.cache/tsswarm/buildx/bin");
+const FETCHED = cachePath("buildx/bin");
 const BUILDX = [FETCHED, ...(process.env["PATH"] ?? "").split(delimiter), "/usr/libexec/docker/cli-plugins"]
   .map((folder) => join(folder, "docker-buildx"))
   .find((path) => existsSync(path));

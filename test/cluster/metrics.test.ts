@@ -9,12 +9,13 @@ import { test } from "node:test";
 import { placesOf } from "../../deploy/lab/lab.ts";
 import { daemonPid } from "../../deploy/lab/process.ts";
 import { DOCUMENTED, METRICS_PAGE, valuesOf } from "../support/metrics.ts";
+import { cachePath } from "../support/setup-cache.ts";
 import { ROOT } from "../support/source-tree.ts";
 import { eventually } from "./support/bound.ts";
 import { runProgram } from "./support/program.ts";
 import { openTestLab } from "./support/test-lab.ts";
 
-const PROGRAMS = join(ROOT, "node_modules/.cache/tsswarm/prometheus/usr/bin");
+const PROGRAMS = cachePath("prometheus/usr/bin");
 const NODES = ["m1", "m2", "w1"];
 const WEB = 'container_label_com_docker_swarm_service_name="web"';
 const SERVE = "mkdir /www; echo app_orders 7 >/www/metrics; exec busybox httpd -f -p 8080 -h /www";

@@ -6,9 +6,10 @@ import { chmod, mkdir, mkdtemp, rename, rm, symlink } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { type Ran, runProgram } from "../cluster/support/program.ts";
+import { cachePath } from "../support/setup-cache.ts";
 import { ROOT } from "../support/source-tree.ts";
 
-const CACHE = join(ROOT, "node_modules/.cache/tsswarm/releases");
+const CACHE = cachePath("releases");
 const STEP_MS_MAX = 300_000;
 
 export interface Release {

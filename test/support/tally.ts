@@ -1,6 +1,5 @@
-// A reporter for Node's test runner that writes, at the very end, how many tests passed, failed and were skipped, and which files
-// had none. The runner itself is content with a file without tests, and with a run that a process.exit(0) cut short: that one
-// leaves no tally.
+// A reporter for Node's test runner that writes the test counts at the end of a run. The runner itself accepts a file without
+// tests, and a run that process.exit(0) cut short. The tally lists such files, and such a run leaves no tally.
 
 import { resolve } from "node:path";
 import type { TestEvent } from "node:test/reporters";
@@ -9,20 +8,25 @@ export interface Tally {
   readonly passed: number;
   readonly failed: number;
   readonly skipped: number;
+  readonly skipReasons: readonly string[];
   /** Test files in which no test was found. */
   readonly empty: readonly string[];
 }
 
-/** One line of JSON, a Tally. */
+/** Yields a Tally as one line of JSON. */
 async function* tally(events: AsyncIterable<TestEvent>): AsyncGenerator<string, void> {
   const empty: string[] = [];
+  const skipReasons: string[] = [];
   for await (const { type, data } of events) {
-    // A file without tests is reported as one that passed, with its path for a name.
-    if (type === "test:pass" && data.file !== undefined && resolve(data.name) === data.file) empty.push(data.file);
+    if (type === "test:pass") {
+      // The runner reports a file without tests as a passed test named after the file.
+      if (data.file !== undefined && resolve(data.name) === data.file) empty.push(data.file);
+      if (data.skip) skipReasons.push(data.skip === true ? data.name : data.skip);
+    }
     if (type !== "test:summary" || data.file !== undefined) continue;
     const { tests, passed, skipped, todo } = data.counts;
     const failed = tests - passed - skipped - todo;
-    const all: Tally = { passed: passed - empty.length, failed, skipped: skipped + todo, empty };
+    const all: Tally = { passed: passed - empty.length, failed, skipped: skipped + todo, skipReasons, empty };
     yield `${JSON.stringify(all)}\n`;
   }
 }

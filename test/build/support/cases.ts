@@ -9,18 +9,15 @@ import { parseArgs } from "node:util";
 import type { BuildRequest } from "../../../agent/index.ts";
 import { isSwarmError } from "../../../proto/base/errors.ts";
 import type { TarMember } from "../../../proto/base/tar-blocks.ts";
-import { conformanceFiles, testEachFile } from "../../raft/support/conformance.ts";
+import { conformanceFiles } from "../../raft/support/conformance.ts";
 import { filesOf, listing } from "./image-files.ts";
 import { BASE, type BuildNode, type Built, contextOf } from "./node.ts";
 import { WANTED } from "./wanted.ts";
 
-const STATUS = { ending: "/status" };
 const MTIME_S = 1_600_000_000;
 
 export function testCases(node: BuildNode, takes: (dockerfile: string, index: number) => boolean): void {
-  const found = conformanceFiles("build", STATUS);
-  if (found.kind === "absent") testEachFile("build", () => undefined, STATUS);
-  for (const [index, dir] of (found.kind === "files" ? found.files.map(dirname) : []).entries()) {
+  for (const [index, dir] of conformanceFiles("build", { ending: "/status" }).map(dirname).entries()) {
     const why = WANTED[basename(dir)]?.why;
     if (takes(linesOf(join(dir, "context/Dockerfile")).join("\n"), index))
       test(`${basename(dir)} ${why === undefined ? "is as with Docker" : `differs: ${why}`}`, () => check(node, dir));

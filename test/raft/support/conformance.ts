@@ -1,43 +1,35 @@
-// Where the conformance data is. In a checkout without it, what needs it is skipped with a loud line; where
-// RAFT_CONFORMANCE_DIR names it, as continuous integration does, it must be there.
+// Declares tests for the files of a conformance suite. A suite without data is skipped by name, or fails if the external data
+// directory is in use.
 
+import assert from "node:assert/strict";
 import { existsSync, readdirSync } from "node:fs";
-import { join, resolve } from "node:path";
+import { basename, join } from "node:path";
 import { test } from "node:test";
+import { externalDataDir, ownDataDir } from "../../support/test-data.ts";
 
-const ROOT = resolve(import.meta.dirname, "../../..");
-
-/** The files of one folder of the data and of those in it, or why there are none. */
-export function conformanceFiles(
-  folder: string,
-  { ending = ".txt" }: { readonly ending?: string } = {},
-): { readonly kind: "files"; readonly files: readonly string[] } | { readonly kind: "absent"; readonly where: string } {
-  const named = process.env["RAFT_CONFORMANCE_DIR"];
-  const where = join(resolve(ROOT, named ?? "../shared/conformance"), folder);
-  const names = existsSync(where) ? readdirSync(where, { encoding: "utf8", recursive: true }) : [];
-  const files = names.filter((name) => name.endsWith(ending));
-  if (files.length === 0) return { kind: "absent", where };
-  return { kind: "files", files: files.sort().map((name) => join(where, name)) };
+interface Selection {
+  /** Default: ".txt". */
+  readonly ending?: string;
+  /** For a directory that holds more than one suite. */
+  readonly subset?: { readonly name: string; readonly paths: RegExp };
 }
 
-/** Declares one test per file. Without the data: a skipped test, or a failing one where the folder was named. */
-export function testEachFile(
-  folder: string,
-  run: (file: string) => void | Promise<void>,
-  options: { readonly ending?: string } = {},
-): void {
-  const found = conformanceFiles(folder, options);
-  if (found.kind === "files") {
-    for (const file of found.files)
-      test(`${folder}/${file.slice(file.lastIndexOf("/") + 1)} comes out as expected`, () => run(file));
-    return;
+/** Returns the matching files below `dir`. If there are none, declares a skipped or failing test in their place. */
+export function conformanceFiles(dir: string, { ending = ".txt", subset }: Selection = {}): readonly string[] {
+  const external = externalDataDir();
+  const root = join(external ?? ownDataDir(), dir);
+  const paths = existsSync(root) ? readdirSync(root, { encoding: "utf8", recursive: true }) : [];
+  const files = paths.filter((path) => path.endsWith(ending) && (subset?.paths.test(path) ?? true));
+  if (files.length === 0) {
+    const suite = subset === undefined ? dir : `${dir} (${subset.name})`;
+    const skip = external === undefined && `missing test data for suite ${suite}`;
+    test(`suite ${suite} has data`, { skip }, () => assert.fail(`no data for suite ${suite} in ${root}`));
   }
-  const reason = `NO CONFORMANCE DATA: ${found.where} holds none, so ${folder} proves nothing here`;
-  if (process.env["RAFT_CONFORMANCE_DIR"] !== undefined) {
-    test(`${folder} needs its data`, () => {
-      throw new Error(reason);
-    });
-    return;
-  }
-  test(`${folder} needs its data`, { skip: reason }, () => undefined);
+  return files.sort().map((path) => join(root, path));
+}
+
+/** Declares one test per file. */
+export function testEachFile(dir: string, run: (file: string) => void | Promise<void>, selection?: Selection): void {
+  for (const file of conformanceFiles(dir, selection))
+    test(`${dir}/${basename(file)} comes out as expected`, () => run(file));
 }

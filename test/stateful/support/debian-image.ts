@@ -5,13 +5,13 @@ import { execFileSync } from "node:child_process";
 import { existsSync, lstatSync, readFileSync, readdirSync, readlinkSync } from "node:fs";
 import { join } from "node:path";
 import type { TarMember } from "../../../deploy/demo-image/tar-writer.ts";
-import { ROOT } from "../../support/source-tree.ts";
+import { cachePath } from "../../support/setup-cache.ts";
 
 const ELF_MAGIC = "\x7fELF";
 
 /** The folder into which set-up unpacks the packages of one program. */
 export function unpackedDir(name: "postgresql" | "etcd" | "rabbitmq"): string {
-  const dir = join(ROOT, "node_modules/.cache/tsswarm", name);
+  const dir = cachePath(name);
   assert.ok(existsSync(dir), `${name} is not unpacked: run "node deploy/setup.mjs stateful"`);
   return dir;
 }

@@ -3,11 +3,9 @@
 
 import { existsSync, readdirSync } from "node:fs";
 import { delimiter, join } from "node:path";
-import { fileURLToPath } from "node:url";
+import { cachePath } from "../setup-cache.ts";
 
-const UNPACKED = ["registry-tools", "image-peers", "build-peers"].map((name) =>
-  fileURLToPath(new URL(`../../../node_modules/.cache/tsswarm/${name}`, import.meta.url)),
-);
+const UNPACKED = ["registry-tools", "image-peers", "build-peers"].map(cachePath);
 
 export function toolPath(
   name: "docker-registry" | "skopeo" | "dockerd" | "docker" | "umoci" | "podman" | "buildah" | "conmon" | "runc",

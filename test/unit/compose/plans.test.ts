@@ -8,9 +8,8 @@ import { stackOf } from "../../../deploy/compose/stack/stack.ts";
 import { StackSpec } from "../../../proto/gen/stacks.ts";
 import { PREDEFINED_NETWORKS } from "../../../proto/model/network-driver.ts";
 import { StackCluster } from "../../support/stack-cluster.ts";
-import { type Case, testEachCase } from "./support/suite.ts";
+import { type Case, casesOf, testEachCase } from "./support/suite.ts";
 
-const FIRST_MADE_CASE = 600;
 const DATA = Buffer.from("made up");
 
 const REFUSED: readonly (readonly [RegExp, readonly number[]])[] = [
@@ -66,9 +65,9 @@ async function plan({ request }: Case): Promise<void> {
 
 testEachCase(
   "a plan",
+  casesOf("public").filter(({ isAccepted }) => isAccepted),
   async (each) => {
     const [message] = REFUSED.find(([, numbers]) => numbers.includes(each.number)) ?? [];
     await (message === undefined ? plan(each) : assert.rejects(plan(each), { name: "SwarmError", message }));
   },
-  ({ isAccepted, number }) => isAccepted && number < FIRST_MADE_CASE,
 );

@@ -5,7 +5,7 @@ import assert from "node:assert/strict";
 import { parse } from "yaml";
 import { loadProject } from "../../../deploy/compose/load.ts";
 import { printProject } from "../../../deploy/compose/print.ts";
-import { PLACE, differences, testEachCase } from "./support/suite.ts";
+import { PLACE, casesOf, differences, testEachCase } from "./support/suite.ts";
 
 interface Rule {
   readonly reason: string;
@@ -101,7 +101,7 @@ function servicesIn(texts: readonly string[]): ReadonlySet<string> {
   return new Set(texts.flatMap((text) => Object.keys((parse(text) as { readonly services: object }).services)));
 }
 
-testEachCase("stack config", ({ number, isAccepted, expected, request }) => {
+testEachCase("stack config", [...casesOf("public"), ...casesOf("own")], ({ number, isAccepted, expected, request }) => {
   const printed = (): unknown => parse(printProject(loadProject(request)));
   const written = request.paths.map((path) => request.files.text(`${request.cwd}/${path}`));
   if (isAccepted) {

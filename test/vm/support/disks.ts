@@ -6,6 +6,7 @@ import { cpSync, existsSync, mkdirSync, readFileSync, readdirSync, realpathSync,
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { type Ran, runProgram } from "../../cluster/support/program.ts";
+import { cachePath } from "../../support/setup-cache.ts";
 
 const ROOT = fileURLToPath(new URL("../../..", import.meta.url));
 const GUEST = fileURLToPath(new URL("../guest", import.meta.url));
@@ -44,7 +45,7 @@ export interface System {
 export async function systemDisk(): Promise<System> {
   const hash = createHash("sha256").update(RECIPE.join("\0"));
   for (const name of readdirSync(GUEST).sort()) hash.update(readFileSync(join(GUEST, name)));
-  const cache = join(ROOT, "node_modules/.cache/tsswarm/vm");
+  const cache = cachePath("vm");
   const made = join(cache, hash.digest("hex").slice(0, 16));
   const system = { disk: join(made, "disk"), kernel: join(made, "vmlinuz"), initrd: join(made, "initrd.img") };
   if (existsSync(made)) return system;

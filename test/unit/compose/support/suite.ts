@@ -1,5 +1,4 @@
-// The cases of the compose suite in the conformance data: files with what `docker stack config` answered.
-// They are read in place, in this process.
+// The Compose conformance cases: Compose files with the output of `docker stack config`.
 
 import { readFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
@@ -8,7 +7,7 @@ import { isDeepStrictEqual } from "node:util";
 import { diskFiles } from "../../../../deploy/cli/stack/disk.ts";
 import type { Request } from "../../../../deploy/compose/load.ts";
 import { isMapping } from "../../../../deploy/compose/place.ts";
-import { conformanceFiles, testEachFile } from "../../../raft/support/conformance.ts";
+import { conformanceFiles } from "../../../raft/support/conformance.ts";
 
 export interface Case {
   readonly name: string;
@@ -21,23 +20,24 @@ export interface Case {
 
 const HOME = "/nonexistent";
 
-/** How a message begins that names file and line. */
+/** Matches a message that begins with a file name and line number. */
 export const PLACE: RegExp = /^[^\s:]+:\d+: \S/;
 
-/** One test for each case that `picks` takes. */
-export function testEachCase(
-  what: string,
-  run: (each: Case) => void | Promise<void>,
-  picks: (each: Case) => boolean = () => true,
-): void {
-  const options = { ending: "/cmd" };
-  const found = conformanceFiles("compose", options);
-  // It says so, as for all missing data.
-  if (found.kind === "absent") testEachFile("compose", () => undefined, options);
-  else for (const each of found.files.map(caseOf).filter(picks)) test(`${what}: ${each.name}`, () => run(each));
+/** Case numbers from 600 up were written for this project. The lower ones come from public repositories. */
+const SUBSETS = {
+  public: { name: "public files", paths: /^[0-5]/ },
+  own: { name: "own cases", paths: /^[^0-5]/ },
+};
+
+export function casesOf(subset: keyof typeof SUBSETS): readonly Case[] {
+  return conformanceFiles("compose", { ending: "/cmd", subset: SUBSETS[subset] }).map(caseOf);
 }
 
-/** Of the path of its file `cmd`. */
+export function testEachCase(what: string, cases: readonly Case[], run: (each: Case) => void | Promise<void>): void {
+  for (const each of cases) test(`${what}: ${each.name}`, () => run(each));
+}
+
+/** `cmd` is the path of the file that holds the arguments of the case. */
 function caseOf(cmd: string): Case {
   const cwd = dirname(cmd);
   const read = (name: string): string =>
