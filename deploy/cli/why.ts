@@ -8,7 +8,7 @@ import { type WholeTask, wholeTask } from "../../proto/model/objects.ts";
 import { taskName } from "../../proto/model/task-name.ts";
 import { TaskState, isEnded, taskStateName } from "../../proto/model/task-state.ts";
 import { taskJson } from "../docker/objects.ts";
-import type { Json } from "../docker/spec.ts";
+import type { Json } from "../docker/json.ts";
 import { type Context, print } from "./context.ts";
 import { warnOfServices } from "./service/program-ports.ts";
 import { table } from "./format/table.ts";

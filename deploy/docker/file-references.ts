@@ -4,7 +4,7 @@
 import type { FileReference } from "../../proto/gen/specs.ts";
 import { FILE_MODE } from "../../proto/model/files.ts";
 import type { Fields } from "./fields.ts";
-import type { Json } from "./spec.ts";
+import type { Json } from "./json.ts";
 
 type Word = "Secret" | "Config";
 

@@ -5,7 +5,7 @@ import type { FileSpec } from "../../proto/gen/specs.ts";
 import { wholeFile } from "../../proto/model/objects.ts";
 import type { Fields } from "./fields.ts";
 import { metaFields } from "./objects.ts";
-import type { Json } from "./spec.ts";
+import type { Json } from "./json.ts";
 
 export const NO_DRIVERS = "there are no secret drivers: the managers keep each secret's content themselves";
 

@@ -2,7 +2,7 @@
 
 import { ContainerStatus_Health } from "../../proto/gen/objects.ts";
 import type { HealthConfig } from "../../proto/gen/specs.ts";
-import { type Json, compact } from "./spec.ts";
+import { type Json, compact } from "./json.ts";
 
 const NS_PER_MS = 1_000_000;
 

@@ -2,7 +2,7 @@
 
 import { printDecimalBytes } from "../../proto/base/units.ts";
 import type { ImageProgress } from "../../proto/gen/local.ts";
-import { type Json, compact } from "./spec.ts";
+import { type Json, compact } from "./json.ts";
 
 const BAR_LENGTH = 50;
 

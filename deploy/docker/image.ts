@@ -3,7 +3,7 @@
 import { SwarmError } from "../../proto/base/errors.ts";
 import type { Image, ImageStep } from "../../proto/gen/local.ts";
 import { architectureOf } from "../../proto/model/architecture.ts";
-import { type Json, isoTime } from "./spec.ts";
+import { type Json, isoTime } from "./json.ts";
 
 type JsonObject = Readonly<Record<string, Json>>;
 

@@ -6,7 +6,7 @@ import { type CronSchedule, CronSchedule_Concurrency } from "../../proto/gen/spe
 import { never } from "../../proto/base/assert.ts";
 import type { WholeServiceSpec } from "../../proto/model/objects.ts";
 import { maxConcurrentOf } from "../../proto/model/service-mode.ts";
-import { type Json, compact, isoTime } from "./spec.ts";
+import { type Json, compact, isoTime } from "./json.ts";
 
 const POLICIES: Readonly<Record<CronSchedule_Concurrency, string>> = {
   [CronSchedule_Concurrency.FORBID]: "forbid",

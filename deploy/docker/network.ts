@@ -9,7 +9,8 @@ import type { EndpointSpec } from "../../proto/gen/specs.ts";
 import { isHostIn } from "../../proto/model/ipam.ts";
 import { networkScope } from "../../proto/model/network-driver.ts";
 import { type WholeNetwork, wholeNetwork, wholeService } from "../../proto/model/objects.ts";
-import { type Json, endpointSpecJson, isoTime, portJson } from "./spec.ts";
+import { type Json, isoTime } from "./json.ts";
+import { endpointSpecJson, portJson } from "./spec.ts";
 
 export const VNI_OPTION = "com.docker.network.driver.overlay.vxlanid_list";
 

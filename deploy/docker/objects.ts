@@ -15,7 +15,8 @@ import { updateStateName } from "../../proto/model/update-plan.ts";
 import { healthName } from "./health.ts";
 import { attachmentsJson, endpointJson } from "./network.ts";
 import { jobStatusJson } from "./mode.ts";
-import { type Json, compact, genericJson, isoTime, portJson, serviceSpecJson, taskSpecJson } from "./spec.ts";
+import { type Json, compact, isoTime } from "./json.ts";
+import { genericJson, portJson, serviceSpecJson, taskSpecJson } from "./spec.ts";
 
 const NODE_STATE: Readonly<Record<NodeStatus_State, string>> = {
   [NodeStatus_State.UNKNOWN]: "unknown",

@@ -22,6 +22,7 @@ import {
 } from "../../proto/gen/specs.ts";
 import { referencesJson } from "./file-references.ts";
 import { healthcheckJson } from "./health.ts";
+import { type Json, compact } from "./json.ts";
 import { modeJson } from "./mode.ts";
 import { DEFAULTS } from "../../proto/model/defaults.ts";
 import type { WholeServiceSpec, WholeTaskSpec } from "../../proto/model/objects.ts";
@@ -33,9 +34,6 @@ import { swapOf } from "../../proto/model/swap.ts";
 import { failureActionName, orderWord, planOf } from "../../proto/model/update-plan.ts";
 import { setsVolumePolicy } from "../../proto/model/volume-policy.ts";
 
-export type Json = string | number | boolean | null | readonly Json[] | { readonly [key: string]: Json };
-type Fields = Readonly<Record<string, Json | undefined>>;
-
 const NS_PER_MS = 1_000_000;
 
 const CONDITION: Readonly<Record<RestartPolicy_Condition, string>> = {
@@ -43,21 +41,6 @@ const CONDITION: Readonly<Record<RestartPolicy_Condition, string>> = {
   [RestartPolicy_Condition.ON_FAILURE]: "on-failure",
   [RestartPolicy_Condition.NONE]: "none",
 };
-
-/** An object without the fields that are empty. */
-export function compact(fields: Fields): Json {
-  const kept = Object.entries(fields).filter(([, value]) => {
-    if (value === undefined || value === "" || value === 0 || value === false) return false;
-    if (typeof value === "object" && value !== null) return Object.keys(value).length > 0;
-    return true;
-  });
-  return Object.fromEntries(kept) as Json;
-}
-
-/** RFC 3339, as Docker prints times; empty for 0. */
-export function isoTime(ms: number): string {
-  return ms === 0 ? "" : new Date(ms).toISOString();
-}
 
 export function portJson(port: PortConfig): Json {
   return compact({

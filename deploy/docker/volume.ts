@@ -1,7 +1,7 @@
 // Volumes in the JSON shape of Docker's Engine API. Pure.
 
 import type { Volume } from "../../proto/gen/local.ts";
-import { type Json, isoTime } from "./spec.ts";
+import { type Json, isoTime } from "./json.ts";
 
 export function volumeJson({ createdAtMs, driver, labels, mountpoint, name, options }: Volume): Json {
   return {

@@ -3,7 +3,7 @@
 import { signalName } from "../../../proto/base/signals.ts";
 import type { NodeCapsule } from "../../../proto/gen/control.ts";
 import { Capsule, type LogLine } from "../../../proto/gen/streams.ts";
-import { type Json, isoTime } from "../../docker/spec.ts";
+import { type Json, isoTime } from "../../docker/json.ts";
 
 /** "exit 3", "killed by SIGKILL (out of memory)". */
 export function endText({ exitCode, oomKilled, signal }: Capsule): string {

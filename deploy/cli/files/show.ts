@@ -5,7 +5,7 @@ import { humanDuration } from "../../../proto/base/units.ts";
 import type { FileDetails, VersionUse } from "../../../proto/gen/files.ts";
 import type { FileNoun } from "../../../proto/model/files.ts";
 import { wholeFile } from "../../../proto/model/objects.ts";
-import { isoTime } from "../../docker/spec.ts";
+import { isoTime } from "../../docker/json.ts";
 import { labelTexts } from "../format/labels.ts";
 import type { Columns, Row } from "../format/list.ts";
 import { pretty } from "../format/pretty.ts";

@@ -1,7 +1,7 @@
 // `tsswarm network inspect`.
 
 import { networkJson } from "../../docker/network.ts";
-import type { Json } from "../../docker/spec.ts";
+import type { Json } from "../../docker/json.ts";
 import { type Context, warn } from "../context.ts";
 import { inspectObjects } from "../inspect.ts";
 import { clusterRefs, networkPath } from "./machine.ts";

@@ -3,7 +3,7 @@
 import { printMoment, printReach } from "../../../proto/base/moment.ts";
 import { printBytes } from "../../../proto/base/units.ts";
 import type { HistoryGap, HistoryReach } from "../../../proto/gen/past.ts";
-import { isoTime } from "../../docker/spec.ts";
+import { isoTime } from "../../docker/json.ts";
 import type { Section } from "../format/pretty.ts";
 
 export function gapText({ fromMs, toMs }: HistoryGap): string {

@@ -5,7 +5,7 @@ import type { JobStatus } from "../../../proto/gen/objects.ts";
 import type { WholeService, WholeTask } from "../../../proto/model/objects.ts";
 import { completionsOf, isGlobal, maxConcurrentOf, scheduleOf } from "../../../proto/model/service-mode.ts";
 import { TaskState, isEnded } from "../../../proto/model/task-state.ts";
-import { isoTime } from "../../docker/spec.ts";
+import { isoTime } from "../../docker/json.ts";
 import { type Outcome, type Picture, failureOf, placesOf, slotViews } from "./picture.ts";
 
 export function jobPicture(service: WholeService, tasks: readonly WholeTask[], sinceMs: number): Picture {

@@ -10,7 +10,7 @@ import {
   replicasOf,
   scheduleOf,
 } from "../../../proto/model/service-mode.ts";
-import { isoTime } from "../../docker/spec.ts";
+import { isoTime } from "../../docker/json.ts";
 import { policyName } from "../../docker/mode.ts";
 import type { Section } from "../format/pretty.ts";
 

@@ -3,7 +3,8 @@
 
 import type { ContainerConfig } from "../../../proto/gen/containers.ts";
 import { Fields } from "../fields.ts";
-import { type Json, mountJson } from "../spec.ts";
+import type { Json } from "../json.ts";
+import { mountJson } from "../spec.ts";
 import { readMount } from "./read-mounts.ts";
 import { readConsoleSize } from "./read-process.ts";
 

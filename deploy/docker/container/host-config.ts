@@ -3,7 +3,7 @@
 import type { PublishedPort } from "../../../proto/gen/containers.ts";
 import { PortConfig } from "../../../proto/gen/specs.ts";
 import { protocolName } from "../../../proto/model/port.ts";
-import { type Json, compact } from "../spec.ts";
+import { type Json, compact } from "../json.ts";
 import type { Asked } from "./asked.ts";
 import type { Creation } from "./read-create.ts";
 import { type Limited, RESTART_POLICIES } from "./read-limits.ts";

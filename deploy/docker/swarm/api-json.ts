@@ -23,7 +23,8 @@ import { isJob } from "../../../proto/model/service-mode.ts";
 import { VOLUME_DRIVER } from "../../../proto/model/volume.ts";
 import { VNI_OPTION } from "../network.ts";
 import { metaFields, nodeJson, serviceJson, taskJson } from "../objects.ts";
-import { type Json, compact, serviceSpecJson } from "../spec.ts";
+import { type Json, compact } from "../json.ts";
+import { serviceSpecJson } from "../spec.ts";
 
 type JsonObject = Readonly<Record<string, Json>>;
 

@@ -8,7 +8,7 @@ import { type Asked, askedOf } from "../../docker/container/asked.ts";
 import { type JsonObject, hostConfigJson, listOrNull } from "../../docker/container/host-config.ts";
 import { cleanTarget } from "../../docker/container/read-mounts.ts";
 import { healthcheckJson } from "../../docker/health.ts";
-import { type Json, compact, isoTime } from "../../docker/spec.ts";
+import { type Json, compact, isoTime } from "../../docker/json.ts";
 import type { Machine } from "../../node/machine.ts";
 import { json } from "../http/answer.ts";
 import type { Route } from "../route.ts";

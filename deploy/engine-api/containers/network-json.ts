@@ -4,7 +4,7 @@ import type { ContainerEndpoint, ContainerView } from "../../../agent/index.ts";
 import type { Asked } from "../../docker/container/asked.ts";
 import { type JsonObject, bindingsJson, listOrNull, portKey } from "../../docker/container/host-config.ts";
 import { exposedPorts } from "../../docker/container/read-network.ts";
-import { type Json, compact } from "../../docker/spec.ts";
+import { type Json, compact } from "../../docker/json.ts";
 
 /** "80/tcp" each. */
 export function exposedOf({ config, imageConfig }: ContainerView, asked: Asked): string[] {

@@ -2,7 +2,7 @@
 
 import type { ContainerState, HealthView } from "../../../agent/index.ts";
 import { humanDuration } from "../../../proto/base/units.ts";
-import { type Json, isoTime } from "../../docker/spec.ts";
+import { type Json, isoTime } from "../../docker/json.ts";
 
 const NEVER = "0001-01-01T00:00:00Z";
 

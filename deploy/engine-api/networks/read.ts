@@ -3,7 +3,7 @@
 import { valuesOf } from "../../../proto/model/filters.ts";
 import { isPredefined, selectNetworks } from "../../../proto/model/network-filters.ts";
 import { networkFactsJson, networkServicesJson } from "../../docker/network.ts";
-import type { Json } from "../../docker/spec.ts";
+import type { Json } from "../../docker/json.ts";
 import { type Answer, json } from "../http/answer.ts";
 import type { ApiRequest } from "../http/request.ts";
 import type { Backend } from "../route.ts";

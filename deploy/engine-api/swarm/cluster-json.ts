@@ -5,7 +5,7 @@ import type { Cluster } from "../../../proto/gen/objects.ts";
 import { DEFAULTS } from "../../../proto/model/defaults.ts";
 import { wholeCluster } from "../../../proto/model/objects.ts";
 import { metaFields } from "../../docker/objects.ts";
-import type { Json } from "../../docker/spec.ts";
+import type { Json } from "../../docker/json.ts";
 
 const NS_PER_MS = 1_000_000;
 /** The managers' own figures, which nobody can set. */

@@ -11,7 +11,7 @@ import { randomName } from "../../../proto/model/random-name.ts";
 import { imageText } from "../../../proto/model/service-image.ts";
 import { type OfferedLogins, offerLogins } from "../../../proto/rpc/service-logins.ts";
 import { inForceJson } from "../../docker/objects.ts";
-import type { Json } from "../../docker/spec.ts";
+import type { Json } from "../../docker/json.ts";
 import { apiServiceJson, extended } from "../../docker/swarm/api-json.ts";
 import { serviceWarnings } from "../../docker/swarm/read-container.ts";
 import { readServiceSpec } from "../../docker/swarm/read-service.ts";

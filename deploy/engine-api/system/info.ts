@@ -8,7 +8,8 @@ import type { InfoResponse } from "../../../proto/gen/local.ts";
 import { LOG_DRIVERS } from "../../../proto/model/log-driver.ts";
 import { type JsonObject, listOrNull } from "../../docker/container/host-config.ts";
 import { RUNTIME } from "../../docker/container/unsupported.ts";
-import { genericJson, isoTime } from "../../docker/spec.ts";
+import { isoTime } from "../../docker/json.ts";
+import { genericJson } from "../../docker/spec.ts";
 
 import { STORAGE_DRIVER } from "../containers/inspect.ts";
 import { json } from "../http/answer.ts";

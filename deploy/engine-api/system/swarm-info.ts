@@ -5,7 +5,7 @@ import { isSwarmError } from "../../../proto/base/errors.ts";
 import { type InfoResponse, InfoResponse_LocalNodeState } from "../../../proto/gen/local.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
 import { listOrNull } from "../../docker/container/host-config.ts";
-import type { Json } from "../../docker/spec.ts";
+import type { Json } from "../../docker/json.ts";
 import type { Backend } from "../route.ts";
 import { clusterJson } from "../swarm/cluster-json.ts";
 

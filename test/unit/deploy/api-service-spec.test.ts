@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Fields } from "../../../deploy/docker/fields.ts";
-import type { Json } from "../../../deploy/docker/spec.ts";
+import type { Json } from "../../../deploy/docker/json.ts";
 import { apiSpecJson, extended } from "../../../deploy/docker/swarm/api-json.ts";
 import { readServiceSpec } from "../../../deploy/docker/swarm/read-service.ts";
 import { changedSpec } from "../../../deploy/engine-api/swarm/changed-spec.ts";
