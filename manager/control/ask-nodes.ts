@@ -1,4 +1,4 @@
-// Asking many nodes for what only they have: a bounded number at a time, each within a deadline.
+// Queries many nodes for node-local data, with limited concurrency and a timeout for each.
 
 import { withDeadline } from "../../proto/base/abort.ts";
 import type { Clock } from "../../proto/base/clock.ts";
@@ -17,16 +17,16 @@ export interface AskDeps {
 interface Question {
   readonly node: WholeNode;
   readonly kind: StreamOpen["kind"];
-  /** Longest the node may take to say all that it has. */
+  /** Timeout for the node's complete response. */
   readonly ms: number;
-  /** Returns whether more is wanted. */
+  /** Returns false to stop reading. */
   readonly take: (frame: StreamFrame["frame"]) => boolean;
 }
 
-/** Nodes asked at the same time. */
+/** Maximum nodes queried concurrently. */
 const TOGETHER_MAX = 64;
 
-/** The answers in the order in which they come. */
+/** Yields the responses as they arrive. */
 export function askEach<Node, Answer>(
   nodes: readonly Node[],
   ask: (node: Node) => Promise<Answer>,
@@ -41,7 +41,7 @@ export function askEach<Node, Answer>(
   return merge;
 }
 
-/** Returns why the node did not say all; undefined when it did. */
+/** Returns the error message if the response is incomplete, otherwise undefined. */
 export async function askNode(
   { clock, streams }: AskDeps,
   { kind, ms, node, take }: Question,
@@ -50,7 +50,7 @@ export async function askNode(
   const target = { nodeId: node.id, nodeName: nodeName(node) };
   const request = { open: { taskId: "", kind }, input: silence() };
   try {
-    await withDeadline({ clock, ms, what: `the answer of node ${target.nodeName}`, parent }, async (signal) => {
+    await withDeadline({ clock, ms, what: `the response from node ${target.nodeName}`, parent }, async (signal) => {
       for await (const { frame } of streams.connect(target, request, signal)) {
         if (frame?.$case === "error") throw new SwarmError("Unavailable", frame.value.message);
         if (!take(frame)) break;
@@ -63,7 +63,7 @@ export async function askNode(
   }
 }
 
-/** The input of a stream whose reader has nothing to say. */
+/** Empty input, for streams on which the manager only reads. */
 export async function* silence(): AsyncGenerator<StreamFrame, void, undefined> {
   await Promise.resolve();
   yield* [];

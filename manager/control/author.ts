@@ -1,4 +1,4 @@
-// Who made a call, in words for the history of what was done.
+// Describes the caller of an RPC, for revisions and history.
 
 import { never } from "../../proto/base/assert.ts";
 import type { CallContext } from "../../proto/rpc/caller.ts";
@@ -6,7 +6,7 @@ import type { ReadTx } from "../store/tx.ts";
 import type { MemberFacts } from "./members.ts";
 import { nodeName } from "./node-name.ts";
 
-/** "root on m1" or "alice on m1" for the sockets of a manager, "node w1 (its id)" for who called with a node's certificate. */
+/** Returns "alice on m1" for a call on a manager's socket, or "node w1 (ID)" for a call with a node certificate. */
 export function authorOf(
   view: ReadTx,
   context: Pick<CallContext, "caller" | "forwardedBy">,
@@ -19,7 +19,7 @@ export function authorOf(
   };
   switch (caller.kind) {
     case "local": {
-      // Whoever answers leads: a call that nobody passed on came in at the leader's own socket.
+      // Only the leader handles calls, so one that was not forwarded arrived on the leader's own socket.
       const host = named(forwardedBy ?? members.find(({ isLeader }) => isLeader)?.nodeId);
       const { user = "root" } = caller;
       return host === undefined ? user : `${user} on ${host}`;

@@ -1,5 +1,5 @@
-// What is left on the nodes of tasks that have ended: each node that is up is asked, and those that do not answer are named. The
-// Archive adds what they do not have.
+// Collects the capsules of exited tasks from every node that is up, with a warning for each node that does not respond.
+// Redis supplies those that the nodes no longer have.
 
 import { isSwarmError } from "../../proto/base/errors.ts";
 import type { CapsulesMessage, CapsulesRequest, NodeCapsule } from "../../proto/gen/control.ts";
@@ -19,9 +19,9 @@ export interface CapsulesDeps extends AskDeps {
   readonly archive?: Archive | undefined;
 }
 
-/** Longest a node may take to say all that it has. */
+/** Timeout for a node's complete response. */
 const ANSWER_MS_MAX = 5_000;
-/** Of one node or of the Archive, with their logs and without: 64 KiB each, or a few hundred bytes. */
+/** Limits per source (a node or Redis). A capsule is up to 64 KiB with its log and a few hundred bytes without. */
 const WITH_LOG_MAX = 20;
 const CAPSULES_MAX = 1_000;
 
@@ -60,9 +60,9 @@ async function capsulesOf(
 ): Promise<CapsulesMessage> {
   const { max, node, request } = asked;
   const name = nodeName(node);
-  const outcome = deps.archive?.isSet === true ? "is shown as far as it reached Redis" : "is missing";
+  const outcome = deps.archive?.isSet === true ? "are shown only if they reached Redis" : "are missing";
   if (node.status.state === NodeStatus_State.DOWN)
-    return { capsules: [], warning: `node ${name} is down: what is left of its tasks ${outcome}` };
+    return { capsules: [], warning: `node ${name} is down: the capsules of its tasks ${outcome}` };
   const { service, task, withLog } = request;
   const kind = { $case: "capsules", value: { service, task, withLog } } as const;
   const found: NodeCapsule[] = [];
@@ -71,6 +71,6 @@ async function capsulesOf(
     return found.length < max;
   };
   const failure = await askNode(deps, { node, kind, ms: ANSWER_MS_MAX, take }, signal);
-  const warning = failure === undefined ? "" : `node ${name} did not say all that is left of its tasks: ${failure}`;
+  const warning = failure === undefined ? "" : `failed to get all capsules from node ${name}: ${failure}`;
   return { capsules: found, warning };
 }

@@ -1,5 +1,5 @@
-// Committed changes as a stream that one reader pulls. The store never waits for a reader: one that falls behind by more than
-// a bound is cut off and has to look again.
+// Streams committed changes to one reader. The store never waits for a reader: one that falls too far behind is
+// disconnected and must list again.
 
 import { abortable } from "../../proto/base/abort.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
@@ -7,12 +7,12 @@ import { Notice } from "../../proto/base/notice.ts";
 import type { StoreCommit } from "../store/store.ts";
 import type { Store } from "../store/store.ts";
 
-/** Changes that wait for the reader. */
+/** Maximum changes buffered for the reader. */
 const WAITING_MAX = 20_000;
 
 /**
- * What is committed from this call on. Throws ResourceExhausted for a reader that falls behind. The subscription begins with the
- * call, before the first pull, and ends with the loop or the signal.
+ * Yields everything committed after this call. Throws ResourceExhausted if the reader falls behind. The subscription
+ * starts with the call, not the first pull, and ends with the loop or the signal.
  */
 export function committedChanges(store: Store, signal: AbortSignal): AsyncGenerator<StoreCommit, void, undefined> {
   const waiting: StoreCommit[] = [];
@@ -34,7 +34,7 @@ export function committedChanges(store: Store, signal: AbortSignal): AsyncGenera
           yield commit;
         }
         if (count > 0)
-          throw new SwarmError("ResourceExhausted", "the reader of changes is too far behind; list and watch again");
+          throw new SwarmError("ResourceExhausted", "the watcher fell too far behind; list and watch again");
         await abortable(notice.wait(signal), signal);
       }
     } finally {

@@ -1,5 +1,5 @@
-// The cluster's API as one interface: what gRPC serves, what the daemon calls in its own process and what tests drive. One
-// method per RPC of proto/control.proto, with plain values and async iterables. Every failure is a SwarmError.
+// The cluster API as one interface, used by gRPC, by the daemon in process and by tests. It has one method per RPC of
+// proto/control.proto, with plain values and async iterables. Every failure is a SwarmError.
 
 import type { ControlService } from "../../proto/gen/control.ts";
 import type { Handlers } from "../../proto/rpc/methods.ts";

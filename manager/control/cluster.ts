@@ -1,4 +1,4 @@
-// The cluster object: read, settings, join tokens. What of it leaves the managers is said in shown.ts.
+// Reads and updates the cluster object: its settings and join tokens. Secrets are redacted by shown.ts.
 
 import { SwarmError } from "../../proto/base/errors.ts";
 import type { UpdateClusterRequest } from "../../proto/gen/control.ts";
@@ -17,7 +17,7 @@ import { validateClusterSpec } from "./validate-node.ts";
 
 export interface ClusterDeps {
   readonly store: Store;
-  /** The root with fresh tokens for these roles. */
+  /** Returns the root CA with new join tokens for these roles. */
   readonly rotateTokens: (rootCa: RootCa, roles: readonly ("worker" | "manager")[]) => RootCa;
 }
 
@@ -25,7 +25,7 @@ export function getCluster({ store }: ClusterDeps, { caller }: CallContext): Clu
   return shownTo(caller, "cluster", theCluster(store.view()));
 }
 
-/** Throws OutOfSequence for a stale version. Rotating a token ends the old one for joins to come. */
+/** Throws OutOfSequence for a stale version. Rotating a token invalidates the old one for future joins. */
 export async function updateCluster(
   { store, rotateTokens }: ClusterDeps,
   request: UpdateClusterRequest,
@@ -52,21 +52,20 @@ export async function updateCluster(
   return shownTo(caller, "cluster", theCluster(store.view()));
 }
 
-/** What networks were made by stays. */
+/** Rejects changes to the settings that existing networks depend on. */
 function checkKept(before: ClusterSpec, after: ClusterSpec): void {
   if (!equalValues(before.addressPools, after.addressPools))
     throw refused(
       "address_pools",
-      "address pools are given when a cluster is made and stay: name a --subnet of networks instead",
+      "address pools cannot be changed after the cluster is created: create networks with --subnet instead",
     );
   if (before.dataPathPort !== after.dataPathPort)
     throw refused(
       "data_path_port",
-      "the data path port is given when a cluster is made and stays, for every node sends to it",
+      "the data path port cannot be changed after the cluster is created, because every node sends to it",
     );
 }
 
-/** The one cluster object. */
 function theCluster(view: ReadTx): WholeCluster {
   const [cluster] = view.clusters.all();
   if (cluster === undefined) throw new SwarmError("FailedPrecondition", "this node is not a swarm manager yet");

@@ -1,4 +1,4 @@
-// Joins the nouns into the one interface. Reads answer from the last committed state; writes settle when they are durable.
+// Assembles the handlers into the cluster API. Reads use the last committed state, and writes resolve once durable.
 
 import type { Archive } from "../../proto/model/archive.ts";
 import type { CallContext } from "../../proto/rpc/caller.ts";
@@ -43,12 +43,12 @@ import { type WhyDeps, why } from "./why.ts";
 
 export interface ControlDeps
   extends ClusterDeps, NodeDeps, ServiceDeps, WhyDeps, PlanDeps, PlanDrainDeps, WebhookDeps, SendImageDeps {
-  /** The cluster's Redis, as this node reaches it. */
+  /** This node's connection to the cluster's Redis. */
   readonly archive?: Archive | undefined;
   readonly streams: TaskStreams;
 }
 
-/** A read as a call: what it throws is a rejection. */
+/** Wraps a synchronous read as a handler, turning exceptions into rejections. */
 function answering<Request, Response>(
   read: (request: Request, context: CallContext) => Response,
 ): (request: Request, context: CallContext) => Promise<Response> {

@@ -1,4 +1,4 @@
-// What is wrong between and on the nodes, as it follows from what they measured: a sentence each, with what to do about it. Pure.
+// Turns the measurements of `network doctor` into findings, each a message with a suggested fix. Pure.
 
 import { type DoctorFinding, DoctorFinding_Severity } from "../../proto/gen/control.ts";
 import {
@@ -13,13 +13,13 @@ import { named, waysOf } from "./doctor-ways.ts";
 import { closedGates } from "./image-gates.ts";
 
 const { NOTE, PROBLEM } = DoctorFinding_Severity;
-/** A clock that is further off than this confuses whoever reads times of several nodes. */
+/** A larger clock offset makes timestamps from different nodes misleading. */
 const CLOCK_OFF_MS_MAX = 500;
-/** Nodes named one by one in a sentence. */
+/** Maximum nodes listed by name in a message. */
 const LISTED_MAX = 8;
 const PORT_DEFAULT = 4_789;
 
-/** Problems first. `leaderName`: whose clock is compared with. */
+/** Returns problems first, then notes. Clocks are compared with that of `leaderName`. */
 export function findingsOf(
   nodes: readonly MeasuredNode[],
   { leaderName }: { readonly leaderName: string },
@@ -61,20 +61,20 @@ function silentNodes(nodes: readonly MeasuredNode[]): readonly DoctorFinding[] {
     .filter(({ silence }) => silence !== "")
     .map((node) => {
       const [said, missing] = node.isDown
-        ? ["is down", "nothing is known of the ways to and from it"]
-        : [`did not answer (${node.silence})`, "its side is missing here"];
+        ? ["is down", "the paths to and from it were not tested"]
+        : [`did not respond (${node.silence})`, "its results are missing"];
       return finding("unreachable", [node], `node ${node.name} ${said}: ${missing}. ${signsOfLife(node, nodes)}`);
     });
 }
 
-/** What to do, by whether others hear of the host at all. */
+/** Suggests a fix, depending on whether other nodes can reach the host at all. */
 function signsOfLife({ host }: MeasuredNode, nodes: readonly MeasuredNode[]): string {
   const asked = nodes.filter(({ hosts }) => hosts.some(({ addr }) => addr === host));
   const heard = asked.filter(({ hosts }) => hosts.some(({ addr, answered }) => addr === host && answered));
-  if (asked.length === 0) return "Look at its machine, its daemon, and its way to the managers.";
+  if (asked.length === 0) return "Check its host, its daemon and its route to the managers.";
   if (heard.length === 0)
-    return `Its host does not answer ${listed(asked)} either (TCP to ${host}): look at its machine, its cable and its routes.`;
-  return `Its host answers ${listed(heard)} (TCP to ${host}): look at its daemon, and at its way to the managers.`;
+    return `Its host does not respond to ${listed(asked)} either (TCP to ${host}): check the host, its cabling and its routes.`;
+  return `Its host responds to ${listed(heard)} (TCP to ${host}): check its daemon and its route to the managers.`;
 }
 
 function brokenWays(paths: readonly MeasuredPath[]): readonly DoctorFinding[] {
@@ -91,21 +91,21 @@ function brokenWays(paths: readonly MeasuredPath[]): readonly DoctorFinding[] {
       return finding(
         "data-path",
         way.nodes,
-        `nothing gets through ${way.text}: neither VXLAN (UDP port ${port}) nor any other UDP packet${told}. Look at cables, routes and firewalls on that way.`,
+        `nothing gets through ${way.text}: neither VXLAN (UDP port ${port}) nor any other UDP packet${told}. Check the cables, routes and firewalls on that path.`,
       );
     }),
     ...waysOf(noTunnel, paths).map((way) =>
       finding(
         "tunnel",
         way.nodes,
-        `VXLAN (UDP port ${port}) does not get through ${way.text}, though other UDP packets do. Let UDP port ${port} pass: on these nodes and on whatever is between them.`,
+        `VXLAN (UDP port ${port}) does not get through ${way.text}, though other UDP packets do. Allow UDP port ${port} on these nodes and on any firewall between them.`,
       ),
     ),
     ...waysOf(onlyTunnel, paths).map((way) =>
       finding(
         "probe-port",
         way.nodes,
-        `of UDP only VXLAN (port ${port}) gets through ${way.text}. Nothing else is needed; but the path MTU cannot be measured there.`,
+        `VXLAN (port ${port}) is the only UDP traffic that gets through ${way.text}. That is sufficient, but the path MTU cannot be measured.`,
         NOTE,
       ),
     ),
@@ -115,7 +115,7 @@ function brokenWays(paths: readonly MeasuredPath[]): readonly DoctorFinding[] {
         finding(
           "tunnel",
           [node],
-          `node ${named(node)} has no part in the ingress network yet: VXLAN to and from it was not tried. See the log of its daemon.`,
+          `node ${named(node)} is not attached to the ingress network yet, so VXLAN to and from it was not tested. Check its daemon's log.`,
         ),
       ),
   ];
@@ -128,7 +128,7 @@ function smallWays(nodes: readonly MeasuredNode[], paths: readonly MeasuredPath[
   const brokenUp = paths.filter((path) => isSmall(path) && path.tunnelFull === true);
   const why = (of: readonly MeasuredPath[]): string => {
     const more = Math.max(...of.map(({ to }) => encapsulation(to)));
-    return `packets of the networks have up to ${mtu + more} there (their MTU is ${mtu}, and VXLAN adds ${more})`;
+    return `overlay packets on that path are up to ${mtu + more} bytes (the network MTU is ${mtu}, and VXLAN adds ${more})`;
   };
   return [
     ...waysOf(lost, paths).map((way) => {
@@ -139,14 +139,14 @@ function smallWays(nodes: readonly MeasuredNode[], paths: readonly MeasuredPath[
       return finding(
         "mtu",
         way.nodes,
-        `${size} get lost ${way.text}, and ${why(way.paths)}: connections hang as soon as they carry much. Make that way carry them, or set the MTU of the nodes' uplinks to ${or}, which the networks then follow.`,
+        `${size} are dropped ${way.text}, and ${why(way.paths)}: connections hang on large transfers. Raise the MTU of that path, or set the MTU of the nodes' uplinks to ${or} and the networks will adapt.`,
       );
     }),
     ...waysOf(brokenUp, paths).map((way) =>
       finding(
         "mtu",
         way.nodes,
-        `packets of more than ${Math.min(...way.paths.map((path) => path.mtu))} bytes are broken up ${way.text}, and ${why(way.paths)}: that is slow. Make that way carry them whole.`,
+        `packets of more than ${Math.min(...way.paths.map((path) => path.mtu))} bytes are fragmented ${way.text}, and ${why(way.paths)}: fragmentation is slow. Raise the MTU of that path.`,
         NOTE,
       ),
     ),
@@ -168,7 +168,7 @@ function managerPorts(nodes: readonly MeasuredNode[]): readonly DoctorFinding[] 
     return finding(
       "manager-port",
       from,
-      `the manager at ${addr} (TCP) cannot be reached from ${listed(from)}: ${words.join(" ")}. Let TCP connections to it pass, and see whether its daemon runs.`,
+      `the manager at ${addr} (TCP) cannot be reached from ${listed(from)}: ${words.join(" ")}. Allow TCP connections to it, and check that its daemon is running.`,
     );
   });
 }
@@ -182,7 +182,7 @@ function clocks(nodes: readonly MeasuredNode[], leaderName: string): readonly Do
       return finding(
         "clock",
         [node],
-        `the clock of node ${node.name} is ${off} that of ${leaderName}, the leader: logs and histories come in a wrong order, and certificates may count as too old or too new. Have a time service (NTP) set both.`,
+        `the clock of node ${node.name} is ${off} that of ${leaderName}, the leader: logs and history may be out of order, and certificates may appear expired or not yet valid. Synchronize both clocks with NTP.`,
       );
     });
 }
@@ -196,7 +196,7 @@ function hostnames(nodes: readonly MeasuredNode[]): readonly DoctorFinding[] {
       finding(
         "hostname",
         same,
-        `${same.length} nodes are called ${name} (${same.map(({ id }) => id).join(", ")}): commands that name it are refused as ambiguous. Give each machine a host name of its own, or remove the node that is no more.`,
+        `${same.length} nodes are named ${name} (${same.map(({ id }) => id).join(", ")}): commands reject that name as ambiguous. Give each host a unique hostname, or remove the node that no longer exists.`,
       ),
     );
 }
@@ -213,7 +213,7 @@ function deviceMtus(nodes: readonly MeasuredNode[]): readonly DoctorFinding[] {
     finding(
       "mtu",
       small,
-      `${listed(small)} ${small.length === 1 ? "sends" : "send"} packets of up to ${least} bytes (as the uplink is, or as the paths were measured), others up to ${most}: the networks use an MTU of ${least - encapsulation(first)} because of it.`,
+      `${listed(small)} ${small.length === 1 ? "sends" : "send"} packets of up to ${least} bytes (the uplink MTU or the measured path MTU), others up to ${most}, so the networks use an MTU of ${least - encapsulation(first)}.`,
       NOTE,
     ),
   ];
@@ -226,7 +226,7 @@ function offload(nodes: readonly MeasuredNode[]): readonly DoctorFinding[] {
     finding(
       "offload",
       without,
-      `the uplink of ${listed(without)} cannot segment encapsulated packets (ethtool -k: tx-udp_tnl-segmentation): large transfers between nodes cost several times the work. Switch it on where the driver has it, or use another network card.`,
+      `the uplink of ${listed(without)} cannot segment encapsulated packets (ethtool -k: tx-udp_tnl-segmentation): large transfers between nodes use several times more CPU. Enable it if the driver supports it, or use another network card.`,
       NOTE,
     ),
   ];
@@ -240,7 +240,7 @@ function repairs(nodes: readonly MeasuredNode[]): readonly DoctorFinding[] {
       return finding(
         "repairs",
         [node],
-        `node ${node.name} has mended ${count} ${count === 1 ? "thing" : "things"} in its kernel that were not as its networks are to be, since its daemon started; last: ${lastRepairs.join(", ")}. Something else on that machine changes its network.`,
+        `node ${node.name} has made ${count} ${count === 1 ? "repair" : "repairs"} to its kernel network configuration since its daemon started; last: ${lastRepairs.join(", ")}. Another process on that host is changing the configuration.`,
         NOTE,
       );
     });

@@ -1,5 +1,4 @@
-// A manager's conversation with one agent in a run of `network doctor`: what is said in which order. What the answers mean is told
-// elsewhere.
+// The manager's side of the `network doctor` protocol with one agent. It does not interpret the results.
 
 import { abortable, withDeadline } from "../../proto/base/abort.ts";
 import type { Clock } from "../../proto/base/clock.ts";
@@ -18,7 +17,7 @@ import type { TaskStreams } from "./exec.ts";
 type Frame = NonNullable<StreamFrame["frame"]>;
 type FrameOf<Case extends Frame["$case"]> = Extract<Frame, { readonly $case: Case }>["value"];
 
-/** Questions of the manager that the stream has not taken yet. */
+/** Maximum requests queued for the stream. */
 const INPUT_FRAMES_MAX = 16;
 const READY_MS_MAX = 4_000;
 const CLOCK_MS_MAX = 2_000;
@@ -48,7 +47,7 @@ export class DoctorLink {
     return this.#within(READY_MS_MAX, (soon) => this.#next("probeReady", soon));
   }
 
-  /** How far the node's clock is ahead of this one's, in milliseconds: of the rounds, the one that took the shortest. */
+  /** Measures how far the node's clock is ahead of this one, using the fastest of several round trips. */
   clockAheadMs(): Promise<number> {
     const { clock } = this.#options;
     return this.#within(CLOCK_MS_MAX, async (soon) => {
@@ -65,7 +64,7 @@ export class DoctorLink {
     });
   }
 
-  /** Calls `take` with each result as it comes; settles when the node has tried all. */
+  /** Calls `take` with each result as it arrives. Resolves when the node has probed all targets. */
   probe(targets: ProbeTargets, take: (result: ProbeResult) => void, timeoutMs: number): Promise<void> {
     return this.#within(timeoutMs, async (soon) => {
       await this.#say({ $case: "probeTargets", value: targets }, soon);
@@ -91,7 +90,7 @@ export class DoctorLink {
 
   #within<T>(ms: number, action: (soon: AbortSignal) => Promise<T>): Promise<T> {
     const { clock, signal } = this.#options;
-    return withDeadline({ clock, ms, what: "the answer", parent: signal }, action);
+    return withDeadline({ clock, ms, what: "the response", parent: signal }, action);
   }
 
   async #say(frame: Frame, soon: AbortSignal): Promise<void> {
@@ -111,7 +110,7 @@ export class DoctorLink {
       const frame = next.done === true ? undefined : next.value.frame;
       if (frame?.$case === "error") throw new SwarmError("Unavailable", frame.value.message);
       if (next.done === true || frame?.$case === "exit")
-        throw new SwarmError("Unavailable", "the node ended its part too early");
+        throw new SwarmError("Unavailable", "the node closed the probe stream early");
       if (frame !== undefined) return frame;
     }
   }

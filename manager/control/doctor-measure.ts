@@ -1,5 +1,5 @@
-// What the nodes said in a run of `network doctor`, and each way between two of them as it follows from what both ends said: who was
-// heard counts, not who got an answer, so that each direction is judged for itself. Pure.
+// The measurements of a `network doctor` run, and the state of each path derived from both ends. A path works if the
+// receiver saw the probe, even without a reply, so each direction is judged separately. Pure.
 
 import type { HeardNode, HostProbe, PathProbe, ProbeReady } from "../../proto/gen/streams.ts";
 import { vxlanOverhead } from "../../proto/model/network-driver.ts";
@@ -7,48 +7,50 @@ import { vxlanOverhead } from "../../proto/model/network-driver.ts";
 export interface MeasuredNode {
   readonly id: string;
   readonly name: string;
-  /** What it is called in packets. */
+  /** Identifies the node in probe packets. */
   readonly number: number;
   readonly isDown: boolean;
-  /** Undefined: it did not take part. */
+  /** Undefined if the node did not take part. */
   readonly ready?: ProbeReady | undefined;
-  /** Why it did not take part, or not to the end; empty: it did. */
+  /** Why the node did not complete the run. Empty if it did. */
   readonly silence: string;
   readonly clockAheadMs?: number;
-  /** By the target's number. */
+  /** Keyed by the target's number. */
   readonly probes: ReadonlyMap<number, PathProbe>;
   readonly hosts: readonly HostProbe[];
-  /** host:port where its host can be asked for a sign of life, when it says nothing. */
+  /** The host:port that other nodes probe if this node does not respond. */
   readonly host: string;
-  /** host:port where it gives images to others; undefined: nowhere. */
+  /** The host:port of its image server, if it runs one. */
   readonly gate?: string | undefined;
-  /** Why it gives none though it is to; a sentence. */
+  /** Why its image server is enabled but not running. */
   readonly gateProblem?: string | undefined;
-  /** By number; undefined: it did not say. */
+  /** The nodes it received probes from, keyed by number. Undefined if it did not report them. */
   readonly heard?: ReadonlyMap<number, HeardNode> | undefined;
 }
 
-/** One direction. */
+/** One direction between two nodes. */
 export interface MeasuredPath {
   readonly from: MeasuredNode;
   readonly to: MeasuredNode;
   readonly direct: boolean;
-  /** Undefined: one of them has no end of it. */
+  /** Undefined if either node has no tunnel endpoint. */
   readonly tunnel: boolean | undefined;
-  /** Packets as large as the networks' get through the tunnel; undefined: unknown. */
+  /** Whether packets of the full network MTU get through the tunnel. Undefined if unknown. */
   readonly tunnelFull: boolean | undefined;
-  /** Bytes of the largest packet that gets through in one piece; 0: unknown. */
+  /** Size in bytes of the largest packet that arrives unfragmented, or 0 if unknown. */
   readonly mtu: number;
   readonly rttUs: number | undefined;
   readonly tunnelRttUs: number | undefined;
-  /** The sender's kernel refused to send, in words; empty: it did not. */
+  /** The send error from the sender's kernel, or empty. */
   readonly error: string;
 }
 
-/** Each node tries so many others, half of them before it and half after it in the order of ids: so each way is tried both ways. */
+/**
+ * Each node probes at most this many peers, half before and half after it, so every path is tested in both directions.
+ */
 const PEERS_MAX = 128;
 
-/** Ways that are to be tried, for each node those from it. */
+/** Returns each node with the peers that it must probe. */
 export function planPaths(
   nodes: readonly MeasuredNode[],
 ): readonly (readonly [MeasuredNode, readonly MeasuredNode[]])[] {
@@ -67,7 +69,7 @@ function oneAt(position: number, count: number): readonly [number, number] {
   return [at, at + 1];
 }
 
-/** Ways that nothing is known of are left out. */
+/** Omits paths without measurements. */
 export function pathsOf(nodes: readonly MeasuredNode[]): readonly MeasuredPath[] {
   return planPaths(nodes).flatMap(([from, peers]) =>
     peers.map((to) => pathOf(from, to)).filter((path): path is MeasuredPath => path !== undefined),
@@ -94,12 +96,12 @@ function pathOf(from: MeasuredNode, to: MeasuredNode): MeasuredPath | undefined 
   };
 }
 
-/** The largest MTU of networks that any node has; 0: none. */
+/** The largest network MTU on any node, or 0 if there is none. */
 export function networkMtu(nodes: readonly MeasuredNode[]): number {
   return Math.max(0, ...nodes.map(({ ready }) => ready?.networkMtu ?? 0));
 }
 
-/** What packets of networks come to on the way to the node. */
+/** The size of a full encapsulated packet on its way to the node. */
 export function neededMtu(nodes: readonly MeasuredNode[], to: MeasuredNode): number {
   const mtu = networkMtu(nodes);
   return mtu === 0 ? 0 : mtu + encapsulation(to);
@@ -109,7 +111,7 @@ export function encapsulation({ ready }: MeasuredNode): number {
   return vxlanOverhead(ready?.addr ?? "");
 }
 
-/** The largest packet that is worth trying. */
+/** The largest packet size worth probing. */
 export function triedMtu(
   nodes: readonly MeasuredNode[],
   path: { readonly from: MeasuredNode; readonly to: MeasuredNode },

@@ -1,5 +1,5 @@
-// Gathers ways between nodes that are alike into as few as name them all: between one node and all others, from it, to it, between two,
-// or one direction alone. Pure.
+// Groups paths with the same problem into as few descriptions as possible: between one node and all others, from it, to
+// it, between two nodes, or in one direction only. Pure.
 
 import type { MeasuredNode, MeasuredPath } from "./doctor-measure.ts";
 
@@ -10,10 +10,10 @@ export interface Way {
   readonly paths: readonly MeasuredPath[];
 }
 
-/** Fewer than these are named one by one. */
+/** Fewer paths than this are listed individually. */
 const ALL_MIN = 2;
 
-/** `tried`: all ways of which `chosen` are some. */
+/** `chosen` is a subset of `tried`, which holds all tested paths. */
 export function waysOf(chosen: readonly MeasuredPath[], tried: readonly MeasuredPath[]): readonly Way[] {
   const left = new Set(chosen);
   const ways: Way[] = [];

@@ -1,5 +1,5 @@
-// `network doctor`: has every node try the ways to the others and answer theirs, and gathers what they say. A node that does not answer
-// is named, and what the others say is given all the same.
+// `network doctor`: makes every node probe the others and collects the results. A node that does not respond is
+// reported, and the results of the others are still returned.
 
 import type { Clock } from "../../proto/base/clock.ts";
 import { errorText } from "../../proto/base/errors.ts";
@@ -35,22 +35,22 @@ export interface DoctorDeps {
   readonly clock: Clock;
   readonly random: Random;
   readonly members: () => readonly MemberFacts[];
-  /** Absent: nodes give each other no images. */
+  /** Absent if image sharing between nodes is disabled. */
   readonly imageGates?: ImageGates;
 }
 
 const TOKEN_BYTES = 16;
-/** What a way may take where nothing answers, and how many of them a node tries at once. */
+/** The time allowed for an unresponsive path, and how many paths a node probes concurrently. */
 const PATH_MS_MAX = 5_000;
 const TOGETHER = 8;
-/** Ways told one by one; of more, only those that something is wrong with. */
+/** Above this many paths, only those with problems are returned. */
 const PATHS_TOLD_MAX = 2_500;
-/** Hosts of nodes that do not answer, of which others are asked. */
+/** Maximum unresponsive hosts that the other nodes probe. */
 const SILENT_ASKED_MAX = 16;
-/** What was found is worth telling for so long. */
+/** How long the result of a run appears as a warning. */
 const NEWS_MS = 3_600_000;
 
-/** As a node fills it in. */
+/** A node's measurements while they are being collected. */
 interface Sheet extends MeasuredNode {
   ready?: ProbeReady;
   silence: string;
@@ -63,7 +63,7 @@ interface Sheet extends MeasuredNode {
 
 export class NetworkDoctor {
   readonly #deps: DoctorDeps;
-  /** One run at a time. */
+  /** Allows one run at a time. */
   readonly #turn = new Slots(1);
   #latest: { readonly atMs: number; readonly problems: number } | undefined;
 
@@ -71,7 +71,7 @@ export class NetworkDoctor {
     this.#deps = deps;
   }
 
-  /** What the latest run found, for those who look at nodes; empty: nothing, or none was lately. */
+  /** Returns a warning for node listings if a recent run found problems. */
   warnings(): readonly string[] {
     if (this.#latest === undefined) return [];
     const { atMs, problems } = this.#latest;
@@ -108,7 +108,7 @@ export class NetworkDoctor {
       }),
     );
     const present = (): readonly Sheet[] => sheets.filter(({ silence }) => silence === "");
-    /** A step of all nodes that are still there, side by side. */
+    /** Runs a step concurrently on all nodes that are still responding. */
     const step = async (act: (sheet: Sheet, link: DoctorLink) => Promise<void>): Promise<void> => {
       await Promise.all(
         present().map(async (sheet) => {
@@ -173,7 +173,7 @@ export class NetworkDoctor {
   }
 }
 
-/** `host`: where it listens as a manager. */
+/** `host` is the node's manager address, if it has one. */
 function sheetOf(
   node: WholeNode,
   as: Pick<MeasuredNode, "number" | "gate" | "gateProblem"> & { readonly host: string | undefined },

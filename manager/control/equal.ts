@@ -1,6 +1,6 @@
-// Equality of plain values by what they hold; the order of keys in an object does not count.
+// Deep equality of plain values, ignoring the order of object keys.
 
-/** For the values of generated messages: primitives, lists, plain objects, bytes. */
+/** Supports the values in generated messages: primitives, arrays, plain objects and bytes. */
 export function equalValues(a: unknown, b: unknown): boolean {
   if (Object.is(a, b)) return true;
   if (typeof a !== "object" || typeof b !== "object" || a === null || b === null) return false;
@@ -11,7 +11,7 @@ export function equalValues(a: unknown, b: unknown): boolean {
   return left.length === right.length && left.every(([key, value]) => equalValues(value, Reflect.get(b, key)));
 }
 
-/** A field that is undefined is one that is not there. */
+/** An undefined field counts as absent. */
 function said(value: object): [string, unknown][] {
   return Object.entries(value).filter(([, inner]) => inner !== undefined);
 }

@@ -1,5 +1,4 @@
-// Exec and attach: from a person's first frame to the task's node. Checks the request, finds the task, says in a sentence why
-// it cannot be reached, and leaves the joining to the streams handed in.
+// Exec and attach: validates the client's first frame, finds the task and connects the stream to the task's node.
 
 import { SwarmError } from "../../proto/base/errors.ts";
 import { abortable } from "../../proto/base/abort.ts";
@@ -14,7 +13,7 @@ import { findTask } from "./tasks.ts";
 import { checkArguments, checkDirectory, checkEnv, checkUser } from "./validate-container.ts";
 import { checkList, checkNumber, refused } from "./validate.ts";
 
-/** Where streams to agents come from; the dispatcher's broker is one. */
+/** Opens streams to agents. The dispatcher's broker implements it. */
 export interface TaskStreams {
   connect(
     target: { readonly nodeId: string; readonly nodeName: string },
@@ -26,7 +25,7 @@ export interface TaskStreams {
 const ENV_MAX = 1_024;
 const FRAME_BYTES_MAX = 65_536;
 
-/** The first frame opens; then frames go both ways until the agent's last one (exit or error). */
+/** The first frame opens the session. Frames then flow both ways until the agent sends an exit or error frame. */
 export async function* exec(
   deps: { readonly store: Store; readonly streams: TaskStreams },
   requests: AsyncIterable<StreamFrame>,
@@ -67,15 +66,15 @@ function checkOpen(open: StreamOpen): StreamOpen {
     case "capsules":
       throw refused("open.capsules", "capsules are read with the Capsules call");
     case "figures":
-      throw refused("open.figures", "figures are read with the Stats call");
+      throw refused("open.figures", "stats are read with the Stats call");
     case "probe":
-      throw refused("open.probe", "the ways between nodes are tried with the NetworkDoctor call");
+      throw refused("open.probe", "paths between nodes are probed with the NetworkDoctor call");
     case "image":
       throw refused("open.image", "images are sent with the SendImage call");
     case "volumes":
       throw refused("open.volumes", "volumes are listed with the ListClusterVolumes call");
     case undefined:
-      throw refused("open", "the first frame says neither exec nor attach");
+      throw refused("open", "the first frame must specify exec or attach");
   }
 }
 
@@ -93,7 +92,7 @@ function checkSize({ columns, rows }: TerminalSize): void {
   checkNumber({ path: "size.rows", value: rows }, { min: 0, max: 65_535 });
 }
 
-/** What a client may say after the opening: input, its end, a new size of the terminal. */
+/** After the first frame, a client may send only input, end of input and terminal resizes. */
 async function* checkedInput(frames: AsyncIterator<StreamFrame>): AsyncGenerator<StreamFrame, void, undefined> {
   for (let next = await frames.next(); next.done !== true; next = await frames.next()) {
     const { frame } = next.value;
@@ -102,7 +101,7 @@ async function* checkedInput(frames: AsyncIterator<StreamFrame>): AsyncGenerator
         if (frame.value.byteLength > FRAME_BYTES_MAX)
           throw refused(
             "stdin",
-            `a frame of input has ${frame.value.byteLength} bytes; ${FRAME_BYTES_MAX} are allowed`,
+            `an input frame has ${frame.value.byteLength} bytes; the maximum is ${FRAME_BYTES_MAX}`,
           );
         break;
       case "resize":

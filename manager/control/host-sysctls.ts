@@ -1,4 +1,4 @@
-// Services in their nodes' own network may set none of its kernel settings: they would be the machine's.
+// Rejects network sysctls for services on the host network, where they would change the node itself.
 
 import { HOST_DRIVER } from "../../proto/model/network-driver.ts";
 import type { WholeServiceSpec } from "../../proto/model/objects.ts";
@@ -7,8 +7,8 @@ import type { ReadTx } from "../store/tx.ts";
 import { refused } from "./validate.ts";
 
 /**
- * Throws InvalidArgument for a setting that `before`, the service as it is, does not have as well: what was accepted once may stay, and
- * nodes leave it out. Both with the ids of their networks.
+ * Throws InvalidArgument for a sysctl that the current spec (`before`) does not already have. One that was accepted
+ * earlier may stay, and nodes ignore it. Both specs must refer to networks by ID.
  */
 export function checkHostSysctls(view: ReadTx, spec: WholeServiceSpec, before?: WholeServiceSpec): void {
   if (!isOnHost(view, spec)) return;

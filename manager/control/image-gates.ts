@@ -1,4 +1,4 @@
-// Where nodes give images to each other, and what keeps them from it: for who looks at nodes, and for `network doctor`.
+// Reports on the servers through which nodes share images, for node listings and `network doctor`.
 
 import { type DoctorFinding, DoctorFinding_Severity } from "../../proto/gen/control.ts";
 import type { WholeNode } from "../../proto/model/objects.ts";
@@ -7,36 +7,36 @@ import { nodeName } from "./node-name.ts";
 import { compareText } from "./text.ts";
 
 export interface ImageGates {
-  /** host:port where others get images from the node; undefined: it gives none, or did not say. */
+  /** The host:port of the node's image server. Undefined if it has none or has not reported one. */
   addressOf(node: WholeNode): string | undefined;
-  /** Why nodes give none, by their id. */
+  /** Why nodes are not serving images, keyed by node ID. */
   problems(): ReadonlyMap<string, string>;
 }
 
-/** Gates that each node knocks at: in a large cluster each gate has so many visitors. */
+/** Servers that each node probes. In a large cluster, each server is also probed by this many nodes. */
 const TRIED_MAX = 8;
 const TOLD_MAX = 5;
 
-/** A sentence for each node that gives no images though it is to. */
+/** Returns a warning for each node that should serve images but does not. */
 export function gateWarnings(nodes: readonly WholeNode[], gates: ImageGates | undefined): readonly string[] {
   const problems = gates?.problems();
   if (problems === undefined || problems.size === 0) return [];
   return nodes
     .flatMap((node) => {
       const problem = problems.get(node.id);
-      return problem === undefined ? [] : [`node ${nodeName(node)} gives no images to other nodes: ${problem}`];
+      return problem === undefined ? [] : [`node ${nodeName(node)} is not serving images to other nodes: ${problem}`];
     })
     .sort(compareText)
     .slice(0, TOLD_MAX);
 }
 
-/** Of the nodes that come after this one, and of the first ones after the last. */
+/** Returns the servers of the nodes after `from`, wrapping around. */
 export function gatesToTry(nodes: readonly MeasuredNode[], from: MeasuredNode): readonly string[] {
   const at = nodes.indexOf(from);
   return [...nodes.slice(at + 1), ...nodes.slice(0, at)].flatMap(({ gate }) => gate ?? []).slice(0, TRIED_MAX);
 }
 
-/** Notes: images come from the registry then. */
+/** These are only notes, because nodes fall back to the registry. */
 export function closedGates(nodes: readonly MeasuredNode[]): readonly DoctorFinding[] {
   return nodes.flatMap((node) => {
     const text = taken(node) ?? closed(node, nodes);
@@ -46,7 +46,7 @@ export function closedGates(nodes: readonly MeasuredNode[]): readonly DoctorFind
 }
 
 function taken({ gateProblem = "", name }: MeasuredNode): string | undefined {
-  return gateProblem === "" ? undefined : `node ${name} gives no images to other nodes: ${gateProblem}.`;
+  return gateProblem === "" ? undefined : `node ${name} is not serving images to other nodes: ${gateProblem}.`;
 }
 
 function closed({ gate, name }: MeasuredNode, nodes: readonly MeasuredNode[]): string | undefined {
@@ -56,5 +56,5 @@ function closed({ gate, name }: MeasuredNode, nodes: readonly MeasuredNode[]): s
   const [first] = refused;
   if (gate === undefined || first === undefined) return undefined;
   const others = refused.length === 1 ? "" : ` and ${refused.length - 1} more`;
-  return `${first.from}${others} cannot get images from node ${name} at ${gate} (TCP): ${first.error}. They take them from the registry, and what no registry has does not reach them from there. Let TCP connections to that port pass between the nodes.`;
+  return `${first.from}${others} cannot get images from node ${name} at ${gate} (TCP): ${first.error}. They pull from the registry instead, and cannot get that node's unpushed images. Allow TCP connections to that port between the nodes.`;
 }

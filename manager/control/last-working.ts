@@ -1,5 +1,5 @@
-// Whether the current version of a service has run, decided when the service is changed: the answer says what a later automatic
-// rollback returns to.
+// Decides, when a service changes, whether its current version has run. That determines the target of a later automatic
+// rollback.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import type { WholeService, WholeServiceSpec } from "../../proto/model/objects.ts";
@@ -9,13 +9,13 @@ import { currentPlan, isCompleted, isPaused, isUnderWay } from "../../proto/mode
 import { workingSpecOf } from "../../proto/model/working-spec.ts";
 import type { ReadTx } from "../store/tx.ts";
 
-/** The current spec if it has run or there is no other, else the last one that did. */
+/** Returns the current spec if it has run or is the only one, otherwise the last spec that ran. */
 export function lastWorkingSpec(tx: ReadTx, service: WholeService, now: UnixMs): WholeServiceSpec {
   const earlier = workingSpecOf(service);
   return earlier === undefined || hasRun(tx, service, now) ? service.spec : earlier;
 }
 
-/** Its update completed with a task that ran, or it is on every node that has a task and has run for the monitoring period. */
+/** True if its update completed with a running task, or all placed tasks have it and ran for the monitor period. */
 function hasRun(tx: ReadTx, service: WholeService, now: UnixMs): boolean {
   const { updateStatus: status } = service;
   if (isJob(service.spec) || (isCompleted(status) && service.workingSpec === undefined)) return true;
@@ -25,6 +25,6 @@ function hasRun(tx: ReadTx, service: WholeService, now: UnixMs): boolean {
   if (placed.some(({ specVersion }) => specVersion !== service.specVersion)) return false;
   const latest = now - currentPlan(service).monitorMs;
   const steady = placed.filter((task) => task.status.state === TaskState.RUNNING && task.runningAtMs <= latest);
-  // Outside an update, one task that is being restarted says nothing against the version.
+  // Outside an update, a task that is being restarted does not count against the version.
   return steady.length > 0 && (steady.length === placed.length || !(isUnderWay(status) || isPaused(status)));
 }

@@ -1,4 +1,4 @@
-// The tasks whose logs a request means: those of the store, and those that only the Archive still knows.
+// Selects the tasks of a logs request, from the store and, for tasks that were removed, from Redis.
 
 import { isSwarmError } from "../../proto/base/errors.ts";
 import type { LogsRequest } from "../../proto/gen/control.ts";
@@ -15,13 +15,13 @@ const TASK_REFS_MAX = 1_000;
 
 export interface Wanted {
   readonly now: () => readonly WholeTask[];
-  /** Of one task, should it have logs: is it among those asked for? */
+  /** Whether the request covers this task. */
   readonly includes: (task: WholeTask) => boolean;
-  /** No task will be added. */
+  /** True once no more tasks can be added. */
   readonly isOver: () => boolean;
-  /** Name of the service, where it logs to Redis. */
+  /** The service name, if the service logs to Redis. */
   readonly archivedAs?: string | undefined;
-  /** What the Archive lists; the store may have them too. */
+  /** The tasks that Redis lists, which may be in the store too. */
   readonly listed?: readonly ListedTask[];
 }
 
@@ -36,7 +36,7 @@ export async function wantedTasks(store: Store, request: LogsRequest, archived: 
     await archived.tellLosses(listed[0].serviceName);
     return { now: () => [], includes: () => false, isOver: () => true, listed };
   }
-  // A tail is each task's: that of a week's tasks would bury what was asked for.
+  // The tail applies per task, so the tails of a week's old tasks would bury the recent lines.
   if (wanted.archivedAs === undefined || (request.tail !== undefined && request.sinceMs === 0)) return wanted;
   await archived.tellLosses(wanted.archivedAs);
   return { ...wanted, listed: await archived.tasksOf(wanted.archivedAs) };
@@ -45,7 +45,7 @@ export async function wantedTasks(store: Store, request: LogsRequest, archived: 
 function inStore(store: Store, request: LogsRequest): Wanted {
   if (!request.stdout && !request.stderr) throw refused("stdout", "logs need stdout, stderr or both");
   if ((request.serviceRef === "") === (request.taskRefs.length === 0))
-    throw refused("service_ref", "logs are of one service or of named tasks");
+    throw refused("service_ref", "specify either a service or a list of tasks");
   const view = store.view();
   if (request.serviceRef !== "") {
     const { id, spec } = findService(view, request.serviceRef);
@@ -66,7 +66,7 @@ function inStore(store: Store, request: LogsRequest): Wanted {
   };
 }
 
-/** It was started, so its node holds what it said. */
+/** Whether the task was started, so that its node has its output. */
 export function hasLogs(task: WholeTask): boolean {
   const { state } = task.status;
   return task.nodeId !== "" && state >= TaskState.STARTING && state !== TaskState.REJECTED;

@@ -1,6 +1,6 @@
-// Logs of a service or of single tasks: one stream per task from its node, merged in the order of time, and with `follow` as the lines
-// come. A node that cannot answer costs a warning that names it, never the call. With `follow`, tasks that appear later are joined in,
-// and a stream that breaks is taken up where it broke. Of tasks with the log driver redis, the Archive gives what nodes do not.
+// Streams the logs of a service or of individual tasks: one stream per task, merged by time. A node that fails causes a
+// warning and never fails the call. With `follow`, lines are sent as they arrive, new tasks are added, and broken
+// streams resume where they stopped. For the redis log driver, Redis supplies the lines that nodes lack.
 
 import { abortable, childOf, withDeadline } from "../../proto/base/abort.ts";
 import type { Clock } from "../../proto/base/clock.ts";
@@ -24,11 +24,11 @@ import { type Wanted, hasLogs, isArchived, wantedTasks } from "./logs-wanted.ts"
 import { type Later, mergeByTime } from "./merge-by-time.ts";
 import { nodeName } from "./node-name.ts";
 
-/** Streams read, and so put in order, at the same time when logs are not followed. */
+/** Maximum streams read and merged at once when not following. */
 const TOGETHER_MAX = 256;
-/** Longest a node may take for its next lines when logs are not followed. */
+/** Timeout for a node's next batch when not following. */
 const ANSWER_MS_MAX = 5_000;
-/** Between two tries to take up a stream that broke. */
+/** Delay between attempts to resume a broken stream. */
 const AGAIN_MS = 1_000;
 
 interface LogsDeps {
@@ -40,7 +40,7 @@ interface LogsDeps {
 
 type Reading = LogsFrom & { readonly follow: boolean };
 
-/** Ends when every log was read to its end; with `follow` for a service, when the service is gone. */
+/** Ends when every log has been read or, when following a service, when the service is removed. */
 export async function* logs(
   deps: LogsDeps,
   request: LogsRequest,
@@ -51,7 +51,7 @@ export async function* logs(
   const reader = new TaskLogs({ ...deps, request, signal: stop.signal }, archived);
   try {
     const wanted = await wantedTasks(deps.store, request, archived);
-    // Who follows gets in order what is joined with the Archive, and all else as it comes.
+    // When following, only logs joined with Redis are sorted. All other lines are sent as they arrive.
     yield* reader.inOrder(
       wanted.now().filter((task) => !request.follow || isArchived(task)),
       wanted.listed ?? [],
@@ -62,21 +62,21 @@ export async function* logs(
     merge.seal();
     yield* merge;
   } catch (error) {
-    // What is not found may be in a Redis that is away.
+    // A NotFound may be caused by an unreachable Redis, so send the warnings first.
     yield* archived.notes;
     throw error;
   } finally {
-    stop.abort(new SwarmError("Cancelled", "nobody reads these logs any more"));
+    stop.abort(new SwarmError("Cancelled", "the log reader disconnected"));
     stop.release();
   }
 }
 
-/** What was read of a log already, so that it can be taken up after its last line. */
+/** Tracks the position in a log, so that reading can resume after the last line. */
 class Seen {
   #lastUs = -1;
-  /** Lines of that very moment. */
+  /** Lines seen with the timestamp `#lastUs`. */
   #atLast = 0;
-  /** Of them, those that come again. */
+  /** How many of those lines will be sent again after resuming. */
   #again = 0;
   readonly #first: LogsFrom;
 
@@ -108,12 +108,12 @@ class TaskLogs {
   readonly #deps: LogsDeps;
   readonly #request: LogsRequest;
   readonly #signal: AbortSignal;
-  /** Nodes that a warning has named as down. */
+  /** Nodes already reported as down. */
   readonly #down = new Set<string>();
-  /** Names of nodes that did not say all. */
+  /** Names of the nodes whose logs are incomplete. */
   readonly #silent = new Set<string>();
   readonly #archived: ArchivedLogs;
-  /** By task. */
+  /** Keyed by task ID. */
   readonly #joined = new Map<string, JoinedLog>();
 
   constructor(
@@ -126,7 +126,7 @@ class TaskLogs {
     this.#signal = options.signal;
   }
 
-  /** By time, as far as so many streams can be compared; at the end, who is missing. */
+  /** Yields lines sorted by time, within the limit on concurrent streams, then a warning about missing nodes. */
   async *inOrder(
     tasks: readonly WholeTask[],
     listed: readonly ListedTask[],
@@ -147,7 +147,7 @@ class TaskLogs {
       yield* notes.splice(0);
     }
     if (this.#silent.size > 0 && !this.#request.follow)
-      yield warning(`nodes that did not answer: ${[...this.#silent].sort().join(", ")}`);
+      yield warning(`nodes that did not respond: ${[...this.#silent].sort().join(", ")}`);
   }
 
   #fromArchive(task: ListedTask): Later<TaskLogLine> {
@@ -168,7 +168,7 @@ class TaskLogs {
     return log;
   }
 
-  /** The lines alone; what else is to be said goes into `notes`. A node that is silent for too long has no more. */
+  /** Yields only lines and appends warnings to `notes`. Ends early if the node times out. */
   async *#linesOf(task: WholeTask, notes: LogsMessage[]): Lines {
     const { clock } = this.#deps;
     const messages = this.#read(task, { tail: this.#request.tail, sinceMs: this.#request.sinceMs, follow: false });
@@ -191,7 +191,7 @@ class TaskLogs {
     }
   }
 
-  /** Adds each task's log to `merge` once it has one; says nothing itself. */
+  /** Adds each task's log to `merge` once the task has started. Yields nothing itself. */
   async *follow(wanted: Wanted, merge: Merge<LogsMessage>): AsyncGenerator<LogsMessage, void, undefined> {
     const known = new Set<string>();
     const add = (task: WholeTask, tail: number | undefined): void => {
@@ -210,10 +210,10 @@ class TaskLogs {
     yield* [];
   }
 
-  /** On and on, over breaks, until the task's log is read to its end. */
+  /** Follows the task's log to its end, resuming after interruptions. */
   async *#readOn(task: WholeTask, tail: number | undefined): AsyncGenerator<LogsMessage, void, undefined> {
     const seen = isArchived(task) ? this.#join(task, tail) : new Seen({ tail, sinceMs: this.#request.sinceMs });
-    // A break is told once, until the log is read again.
+    // An interruption is reported once, until lines arrive again.
     for (let isTold = this.#down.has(task.nodeId); ;) {
       let isBroken = this.#deps.store.view().nodes.get(task.nodeId)?.status.state === NodeStatus_State.DOWN;
       for await (const message of this.#read(task, { ...seen.from(), follow: true })) {
@@ -246,14 +246,15 @@ class TaskLogs {
     const isKept = isArchived(task) && this.#archived.answers;
     const node = this.#deps.store.view().nodes.get(task.nodeId);
     if (node === undefined) {
-      if (!isKept) yield warning(`task ${taskName(task)}: its node was removed from the cluster, and its logs with it`);
+      if (!isKept)
+        yield warning(`logs of task ${taskName(task)} are unavailable: its node was removed from the cluster`);
       return;
     }
     if (node.status.state === NodeStatus_State.DOWN) {
       const told = this.#down.has(node.id);
       this.#down.add(node.id);
       if (!isKept) this.#silent.add(nodeName(node));
-      const outcome = isKept ? "are shown as far as they reached Redis" : "are missing";
+      const outcome = isKept ? "are shown only if they reached Redis" : "are missing";
       if (!told) yield warning(`node ${nodeName(node)} is down: the logs of its tasks ${outcome}`);
       return;
     }

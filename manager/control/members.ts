@@ -1,5 +1,5 @@
-// What the cluster's API needs to know of the group of managers: who is in it and who answers. The store says what a node is
-// meant to be; this says what it is at the moment.
+// Raft membership and reachability, as the cluster API needs them. The store holds a node's desired role, and this is
+// its current one.
 
 import { type Node, ManagerStatus_Reachability } from "../../proto/gen/objects.ts";
 import { NodeRole } from "../../proto/gen/specs.ts";
@@ -12,11 +12,11 @@ export interface MemberFacts {
   readonly addr: string;
   readonly isLeader: boolean;
   readonly isReachable: boolean;
-  /** It does not count for the quorum yet. */
+  /** A learner does not count towards the quorum yet. */
   readonly isLearner: boolean;
 }
 
-/** The node as people see it: with the leader and the reachability of this moment. */
+/** Returns the node with its current leadership and reachability, for display. */
 export function withManagerStatus(node: WholeNode, members: readonly MemberFacts[]): Node {
   const member = members.find(({ nodeId }) => nodeId === node.id);
   if (member?.isLearner === true) return node;
@@ -30,7 +30,7 @@ export function withManagerStatus(node: WholeNode, members: readonly MemberFacts
   return { ...node, managerStatus: { addr: member.addr, leader: member.isLeader, reachability } };
 }
 
-/** Why this manager may not become a worker, in Docker's words; undefined when it may. */
+/** Returns Docker's error message if this manager cannot be demoted, otherwise undefined. */
 export function demotionProblem(
   node: WholeNode,
   group: { readonly nodes: readonly WholeNode[]; readonly members: readonly MemberFacts[] },
@@ -43,5 +43,5 @@ export function demotionProblem(
   const silent = left.filter((member) => !member.isReachable);
   if (left.length - silent.length > left.length / 2) return undefined;
   const names = staying.filter((each) => silent.some(({ nodeId }) => nodeId === each.id)).map(nodeName);
-  return `can't remove member from the raft: this would result in a loss of quorum (of the ${left.length} managers that stay, ${names.sort().join(", ")} cannot be reached); start or demote ${names.length === 1 ? "that one" : "those"} first`;
+  return `can't remove member from the raft: this would result in a loss of quorum (of the ${left.length} remaining managers, ${names.sort().join(", ")} cannot be reached); start or demote ${names.length === 1 ? "that one" : "those"} first`;
 }

@@ -1,9 +1,9 @@
-// Streams that are each in order of time as one that is: a batch of each is held, and no more. Pure but for reading its sources.
+// Merges time-ordered streams into one, holding only one batch of each in memory.
 
-/** A stream of batches, each in order and none before the one before it. What ends early has nothing more. */
+/** A stream of batches, ordered by time both within and across batches. */
 export type Timed<T> = AsyncIterator<readonly T[]>;
 
-/** A stream that has nothing before `at`, and is not read until the others are there. */
+/** A stream with no items before `at`. It is not read until the other streams reach that time. */
 export interface Later<T> {
   readonly at: number;
   readonly source: Timed<T>;
@@ -15,12 +15,12 @@ interface Head<T> {
   position: number;
 }
 
-/** Items of one batch that comes out. */
+/** Maximum items in an output batch. */
 const TOGETHER_MAX = 512;
-/** Beyond so many streams a later one waits for another to end, and is out of order. */
+/** Above this many open streams, a deferred stream waits for another to end, and its items are out of order. */
 const HEADS_MAX = 512;
 
-/** Ends when every source has. Leaving the loop ends them. */
+/** Ends when all sources have ended. Leaving the loop closes them. */
 export async function* mergeByTime<T>(
   sources: readonly Timed<T>[],
   atOf: (item: T) => number,
@@ -42,7 +42,7 @@ export async function* mergeByTime<T>(
       }
       if (heads.length === 0) return;
       const together: T[] = [];
-      // Until one of them has nothing more to compare with.
+      // Stop when a source runs out of buffered items to compare.
       while (together.length < TOGETHER_MAX && !heads.some(isEmpty) && !isDue()) together.push(takeFirst(heads, atOf));
       yield together;
     }
@@ -64,7 +64,7 @@ async function refill<T>(head: Head<T>): Promise<void> {
   }
 }
 
-/** Of equal times that of the source that stands first. */
+/** On equal times, the earlier source wins. */
 function takeFirst<T>(heads: readonly Head<T>[], atOf: (item: T) => number): T {
   let first: Head<T> | undefined;
   let firstAt = Infinity;

@@ -1,4 +1,4 @@
-// What an operator should know while nodes run different versions of tsswarm: who runs what, what waits for it, and who is left out.
+// Warns when nodes run different versions of tsswarm, and lists the managers that hold back features or are excluded.
 
 import { shortList } from "../../proto/base/short-list.ts";
 import { NodeRole } from "../../proto/gen/specs.ts";
@@ -6,10 +6,10 @@ import { levelOfVersion, releaseOf } from "../../proto/model/levels.ts";
 import type { WholeNode } from "../../proto/model/objects.ts";
 import { nodeName } from "./node-name.ts";
 
-/** Names in one sentence; the others are counted. */
+/** Maximum nodes listed by name. The rest are counted. */
 const NAMES_MAX = 5;
 
-/** Sentences; none where all nodes that said what they run say the same. `needsLevel` is that of the stored state. */
+/** Returns no warning if all reported versions are equal. `needsLevel` is the format level of the stored state. */
 export function mixedVersions(nodes: readonly WholeNode[], needsLevel: number): readonly string[] {
   const known = nodes.filter(({ description }) => description.engineVersion !== "");
   const byVersion = Map.groupBy(known, ({ description }) => description.engineVersion);
@@ -24,11 +24,11 @@ export function mixedVersions(nodes: readonly WholeNode[], needsLevel: number): 
   const sentence = `the nodes run different versions of tsswarm: ${parts.join(", ")}`;
   if (out.length > 0)
     return [
-      `${sentence}; the cluster has stored what needs ${releaseOf(needsLevel)}, so older managers take no part until they are upgraded: ${named(out)}`,
+      `${sentence}; the cluster state requires ${releaseOf(needsLevel)}, so older managers cannot participate until they are upgraded: ${named(out)}`,
     ];
   if (older.length > 0)
     return [
-      `${sentence}; what is new in ${releaseOf(newest)} can be used once ${named(older)} ${older.length === 1 ? "is" : "are"} upgraded`,
+      `${sentence}; the new features of ${releaseOf(newest)} can be used once ${named(older)} ${older.length === 1 ? "is" : "are"} upgraded`,
     ];
   return [sentence];
 }

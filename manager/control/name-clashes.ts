@@ -1,5 +1,5 @@
-// Names of services on one network that would answer for each other: containers ask for names without regard to case, and `tasks.NAME` is
-// what they call the tasks of a service. Who has such a name already keeps it; nobody comes to a network with one.
+// Rejects service names that would collide in a network's DNS, which ignores case and reserves `tasks.NAME` for the
+// tasks of a service. Only joining a network is checked, so existing services keep their names.
 
 import { SwarmError } from "../../proto/base/errors.ts";
 import { HOST_DRIVER, NULL_DRIVER } from "../../proto/model/network-driver.ts";
@@ -9,7 +9,7 @@ import { refused } from "./validate.ts";
 
 const OF_TASKS = /^tasks\./i;
 
-/** Throws for a network that the service comes to and where its name would mean something else too. `id`: of the service itself. */
+/** Throws if the name is ambiguous on a network that the service is joining. `id` is the service's own ID. */
 export function checkNames(view: ReadTx, id: string, spec: WholeServiceSpec): void {
   const before = view.services.get(id)?.spec.task.networks.map(({ target }) => target) ?? [];
   const joined = new Set(
@@ -23,7 +23,7 @@ export function checkNames(view: ReadTx, id: string, spec: WholeServiceSpec): vo
   if (OF_TASKS.test(name))
     throw refused(
       "name",
-      `service ${name} cannot be on network ${networkName(view, first)}: there ${name} means the tasks of a service ${name.replace(OF_TASKS, "")}; choose a name that does not begin with "tasks."`,
+      `service ${name} cannot join network ${networkName(view, first)}: the DNS name ${name} is reserved for the tasks of service ${name.replace(OF_TASKS, "")}; choose a name that does not begin with "tasks."`,
     );
   const folded = name.toLowerCase();
   for (const other of view.services.all()) {
@@ -32,7 +32,7 @@ export function checkNames(view: ReadTx, id: string, spec: WholeServiceSpec): vo
     if (shared !== undefined)
       throw new SwarmError(
         "AlreadyExists",
-        `service ${name} cannot be on network ${networkName(view, shared.target)}, where service ${other.spec.name} is: names are looked up without regard to case, so each would answer for the other; choose another name`,
+        `service ${name} cannot join network ${networkName(view, shared.target)}: its name conflicts with service ${other.spec.name}, because DNS names are case-insensitive; choose another name`,
       );
   }
 }

@@ -1,4 +1,4 @@
-// Who is on a network, and how full it is.
+// Finds the users of a network and counts its allocated addresses.
 
 import type { NetworkTask, SubnetUse } from "../../proto/gen/control.ts";
 import { isIngressPort } from "../../proto/model/port.ts";
@@ -12,10 +12,10 @@ import { UNTIL_UPDATED, specStillNeeded } from "../../proto/model/working-spec.t
 import type { ReadTx } from "../store/tx.ts";
 import { compareText } from "./text.ts";
 
-/** From here on people are warned, in percent. */
+/** Address usage, in percent, at which warnings begin. */
 const NEARLY_FULL = 75;
 
-/** Services that have a place on it; on the ingress network those with ports there. */
+/** Returns the attached services. For the ingress network, these are the services with ingress ports. */
 export function servicesOn(view: ReadTx, { id, spec }: WholeNetwork): readonly WholeService[] {
   return view.services.all().filter((service) => {
     if (service.pendingDelete) return false;
@@ -24,7 +24,7 @@ export function servicesOn(view: ReadTx, { id, spec }: WholeNetwork): readonly W
   });
 }
 
-/** Tasks with a place there that have not ended, and containers of no service, by name. */
+/** Returns the attached tasks that have not exited and the standalone containers, sorted by name. */
 export function networkTasks(view: ReadTx, networkId: string): readonly NetworkTask[] {
   const found = view.tasks.all().flatMap((task): readonly NetworkTask[] => {
     if (isEnded(task.status.state)) return [];
@@ -39,7 +39,7 @@ export function networkTasks(view: ReadTx, networkId: string): readonly NetworkT
   return found.sort((a, b) => compareText(a.name, b.name) || compareText(a.id, b.id));
 }
 
-/** "service web", "task web.1": somebody who keeps the network from being removed. */
+/** Describes a user that blocks the network's removal, such as "service web" or "task web.1". */
 export function userOf(view: ReadTx, networkId: string): string | undefined {
   const service = view.services
     .all()
@@ -51,21 +51,21 @@ export function userOf(view: ReadTx, networkId: string): string | undefined {
   if (task?.serviceId === "")
     return `container ${task.name} on node ${view.nodes.get(task.nodeId)?.description.hostname ?? task.nodeId}`;
   if (task !== undefined) return `task ${task.name} (${task.id}), which has not stopped yet`;
-  // Until the leader has taken back what it gave.
+  // A service holds its virtual IP until the allocator releases it.
   const holder = view.services
     .all()
     .find(({ endpoint }) => endpoint?.virtualAddresses.some((each) => each.networkId === networkId) === true);
   return holder === undefined ? undefined : `service ${holder.spec.name}, which still has an address there`;
 }
 
-/** Whether an unfinished update may still create a task of an earlier version that is on the network. */
+/** Whether an unfinished update may still create a task with an earlier spec that uses the network. */
 function mayNeedAgain(view: ReadTx, service: WholeService, networkId: string): boolean {
   const heldBack = holdsBack(service.updateStatus) ? view.tasks.byService(service.id) : [];
   const specs = heldBack.filter((task) => wantsToRun(task.desiredState)).map(({ spec }) => spec);
   return [specStillNeeded(service)?.task, ...specs].some((spec) => spec !== undefined && isOnNetwork(spec, networkId));
 }
 
-/** For each of its subnets. */
+/** Returns the address usage of each subnet. */
 export function usageOf(view: ReadTx, network: WholeNetwork): SubnetUse[] {
   const addresses = [
     ...networkTasks(view, network.id).flatMap((task) => task.addresses),
@@ -82,7 +82,7 @@ export function usageOf(view: ReadTx, network: WholeNetwork): SubnetUse[] {
   });
 }
 
-/** A sentence for each subnet that is nearly full. What has room for the whole cluster is not counted. */
+/** Returns a warning for each nearly full subnet. Skips counting if the whole cluster would fit. */
 export function usageWarnings(view: ReadTx, network: WholeNetwork): string[] {
   const holders = view.tasks.count() + view.services.count() + view.nodes.count() + view.attachments.count();
   if (network.ipam.every((config) => holders * 100 < spanOf(config).total * NEARLY_FULL)) return [];
@@ -91,7 +91,7 @@ export function usageWarnings(view: ReadTx, network: WholeNetwork): string[] {
     const share = total === 0 ? 100 : Math.floor((used * 100) / total);
     return [
       `network ${network.spec.name} is ${share}% full: ${used} of the ${total} addresses of ${subnet} are in use; ` +
-        "further tasks will wait when there is none left",
+        "new tasks will stay pending when none is left",
     ];
   });
 }

@@ -1,5 +1,5 @@
-// Networks: create, list, look at, remove. A network is whole from the moment it is written: subnets, gateways and identifier are
-// chosen in the transaction that makes it, so that who asks is told what cannot be.
+// Creates, lists, inspects and removes networks. Subnets, gateways and the VNI are allocated in the transaction that
+// creates the network, so the caller sees any allocation error.
 
 import { SwarmError } from "../../proto/base/errors.ts";
 import type { Random } from "../../proto/base/random.ts";
@@ -36,7 +36,10 @@ export interface NetworkDeps {
 
 const TASKS_MAX = 1_000;
 
-/** Throws InvalidArgument for a spec that cannot be, AlreadyExists for a name that is taken, ResourceExhausted when no subnet is free. */
+/**
+ * Throws InvalidArgument for an invalid spec, AlreadyExists for a duplicate name and ResourceExhausted if no subnet is
+ * free.
+ */
 export async function createNetwork(
   { random, store }: NetworkDeps,
   request: CreateNetworkRequest,
@@ -51,7 +54,7 @@ export async function createNetwork(
       .filter((network) => network.spec.ingress);
     throw refused(
       "ingress",
-      `ingress network (${present?.spec.name ?? "ingress"}) is already present: a cluster has one, from its beginning`,
+      `ingress network (${present?.spec.name ?? "ingress"}) is already present: it is created with the cluster`,
     );
   }
   validateNetworkSpec(spec);
@@ -59,7 +62,7 @@ export async function createNetwork(
   return { network: findNetwork(store.view(), id), warnings: [] };
 }
 
-/** Of a spec that has been checked. */
+/** The spec must already be validated. */
 export function addNetwork(tx: WriteTx, id: string, spec: NetworkSpec): void {
   if (tx.networks.byName(spec.name).length > 0)
     throw new SwarmError("AlreadyExists", `network with name ${spec.name} already exists`);
@@ -87,7 +90,7 @@ export function getNetwork(view: ReadTx, ref: string): NetworkDetails {
   };
 }
 
-/** A network by its id, the beginning of one or its name. */
+/** Finds a network by ID, ID prefix or name. */
 export function findNetwork(view: ReadTx, ref: string): WholeNetwork {
   return resolve(ref, {
     noun: "network",
@@ -97,7 +100,7 @@ export function findNetwork(view: ReadTx, ref: string): WholeNetwork {
   });
 }
 
-/** Throws FailedPrecondition for one that is in use, PermissionDenied for one that every cluster has. */
+/** Throws FailedPrecondition if the network is in use and PermissionDenied if it is predefined. */
 export async function removeNetwork({ store }: NetworkDeps, ref: string): Promise<RemoveResponse> {
   const { id } = findNetwork(store.view(), ref);
   await store.update((tx) => dropNetwork(tx, id));
@@ -114,7 +117,7 @@ export function dropNetwork(tx: WriteTx, id: string): void {
   tx.networks.remove(id);
 }
 
-/** Those that nobody uses and that the filters let through; one that is taken into use meanwhile stays. */
+/** Removes the unused networks that match the filters. Usage is checked in the same transaction. */
 export async function pruneNetworks({ store }: NetworkDeps, { filters }: ListRequest): Promise<PruneNetworksResponse> {
   const removed = await store.update((tx) => {
     const holds = compileFilters(filters, networkPruneFilters(tx.atMs));
@@ -128,5 +131,5 @@ export async function pruneNetworks({ store }: NetworkDeps, { filters }: ListReq
   return { removed: removed.sort(compareText) };
 }
 
-/** What one transaction takes; a second call goes on. */
+/** The limit for one transaction. Another call removes more. */
 const PRUNED_MAX = 100;

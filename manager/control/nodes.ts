@@ -1,4 +1,4 @@
-// Nodes: lists, labels, availability, roles, removal. A role that is asked for becomes true step by step (role-manager.ts).
+// Lists, updates and removes nodes. A role change is only recorded here, and role-manager.ts carries it out.
 
 import { SwarmError } from "../../proto/base/errors.ts";
 import type {
@@ -30,17 +30,17 @@ import { lostHomes } from "./volumes/lost-homes.ts";
 
 export interface NodeDeps {
   readonly store: Store;
-  /** The group of managers at this moment. */
+  /** The current Raft members. */
   readonly members: () => readonly MemberFacts[];
-  /** Published ports that programs have, by the id of their node; absent: nobody says. */
+  /** Published ports that a host process already uses, keyed by node ID. */
   readonly programPorts?: () => ReadonlyMap<string, readonly string[]>;
-  /** Where nodes give images to each other; absent: nowhere. */
+  /** Absent if image sharing between nodes is disabled. */
   readonly imageGates?: ImageGates;
 }
 
 type ReadDeps = Omit<NodeDeps, "store"> & { readonly store: Pick<Store, "needsLevel" | "view"> };
 
-/** `warnings` come with the first page. */
+/** `warnings` are sent with the first page. */
 export function* listNodes(
   { imageGates, members, programPorts: told, store }: ReadDeps,
   { filters }: ListRequest,
@@ -64,7 +64,7 @@ export function getNode({ store, members }: ReadDeps, ref: string): Node {
   return withManagerStatus(findNode(store.view(), ref), members());
 }
 
-/** A node by its id, the beginning of one, its host name or the name it was given. */
+/** Finds a node by ID, ID prefix, hostname or assigned name. */
 export function findNode(view: ReadTx, ref: string): WholeNode {
   return resolve(ref, {
     noun: "node",
@@ -74,11 +74,11 @@ export function findNode(view: ReadTx, ref: string): WholeNode {
   });
 }
 
-/** Throws OutOfSequence for a stale version, FailedPrecondition for a demotion that would cost the cluster its managers. */
+/** Throws OutOfSequence for a stale version and FailedPrecondition for a demotion that would lose the quorum. */
 export async function updateNode(deps: NodeDeps, request: UpdateNodeRequest): Promise<Node> {
   const { store, members } = deps;
   const { spec } = request;
-  if (spec === undefined) throw refused("spec", "an update of a node brings its whole spec");
+  if (spec === undefined) throw refused("spec", "a node update needs a complete spec");
   validateNodeSpec(spec);
   const { id } = findNode(store.view(), request.id);
   await store.update((tx) => {
@@ -93,7 +93,7 @@ export async function updateNode(deps: NodeDeps, request: UpdateNodeRequest): Pr
   return getNode(deps, id);
 }
 
-/** Refused for a member of the group of managers, and without `force` for a node that is not down. */
+/** Fails for a Raft member and, without `force`, for a node that is not down. */
 export async function removeNode(
   { store, members }: NodeDeps,
   request: RemoveNodeRequest,

@@ -1,4 +1,4 @@
-// `node drain --plan`, and the warnings of a drain: what would happen to the tasks of nodes. Nothing is written.
+// Predicts what a drain would do to the tasks of nodes, for `node drain --plan` and drain warnings. Writes nothing.
 
 import type { PlanDrainRequest, PlanServiceResponse } from "../../proto/gen/control.ts";
 import { NodeSpec_Availability } from "../../proto/gen/specs.ts";
@@ -18,7 +18,7 @@ const WARNINGS_MAX = 200;
 
 export interface PlanDrainDeps {
   readonly store: Store;
-  /** The wanted tasks of the services on these nodes, as they would be if the nodes were stored like this. Changes nothing. */
+  /** Simulates storing these nodes, and returns the resulting desired tasks of the services on them. */
   readonly playOutDrain?: (nodes: readonly WholeNode[], signal: AbortSignal) => Promise<readonly WholeTask[]>;
 }
 

@@ -1,5 +1,5 @@
-// `service create --plan` and `service update --plan`: what would be different, and where tasks would go. Nothing is written: the
-// passes are played out on a copy by what is handed in.
+// `service create --plan` and `service update --plan`: shows what would change and where tasks would go. The passes are
+// simulated on a copy of the state, so nothing is written.
 
 import { SwarmError } from "../../proto/base/errors.ts";
 import type { Random } from "../../proto/base/random.ts";
@@ -25,11 +25,11 @@ import { withSpec } from "./update-service.ts";
 export interface PlanDeps {
   readonly store: Store;
   readonly random: Random;
-  /** The service's wanted tasks as they would be after this change, when all goes well. Changes nothing. */
+  /** Simulates the change, assuming no failures, and returns the service's resulting desired tasks. */
   readonly playOut: (service: WholeService, signal: AbortSignal) => Promise<readonly WholeTask[]>;
 }
 
-/** Throws what the create or the update would. */
+/** Throws the same errors as the create or update would. */
 export async function planService(
   deps: PlanDeps,
   request: PlanServiceRequest,
@@ -64,7 +64,7 @@ function dataWarning(task: WholeTask): readonly string[] {
   return warning === undefined ? [] : [`${taskName(task)}: ${warning}`];
 }
 
-/** The wanted task of each slot: the newer one, where one replaces another. */
+/** Returns the tasks that should run, oldest first, so that a replacement follows its predecessor. */
 function wanted(tasks: readonly WholeTask[]): readonly WholeTask[] {
   return tasks.filter(({ desiredState }) => wantsToRun(desiredState)).sort((a, b) => a.generation - b.generation);
 }

@@ -1,4 +1,4 @@
-// The rows of a plan: what becomes of the task of each slot, from the wanted tasks before and after a rehearsal.
+// Builds the rows of a plan, one per slot, from the desired tasks before and after a simulation.
 
 import { type PlannedTask, PlannedTask_Action } from "../../proto/gen/control.ts";
 import type { WholeTask } from "../../proto/model/objects.ts";
@@ -8,8 +8,8 @@ import { slotKey } from "../store/slot-name.ts";
 import { compareText } from "./text.ts";
 
 /**
- * Both lists have the older task of a slot first. `holdsBack`: a task that runs on while this successor finds no node is shown as kept,
- * not as replaced.
+ * Both lists must have the older task of a slot first. If `holdsBack` is true for a successor that has no node, the
+ * running task is shown as kept rather than replaced.
  */
 export function plannedTasks(
   tasks: { readonly present: readonly WholeTask[]; readonly future: readonly WholeTask[] },

@@ -1,4 +1,4 @@
-// Which published ports of services are a program's own on some nodes, as these nodes say.
+// Lists the published ports that nodes report as already in use by a host process.
 
 import type { ProgramPort } from "../../proto/gen/control.ts";
 import { isIngressPort, portsInForce, printPort } from "../../proto/model/port.ts";
@@ -8,7 +8,7 @@ import { compareText } from "./text.ts";
 
 const NODES_MAX = 20;
 
-/** `told`: ports by the id of the node that says so. */
+/** `told` holds the reported ports, keyed by node ID. */
 export function programPorts(view: ReadTx, told: ReadonlyMap<string, readonly string[]>): readonly ProgramPort[] {
   const nodesOf = new Map<string, string[]>();
   for (const [nodeId, ports] of told) {

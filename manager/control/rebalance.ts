@@ -1,4 +1,4 @@
-// Rebalancing by hand: says which tasks would be moved, and lets the leader's pass move so many.
+// Manual rebalancing: lists the tasks that would move and allows the leader's pass to make that many moves.
 
 import type { Clock } from "../../proto/base/clock.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
@@ -21,19 +21,19 @@ export interface RebalanceDeps {
   readonly clock: Clock;
 }
 
-/** Moves of one call when nobody says how many, and the most that may be said. */
+/** The default and maximum number of moves per call. */
 const MOVES = 100;
 const MOVES_MAX = 1_000;
 /** Services written in one transaction. */
 const SERVICES_MAX = 100;
 
-/** Throws NotFound for an unknown service, FailedPrecondition for one named whose tasks are not moved. */
+/** Throws NotFound for an unknown service and FailedPrecondition for a named service whose tasks cannot be moved. */
 export async function rebalance(
   { store, clock }: RebalanceDeps,
   { refs, maxMoves, dryRun }: RebalanceRequest,
   { signal }: CallContext,
 ): Promise<RebalanceResponse> {
-  if (maxMoves > MOVES_MAX) throw refused("max_moves", `${maxMoves} moves are too many at once: at most ${MOVES_MAX}`);
+  if (maxMoves > MOVES_MAX) throw refused("max_moves", `too many moves (${maxMoves}): the maximum is ${MOVES_MAX}`);
   const named = refs.map((ref) => findService(store.view(), ref));
   const skipped = named.filter(({ spec }) => staysWithData(spec));
   for (const service of named) if (!skipped.includes(service)) mustBeMovable(store.view(), service);
@@ -55,7 +55,7 @@ function mustBeMovable(view: ReadTx, service: WholeService): void {
     throw new SwarmError("FailedPrecondition", `service ${service.spec.name} cannot be rebalanced: ${reason}`);
 }
 
-/** So many moves of each service, decided anew one by one. */
+/** Stores only the number of moves per service. The pass chooses each move again when it makes it. */
 async function allow(store: Store, moves: readonly Move[]): Promise<void> {
   const counts = new Map<string, number>();
   for (const { task } of moves) counts.set(task.serviceId, (counts.get(task.serviceId) ?? 0) + 1);

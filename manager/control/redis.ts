@@ -1,4 +1,4 @@
-// Setting, changing and removing the cluster's Redis. The leader tries a new one before it is stored.
+// Sets, changes and removes the cluster's Redis. The leader tests a new server before storing the setting.
 
 import { assert } from "../../proto/base/assert.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
@@ -33,14 +33,14 @@ export async function setRedis(
     return {};
   }
   const [cluster] = store.view().clusters.all();
-  assert(cluster !== undefined, "a leader has its cluster");
+  assert(cluster !== undefined, "the cluster object exists on a leader");
   const [before] = store.view().redisSettings.all();
   const first = RedisSetting.create({ id: newId(random), clusterId: cluster.id, retentionMs: RETENTION_DAYS * DAY_MS });
   const setting = wholeRedisSetting(changed(before ?? first, request));
   if (request.url !== undefined || request.caPem !== undefined) await archive?.check(setting, signal);
   await store.update((tx) => {
     if (tx.redisSettings.all()[0]?.meta.version !== before?.meta.version)
-      throw new SwarmError("OutOfSequence", "the Redis setting was changed meanwhile; try again");
+      throw new SwarmError("OutOfSequence", "the Redis setting was changed concurrently; try again");
     if (before === undefined) tx.redisSettings.create(setting);
     else tx.redisSettings.update(setting);
   });
@@ -54,7 +54,7 @@ function changed(before: RedisSetting, request: SetRedisRequest): RedisSetting {
   const { caPem = parsed.isTls ? before.caPem : "" } = request;
   if (caPem !== "" && !parsed.isTls) throw refused("caPem", "--redis-ca is for TLS: use a URL that begins with rediss");
   if (caPem.length > CA_BYTES_MAX)
-    throw refused("caPem", "--redis-ca is larger than 64KiB: give only the authority that signed the certificate");
+    throw refused("caPem", "--redis-ca is larger than 64KiB: include only the CA that signed the server's certificate");
   if (retentionMs < DAY_MS || retentionMs > RETENTION_DAYS_MAX * DAY_MS)
     throw refused("retentionMs", `--redis-retention must be from 1d to ${RETENTION_DAYS_MAX}d`);
   return { ...before, url, address: redisAddress(parsed), caPem, retentionMs };

@@ -1,5 +1,5 @@
-// Logins to registries that the managers keep for all nodes: one for each registry, shown to nobody. Where there is none, the
-// registry's fallback is listed in its place.
+// The cluster's registry credentials: one per registry, shared by all nodes and never displayed. A registry that has
+// none is listed with its fallback credentials instead.
 
 import type { Random } from "../../proto/base/random.ts";
 import type {
@@ -30,11 +30,11 @@ export interface RegistryLoginDeps {
 }
 
 const USERNAME_MAX = 1_024;
-/** Of a password or a token. */
+/** Maximum length of a password or token. */
 const SECRET_MAX = 65_536;
 export const REGISTRIES_MAX = 100;
 
-/** Takes the place of the login that there was. Throws InvalidArgument, and ResourceExhausted for one registry too many. */
+/** Replaces the registry's credentials. Throws InvalidArgument if they are invalid or there are too many registries. */
 export async function setRegistryLogin(
   { random, store }: RegistryLoginDeps,
   { login }: SetRegistryLoginRequest,
@@ -49,7 +49,10 @@ export async function setRegistryLogin(
       return;
     }
     if (tx.registryCredentials.all().filter(isClusterLogin).length >= REGISTRIES_MAX)
-      throw refused("login", `the cluster keeps logins for ${REGISTRIES_MAX} registries; log out of one first`);
+      throw refused(
+        "login",
+        `the cluster stores credentials for at most ${REGISTRIES_MAX} registries; log out of one first`,
+      );
     tx.registryCredentials.create(
       wholeRegistryCredential({ ...RegistryCredential.create({ id: newId(random) }), spec }),
     );
@@ -69,7 +72,7 @@ export function* listRegistryLogins(
   for (const page of pagesOf(shown, RegistryCredential)) yield { credentials: [...page] };
 }
 
-/** Nodes that have it forget it, and the registry has no fallback until the next deploy. Services keep their own logins. */
+/** Nodes drop the credentials, and the registry has no fallback until the next deploy. Services keep their own. */
 export async function removeRegistryLogin({ store }: RegistryLoginDeps, ref: string): Promise<RemoveResponse> {
   return store.update((tx) => {
     const { id, spec } = findLogin(tx, ref);
@@ -87,7 +90,7 @@ const FILTERS: FilterTable<WholeRegistryCredential> = {
   registry: (value) => (credential) => credential.spec.registry === value,
 };
 
-/** For each registry, the login that any service may use first. */
+/** Returns each registry's preferred credentials among those that any service may use. */
 function sharedLogins(view: ReadTx): WholeRegistryCredential[] {
   const byRegistry = Map.groupBy(view.registryCredentials.all(), ({ spec }) => spec.registry);
   return [...byRegistry.values()].flatMap((logins) => logins.find(isClusterLogin) ?? fallbackAmong(logins) ?? []);
@@ -103,18 +106,18 @@ function findLogin(view: ReadTx, ref: string): WholeRegistryCredential {
   });
 }
 
-/** What is secret is in no message. */
+/** Error messages never include a password or token. */
 export function checkLogin({ identityToken, password, registry, registryToken, username }: RegistryLogin): void {
   if (!isRegistry(registry))
     throw invalid(
       { path: "login.registry", value: registry },
-      'it must be a registry as images name it: "docker.io", "registry.example:5000"',
+      'it must be a registry host as in image names, such as "docker.io" or "registry.example:5000"',
     );
   checkText({ path: "login.username", value: username }, USERNAME_MAX);
   for (const [name, secret] of Object.entries({ identityToken, password, registryToken })) {
     if (secret.length > SECRET_MAX)
-      throw refused(`login.${name}`, `login.${name} is too long: it may have ${SECRET_MAX} characters at most`);
+      throw refused(`login.${name}`, `login.${name} is too long: the maximum is ${SECRET_MAX} characters`);
   }
   if (identityToken === "" && registryToken === "" && (username === "" || password === ""))
-    throw refused("login", `a login for ${registry} has a username and a password, or a token`);
+    throw refused("login", `credentials for ${registry} need a username and password, or a token`);
 }

@@ -1,4 +1,4 @@
-// From what a person typed to the one object they mean: an id, a name, or the beginning of an id that only one object has.
+// Resolves a user's reference (an ID, a name or a unique ID prefix) to one object.
 
 import { SwarmError } from "../../proto/base/errors.ts";
 
@@ -7,7 +7,7 @@ export interface Named {
 }
 
 export interface Candidates<T extends Named> {
-  /** "service", "node", "task": for messages. */
+  /** The object type in messages, such as "service" or "node". */
   readonly noun: string;
   readonly byId: (id: string) => T | undefined;
   readonly byName: (name: string) => readonly T[];
@@ -15,13 +15,13 @@ export interface Candidates<T extends Named> {
 }
 
 const REF_LENGTH_MAX = 256;
-/** Of the objects that a text may mean. */
+/** Maximum matches listed for an ambiguous reference. */
 const SHOWN_MAX = 5;
 
 /** Throws NotFound ("service web not found") or InvalidArgument ("service ab is ambiguous (2 matches found)"). */
 export function resolve<T extends Named>(ref: string, candidates: Candidates<T>): T {
   const { noun } = candidates;
-  if (ref === "") throw new SwarmError("InvalidArgument", `a ${noun} is named by its id, a part of it or its name`);
+  if (ref === "") throw new SwarmError("InvalidArgument", `a ${noun} name, ID or ID prefix is required`);
   if (ref.length > REF_LENGTH_MAX) throw notFound(noun, `${ref.slice(0, 80)}...`);
   const exact = candidates.byId(ref);
   if (exact !== undefined) return exact;

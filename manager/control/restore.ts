@@ -1,4 +1,4 @@
-// What the operator sees of a held restore, and the order to apply it. The leader's restore pass carries that order out.
+// Reports the status of a held restore and records the request to apply it. The leader's restore pass does the work.
 
 import { type RestoreDifference, RestoreStatus, type ServiceWithoutSecrets } from "../../proto/gen/restore.ts";
 import { FILE_NOUNS, versionId } from "../../proto/model/files.ts";
@@ -41,7 +41,7 @@ export function restoreStatus(view: ReadTx): RestoreStatus {
   };
 }
 
-/** Answers the status as it was before. */
+/** Returns the status from before the change. */
 export function applyRestore(store: Store): Promise<RestoreStatus> {
   return store.update((tx) => {
     const before = restoreStatus(tx);
@@ -72,13 +72,13 @@ function differenceOf(view: ReadTx, task: WholeTask): RestoreDifference {
 }
 
 function reasonOf(view: ReadTx, task: WholeTask): string {
-  if (isUnidentified(task)) return "not in the backup; its node is too old to say more";
+  if (isUnidentified(task)) return "not in the backup; its node is too old to report details";
   const service = view.services.get(task.serviceId);
   if (service === undefined) return "its service is not in the backup";
   const [has, saved] = [fieldsOf(task.spec), fieldsOf(service.spec.task)];
   const changed = Object.keys({ ...has, ...saved }).filter((name) => !equalValues(has[name], saved[name]));
   if (changed.length > 0) return `differs in ${changed.join(", ")}`;
-  return isJob(service.spec) ? "a later run of the job" : "the backup has other replicas, ports or placement";
+  return isJob(service.spec) ? "a later run of the job" : "the backup has different replicas, ports or placement";
 }
 
 function fieldsOf({ container, ...rest }: WholeTaskSpec): Readonly<Record<string, unknown>> {

@@ -1,4 +1,4 @@
-// What must hold for a service to return to an earlier spec. Manual and automatic rollbacks both pass these checks.
+// Preconditions for returning a service to an earlier spec, shared by manual and automatic rollbacks.
 
 import { SwarmError, isSwarmError } from "../../proto/base/errors.ts";
 import type { WholeService, WholeServiceSpec } from "../../proto/model/objects.ts";
@@ -16,7 +16,10 @@ interface Rollback {
   readonly to: WholeServiceSpec;
 }
 
-/** The spec to store. Throws when a network, secret, config or image of it is gone, or another service has taken a port or name. */
+/**
+ * Returns the spec to store. Throws if a network, secret, config or image is gone, or another service has taken a port
+ * or name.
+ */
 export function checkedRollback(deps: RollbackDeps, tx: ReadTx, { service, to }: Rollback): WholeServiceSpec {
   const spec = resolved(tx, to, service.spec);
   checkConflicts(tx, service.id, spec);
@@ -24,7 +27,7 @@ export function checkedRollback(deps: RollbackDeps, tx: ReadTx, { service, to }:
   return spec;
 }
 
-/** Undefined when the rollback is possible. */
+/** Returns undefined if the rollback is possible. */
 export function whyNoRollback(deps: RollbackDeps, tx: ReadTx, rollback: Rollback): string | undefined {
   try {
     checkedRollback(deps, tx, rollback);
@@ -35,7 +38,10 @@ export function whyNoRollback(deps: RollbackDeps, tx: ReadTx, rollback: Rollback
   }
 }
 
-/** Tasks that are added behind a canary get the last version that ran. Throws FailedPrecondition when that cannot be made any more. */
+/**
+ * Tasks added while a canary holds the update use the last working spec. Throws FailedPrecondition if that spec can no
+ * longer start.
+ */
 export function checkCanaryBase(tx: ReadTx, service: WholeService): void {
   const earlier = (service.updateStatus?.canary ?? 0) > 0 ? workingSpecOf(service) : undefined;
   try {

@@ -1,4 +1,5 @@
-// `image push --to-nodes`: has nodes get an image from those that have it, before a task there needs it. The bytes go from node to node.
+// `image push --to-nodes`: makes nodes fetch an image from their peers before a task needs it. The data goes directly
+// from node to node.
 
 import { SwarmError, errorText } from "../../proto/base/errors.ts";
 import { Merge } from "../../proto/base/merge.ts";
@@ -18,31 +19,31 @@ import { refused } from "./validate.ts";
 export interface SendImageDeps {
   readonly store: Store;
   readonly streams: TaskStreams;
-  /** Absent: nodes give each other no images. */
+  /** Absent if image sharing between nodes is disabled. */
   readonly imageRights?: ImageRights;
 }
 
-/** Who may get what while nobody's task names it. */
+/** Authorizes nodes to fetch images that none of their tasks use. */
 export interface ImageRights {
-  /** Until the answer is called. */
+  /** Grants access until the returned function is called. */
   send(nodeId: string, digest: string): () => void;
-  /** Whether the node takes images from others: an older one does not. */
+  /** Whether the node can fetch images from peers. Older versions cannot. */
   takesPart(nodeId: string): boolean;
 }
 
 const DIGEST = /^sha256:[0-9a-f]{64}$/;
-/** Nodes that get it at the same time. */
+/** Maximum nodes that fetch the image concurrently. */
 const TOGETHER_MAX = 32;
 const REFS_MAX = 1_000;
 
-/** Throws NotFound for an unknown node, InvalidArgument for what is no image. */
+/** Throws NotFound for an unknown node and InvalidArgument for an invalid image name or digest. */
 export async function* sendImage(
   deps: SendImageDeps,
   { digest, name, nodeRefs }: SendImageRequest,
   { signal }: CallContext,
 ): AsyncGenerator<SendImageMessage, void, undefined> {
-  if (!DIGEST.test(digest)) throw refused("digest", "it must be sha256: and 64 digits");
-  if (nodeRefs.length > REFS_MAX) throw refused("nodeRefs", `${REFS_MAX} nodes can be named at a time`);
+  if (!DIGEST.test(digest)) throw refused("digest", "the digest must be sha256: followed by 64 hexadecimal digits");
+  if (nodeRefs.length > REFS_MAX) throw refused("nodeRefs", `at most ${REFS_MAX} nodes can be specified`);
   const image = { digest, name: familiarReference(parseImageReference(name)), isReplica: false };
   const view = deps.store.view();
   const isUp = ({ status }: WholeNode): boolean => status.state === NodeStatus_State.READY;
@@ -57,7 +58,7 @@ export async function* sendImage(
   yield* merge;
 }
 
-/** Sends the image to one node. The last message says how it ended. */
+/** Sends the image to one node. The last message carries the result. */
 export async function* sendTo(
   { imageRights, streams }: SendImageDeps,
   { image, node }: { readonly image: ImageOpen; readonly node: WholeNode },
@@ -70,7 +71,7 @@ export async function* sendTo(
     return;
   }
   if (imageRights?.takesPart(node.id) === false) {
-    yield end("it has not said yet that it takes images from other nodes; is its tsswarm an older one?");
+    yield end("it has not reported that it can fetch images from other nodes; it may run an older tsswarm");
     return;
   }
   const release = imageRights?.send(node.id, image.digest);

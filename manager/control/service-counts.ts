@@ -1,4 +1,4 @@
-// How many tasks of a service run, are to run and have ended well, counted as Docker counts them for `service ls`.
+// Counts the running, desired and completed tasks of a service, as Docker does for `service ls`.
 
 import type { ServiceWithCounts } from "../../proto/gen/control.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
@@ -17,19 +17,19 @@ export function serviceWithCounts(view: ReadTx, service: WholeService): ServiceW
   };
 }
 
-/** Of tasks that belong to nodes. */
+/** The desired count of a global service: the nodes that should run a task. */
 function nodesWanted(tasks: readonly WholeTask[]): number {
   const wanted = tasks.filter((task) => wantsToRun(task.desiredState) && !isEnded(task.status.state));
   return new Set(wanted.map((task) => task.nodeId)).size;
 }
 
-/** Of the newest run. */
+/** Counts only the latest run. */
 function completed({ jobStatus }: WholeService, tasks: readonly WholeTask[]): number {
   return tasks.filter((task) => task.jobIteration === jobStatus?.iteration && task.status.state === TaskState.COMPLETE)
     .length;
 }
 
-/** Runs, is meant to, and on a node that is not known to be down. */
+/** The task is running, should be running, and its node is not known to be down. */
 function countsAsRunning(view: ReadTx, task: WholeTask): boolean {
   return isServing(task) && view.nodes.get(task.nodeId)?.status.state !== NodeStatus_State.DOWN;
 }

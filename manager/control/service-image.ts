@@ -1,5 +1,5 @@
-// What a spec that comes in says of its image's digest. A digest belongs to the name beside it: clients that know of none give the same name
-// back without it, or, where they keep what they do not know, another name with it.
+// Decides which image digest an incoming spec gets. A digest is valid only for its image name, but clients unaware of
+// digests either drop it from an unchanged name or send it back with a different name.
 
 import { SwarmError } from "../../proto/base/errors.ts";
 import { IMAGE_DIGEST } from "../../proto/model/features.ts";
@@ -8,7 +8,10 @@ import { imageDigestOf, imageText } from "../../proto/model/service-image.ts";
 import type { WriteTx } from "../store/tx.ts";
 import type { ServiceDeps } from "./services.ts";
 
-/** The spec as it is meant by who changes `before`. `isResolved`: the digest was looked up for the name beside it. */
+/**
+ * Keeps the digest of `before` for an unchanged image and drops a stale one. `isResolved` means that the client looked
+ * the digest up for this name.
+ */
 export function withKeptDigest(
   asked: WholeServiceSpec,
   { before, isResolved }: { readonly before: WholeServiceSpec | undefined; readonly isResolved: boolean },
@@ -25,12 +28,12 @@ export function withKeptDigest(
   return imageDigest === "" || isStale ? withDigest(asked, undefined) : asked;
 }
 
-/** Without the digest while some manager would drop it. */
+/** Removes the digest while any manager is too old to store it. */
 export function withKnownDigest(tx: WriteTx, spec: WholeServiceSpec): WholeServiceSpec {
   return spec.task.container.imageDigest === undefined || tx.allows(IMAGE_DIGEST) ? spec : withDigest(spec, undefined);
 }
 
-/** Throws FailedPrecondition for a rollback that would replace tasks with ones that cannot get their image. */
+/** Throws FailedPrecondition if the rollback would start tasks that cannot get their image. */
 export function checkRollbackImage(
   { whyImageIsLost }: Pick<ServiceDeps, "whyImageIsLost">,
   { from, to }: { readonly from: WholeServiceSpec; readonly to: WholeServiceSpec },

@@ -1,5 +1,5 @@
-// Stores the logins that come with a service or a stack (`--with-registry-auth`), in the transaction that accepts the change. They never
-// touch the cluster's login. What becomes of them afterwards is in manager/stacks/login-pass.ts.
+// Stores the registry credentials sent with a service or stack (`--with-registry-auth`), in the transaction that
+// accepts the change. The cluster's own credentials are unaffected. manager/stacks/login-pass.ts tracks the outcome.
 
 import { specsOf } from "../../proto/model/working-spec.ts";
 import type { Random } from "../../proto/base/random.ts";
@@ -13,23 +13,25 @@ import type { WriteTx } from "../store/tx.ts";
 import { REGISTRIES_MAX, checkLogin } from "./registry-logins.ts";
 import { refused } from "./validate.ts";
 
-/** How many earlier logins a service keeps for a registry, by the outcome of their deploys. Each can cost a refused request per pull. */
+/**
+ * Earlier credentials retained per service and registry, by deploy outcome. Each can cost a rejected request per pull.
+ */
 const SUCCEEDED_KEPT = 2;
 const OTHERS_KEPT = 1;
 
-/** The logins of a request as objects that have no owner yet. Throws InvalidArgument. */
+/** Validates the credentials of a request and returns them as objects without an owner. Throws InvalidArgument. */
 export function checkedLogins(logins: readonly RegistryLogin[], random: Random): readonly WholeRegistryCredential[] {
   if (logins.length > REGISTRIES_MAX)
-    throw refused("logins", `a request has logins for at most ${REGISTRIES_MAX} registries`);
+    throw refused("logins", `a request may have credentials for at most ${REGISTRIES_MAX} registries`);
   logins.forEach(checkLogin);
   if (new Set(logins.map(({ registry }) => registry)).size < logins.length)
-    throw refused("logins", "a request has at most one login for each registry");
+    throw refused("logins", "a request may have only one set of credentials per registry");
   return logins.map((spec) =>
     wholeRegistryCredential({ ...RegistryCredential.create({ id: newId(random), state: LoginState.PENDING }), spec }),
   );
 }
 
-/** Stores the login for the registry of the service's image, if there is one. A few earlier logins stay behind it. */
+/** Stores the credentials for the registry of the service's image, if any. A few earlier ones remain as fallbacks. */
 export function addServiceLogin(tx: WriteTx, service: WholeService, logins: readonly WholeRegistryCredential[]): void {
   const registry = registryOfImage(service.spec.task.container.image);
   const login = logins.find(({ spec }) => spec.registry === registry);

@@ -1,5 +1,5 @@
-// A service's places on networks and its published ports beside what else the cluster has: names become ids, and what another has
-// cannot be had. The rest of its spec is checked without the store.
+// Checks a service's network attachments and published ports against the rest of the cluster, and resolves network
+// names to IDs. The rest of the spec is validated without the store.
 
 import { SwarmError, isSwarmError } from "../../proto/base/errors.ts";
 import { networkOf, parseAddress, parseCidr } from "../../proto/base/ip.ts";
@@ -20,7 +20,7 @@ import { findNetwork } from "./networks.ts";
 import { usageWarnings } from "./network-use.ts";
 import { invalid, refused } from "./validate.ts";
 
-/** The spec with the id of each of its networks. Throws InvalidArgument for one that is not there or cannot be had so. */
+/** Replaces network names with IDs. Throws if a network does not exist or the attachment is invalid. */
 export function withNetworkIds(view: ReadTx, spec: WholeServiceSpec): WholeServiceSpec {
   if (spec.task.networks.length === 0) return spec;
   const seen = new Set<string>();
@@ -29,7 +29,7 @@ export function withNetworkIds(view: ReadTx, spec: WholeServiceSpec): WholeServi
     const network = networkNamed(view, place.target, path);
     const { id } = network;
     const { name } = network.spec;
-    if (seen.has(id)) throw refused(`${path}.target`, `the service is on network ${name} twice: name it once`);
+    if (seen.has(id)) throw refused(`${path}.target`, `network ${name} is specified more than once`);
     seen.add(id);
     checkPlace(network, spec, path);
     place.addresses.forEach((address, at) => {
@@ -41,7 +41,7 @@ export function withNetworkIds(view: ReadTx, spec: WholeServiceSpec): WholeServi
   return { ...spec, task: { ...spec.task, networks } };
 }
 
-/** The spec as a person reads it: with the name of each network that is still there. */
+/** Replaces the IDs of existing networks with their names, for display. */
 export function withNetworkNames<T extends ServiceSpec | undefined>(view: ReadTx, spec: T): T {
   if (spec?.task === undefined) return spec;
   const networks = spec.task.networks.map((place) => ({
@@ -52,8 +52,8 @@ export function withNetworkNames<T extends ServiceSpec | undefined>(view: ReadTx
 }
 
 /**
- * Throws for a name, a port or an address of a slot that another service has, and for a port that the cluster needs itself. `id`: of the
- * service itself; what it has already stays its own.
+ * Throws if a name, port or static address belongs to another service, or a port is reserved by the cluster. `id` is
+ * the service's own ID, so that it keeps what it already has.
  */
 export function checkConflicts(view: ReadTx, id: string, spec: WholeServiceSpec): void {
   checkOwnPorts(view, spec, view.services.get(id)?.spec);
@@ -70,7 +70,7 @@ export function checkConflicts(view: ReadTx, id: string, spec: WholeServiceSpec)
   }
 }
 
-/** Of the networks that the service is on and that are nearly full. */
+/** Warns about the service's networks that are nearly full. */
 export function networkWarnings(view: ReadTx, { task }: WholeServiceSpec): string[] {
   return task.networks.flatMap(({ target }) => {
     const network = view.networks.get(target);
@@ -92,25 +92,25 @@ function checkPlace(network: WholeNetwork, { endpoint, task }: WholeServiceSpec,
   if (ingress)
     throw refused(
       `${path}.target`,
-      `service cannot be explicitly attached to the ingress network "${name}": publish a port`,
+      `service cannot be explicitly attached to the ingress network "${name}": publish a port instead`,
     );
   if (driver !== HOST_DRIVER && driver !== NULL_DRIVER) return;
   if (task.networks.length > 1)
-    throw refused(`${path}.target`, `a service on network ${name} can be on no other: take one of the two out`);
+    throw refused(`${path}.target`, `network ${name} cannot be combined with other networks`);
   checkNoPorts(endpoint, name);
   const [place] = task.networks;
   if ((place?.aliases.length ?? 0) + (place?.addresses.length ?? 0) > 0)
-    throw refused(path, `network ${name} has neither names nor addresses to give: leave alias and ip out`);
+    throw refused(path, `network ${name} does not support aliases or static addresses: remove alias and ip`);
 }
 
-/** A port of the node is led to by the way out, which tasks on internal networks do not have. */
+/** Host ports are forwarded through the egress interface, which tasks on only internal networks lack. */
 function checkWayIn(view: ReadTx, { endpoint }: WholeServiceSpec, networkIds: readonly string[]): void {
   if (!networkIds.every((id) => view.networks.get(id)?.spec.internal === true)) return;
   endpoint.ports.forEach((port, index) => {
     if (!isIngressPort(port))
       throw refused(
         `endpoint.ports[${index}]`,
-        `port ${port.targetPort} cannot be published with mode=host: the service is on internal networks alone; publish it with mode=ingress, or add a network that is not internal`,
+        `port ${port.targetPort} cannot be published with mode=host: the service is only on internal networks; publish it with mode=ingress, or add a network that is not internal`,
       );
   });
 }
@@ -122,7 +122,7 @@ function checkNoPorts({ ports }: EndpointSpec, name: string): void {
     "endpoint.ports[0]",
     name === "none"
       ? `port ${port.targetPort} cannot be published: the service is on network none`
-      : `port ${port.targetPort} cannot be published: on network ${name} the tasks have their node's own ports`,
+      : `port ${port.targetPort} cannot be published: on network ${name}, tasks use the node's ports directly`,
   );
 }
 
@@ -142,7 +142,7 @@ function checkAddress(network: WholeNetwork, field: { readonly path: string; rea
   const isNetwork = range !== undefined && networkOf(range).address === found.address;
   throw invalid(
     field,
-    `network ${name} hands out the addresses of ${where}${isNetwork ? " but the first" : ""}, without its gateway ${config.gateway}`,
+    `network ${name} assigns addresses from ${where}, except ${isNetwork ? "the first address and " : ""}the gateway ${config.gateway}`,
   );
 }
 
@@ -153,13 +153,13 @@ function checkOwnPorts(view: ReadTx, spec: WholeServiceSpec, before: WholeServic
   for (const { port, protocol, use } of ownPortsOf(view)) {
     const name = `${port}/${protocol}`;
     if (published.includes(name) && !had.has(name))
-      throw refused("endpoint.ports", `port ${name} is the cluster's own (${use}): publish another one`);
+      throw refused("endpoint.ports", `port ${name} is reserved by the cluster (${use}): publish a different port`);
   }
 }
 
 function checkPort(port: PortConfig, theirs: readonly PortConfig[], named: string): void {
   const other = theirs.find((each) => each.publishedPort !== 0 && printPort(each) === printPort(port));
-  // Ports of nodes are the scheduler's: two services may have the same one on different nodes.
+  // The scheduler handles host ports: two services may use the same one on different nodes.
   if (other === undefined || (!isIngressPort(port) && !isIngressPort(other))) return;
   const as = isIngressPort(other) ? "an ingress port" : "a host-published port";
   throw refused("endpoint.ports", `port '${port.publishedPort}' is already in use by ${named} as ${as}`);

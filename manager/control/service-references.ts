@@ -1,11 +1,14 @@
-// Resolves what a service's spec refers to by name: networks, secrets and configs.
+// Resolves the networks, secrets and configs that a service spec refers to by name.
 
 import type { WholeServiceSpec } from "../../proto/model/objects.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { withFileVersions } from "./files/references.ts";
 import { withNetworkIds } from "./service-networks.ts";
 
-/** With the IDs of its networks. A secret or config without a version gets that of `before`, else the current one. Throws for what is gone. */
+/**
+ * A secret or config without a version keeps the one in `before`, or gets the current one. Throws if a referenced
+ * object does not exist.
+ */
 export function resolved(view: ReadTx, spec: WholeServiceSpec, before?: WholeServiceSpec): WholeServiceSpec {
   return withNetworkIds(view, withFileVersions(view, spec, before));
 }

@@ -1,5 +1,5 @@
-// Services: create, list, remove, history. Specs are checked before anything is written; names are unique among services that
-// are not being removed. Updates are in update-service.ts.
+// Creates, lists and removes services, and lists their revisions. Names are unique among services that are not being
+// removed. Updates are in update-service.ts.
 
 import { SwarmError } from "../../proto/base/errors.ts";
 import type { Random } from "../../proto/base/random.ts";
@@ -46,13 +46,13 @@ import { refused } from "./validate.ts";
 export interface ServiceDeps {
   readonly store: Store;
   readonly random: Random;
-  /** The group of managers at this moment. */
+  /** The current Raft members. */
   readonly members: () => readonly MemberFacts[];
-  /** Why no node can get the image, when that is certain. */
+  /** Returns the reason if it is certain that no node can get the image. */
   readonly whyImageIsLost?: (container: WholeServiceSpec["task"]["container"]) => string | undefined;
 }
 
-/** Throws InvalidArgument for a spec that cannot be, AlreadyExists for a name that is taken. */
+/** Throws InvalidArgument for an invalid spec and AlreadyExists for a duplicate name. */
 export async function createService(
   deps: ServiceDeps,
   request: CreateServiceRequest,
@@ -90,12 +90,12 @@ export function* listServices(view: ReadTx, { filters }: ListRequest): Generator
   for (const page of pagesOf(counted, ServiceWithCounts)) yield { services: [...page] };
 }
 
-/** What the service was asked to be, the newest first. */
+/** Lists the newest revision first. */
 export function* listRevisions(view: ReadTx, { ref }: RefRequest): Generator<ListRevisionsResponse> {
   for (const page of pagesOf(revisionsOf(view, findService(view, ref).id), Revision)) yield { revisions: [...page] };
 }
 
-/** A service by its id, the beginning of one or its name; one that is being removed is not found. */
+/** Finds a service by ID, ID prefix or name, ignoring services that are being removed. */
 export function findService(view: ReadTx, ref: string): WholeService {
   return resolve(ref, {
     noun: "service",
@@ -105,7 +105,7 @@ export function findService(view: ReadTx, ref: string): WholeService {
   });
 }
 
-/** Marks it; its tasks are shut down, then the object goes. */
+/** Marks the service for removal. The object is deleted after its tasks have shut down. */
 export async function removeService({ store }: ServiceDeps, { ref }: RefRequest): Promise<RemoveResponse> {
   const { id } = findService(store.view(), ref);
   await store.update((tx) => {
@@ -114,7 +114,7 @@ export async function removeService({ store }: ServiceDeps, { ref }: RefRequest)
   return { id };
 }
 
-/** Throws InvalidArgument for a spec that cannot be. */
+/** Throws InvalidArgument for an invalid spec. */
 export function checkedSpec(request: CreateServiceRequest | UpdateServiceRequest): WholeServiceSpec {
   if (request.spec === undefined) throw refused("spec", "a service needs a spec");
   const spec = wholeServiceSpec(request.spec);
@@ -123,7 +123,7 @@ export function checkedSpec(request: CreateServiceRequest | UpdateServiceRequest
   return spec;
 }
 
-/** What is allowed and may surprise. */
+/** Returns warnings about settings that are valid but may be unexpected. */
 export function warningsOf(view: ReadTx, spec: WholeServiceSpec, imageVolumes?: ImageVolumes): string[] {
   return [
     ...hostPortWarnings(spec),

@@ -1,4 +1,4 @@
-// What of the stored objects leaves the managers: all but what their kind calls secret, which is shown empty.
+// Redacts stored objects before they leave the managers, by emptying the fields that their kind declares secret.
 
 import { isClusterLogin } from "../../proto/model/logins.ts";
 import type { Caller } from "../../proto/rpc/caller.ts";
@@ -20,7 +20,7 @@ const SECRETS: ReadonlyMap<Kind, readonly Secret[]> = new Map(
   ]),
 );
 
-/** The object as the caller may see it. Every answer of the API that holds an object of a kind with secrets goes through here. */
+/** Returns the object as the caller may see it. Every API response with a kind that has secrets must use this. */
 export function shownTo<K extends Kind>(caller: Caller, kind: K, object: Objects[K]): Objects[K] {
   const secrets = SECRETS.get(kind) ?? [];
   if (secrets.length === 0) return object;
@@ -30,7 +30,7 @@ export function shownTo<K extends Kind>(caller: Caller, kind: K, object: Objects
     .reduce((shown, { steps }) => emptied(shown, steps) as Objects[K], object);
 }
 
-/** Logins of services and stacks are left out of events, history and watches. */
+/** Registry credentials of services and stacks are omitted from events, history and watches. */
 export function isHidden({ kind, object }: Pick<StoreEvent, "kind" | "object">): boolean {
   return kind === "registryCredential" && !isClusterLogin(object as Objects["registryCredential"]);
 }

@@ -1,4 +1,4 @@
-// A person's hand on an update: hold it where it is, let it go on, let it go beyond its canary.
+// Manual control of a rolling update: pause, resume and promote.
 
 import { SwarmError } from "../../proto/base/errors.ts";
 import { type SteerUpdateRequest, SteerUpdateRequest_Action } from "../../proto/gen/control.ts";
@@ -8,7 +8,7 @@ import { isPaused, isRollback, isUnderWay } from "../../proto/model/update-plan.
 import { type ServiceDeps, findService } from "./services.ts";
 import { invalid } from "./validate.ts";
 
-/** Throws FailedPrecondition when the update is not one that this can be done to. */
+/** Throws FailedPrecondition if the action does not apply to the update's state. */
 export async function steerUpdate({ store }: ServiceDeps, request: SteerUpdateRequest): Promise<WholeService> {
   const { id } = findService(store.view(), request.ref);
   await store.update((tx) => {
@@ -18,7 +18,7 @@ export async function steerUpdate({ store }: ServiceDeps, request: SteerUpdateRe
   return findService(store.view(), id);
 }
 
-/** The status of a paused update that goes on. What failed so far neither counts again nor is tried again. */
+/** Returns the status of a resumed update. Slots that already failed are neither counted again nor retried. */
 export function resumed(status: UpdateStatus): UpdateStatus {
   const back = isRollback(status);
   return {
@@ -37,14 +37,14 @@ function steered(service: WholeService, action: SteerUpdateRequest_Action): Upda
   const no = (sentence: string): SwarmError => new SwarmError("FailedPrecondition", sentence);
   switch (action) {
     case SteerUpdateRequest_Action.PAUSE:
-      if (isPaused(status)) throw no(`the update of service ${name} is paused already`);
+      if (isPaused(status)) throw no(`the update of service ${name} is already paused`);
       if (!isUnderWay(status)) throw no(`service ${name} is not being updated: there is nothing to pause`);
       return paused(status);
     case SteerUpdateRequest_Action.RESUME:
       if (!isPaused(status)) throw no(`the update of service ${name} is not paused: there is nothing to resume`);
       if (status.canary > 0)
         throw no(
-          `the update of service ${name} waits behind its canary: let it go on with "service promote ${name}", or go back with "service rollback ${name}"`,
+          `the update of service ${name} is held by its canary: continue with "service promote ${name}", or revert with "service rollback ${name}"`,
         );
       return resumed(status);
     case SteerUpdateRequest_Action.PROMOTE:

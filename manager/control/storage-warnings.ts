@@ -1,5 +1,5 @@
-// Warnings about mounts that are valid and can still lose data: two writers, storage that other nodes may not have, and data in anonymous
-// volumes. They follow from the specification; warnings about where volumes really are come from manager/volumes.
+// Warns about valid mounts that can still lose data: two writers, storage that other nodes may lack, and anonymous
+// volumes. These follow from the spec alone. Warnings about actual volume locations come from manager/volumes.
 
 import { shortList } from "../../proto/base/short-list.ts";
 import { type ImageVolumes, type Mount, Mount_Type, UpdateConfig_Order } from "../../proto/gen/specs.ts";
@@ -12,7 +12,7 @@ import { exclusiveMounts, isOnFileServer, storageKindOf } from "../../proto/mode
 import type { ReadTx } from "../store/tx.ts";
 import { checkList, checkText } from "./validate.ts";
 
-/** Mounts or paths that one warning names; the rest is counted. */
+/** Maximum mounts or paths listed in a warning. The rest are counted. */
 const NAMED_MAX = 3;
 
 /** `imageVolumes` is undefined when the client could not look them up. */
@@ -24,7 +24,7 @@ export function storageWarnings(
   return [...twoWriterWarnings(spec), ...sharedStorageWarnings(view, spec), ...anonymousWarnings(spec, imageVolumes)];
 }
 
-/** Throws InvalidArgument for a list beyond the bounds. */
+/** Throws InvalidArgument if the list or a path is too long. */
 export function checkImageVolumes(volumes: ImageVolumes | undefined): void {
   checkList({ path: "image_volumes.paths", value: volumes?.paths ?? [] }, IMAGE_VOLUMES_MAX, (path) =>
     checkText(path, IMAGE_VOLUME_LENGTH_MAX),

@@ -1,4 +1,4 @@
-// Tasks as people ask for them: lists with Docker's filters, and the one task that a name means.
+// Lists tasks with Docker's filters, and resolves a task name or ID.
 
 import { SwarmError } from "../../proto/base/errors.ts";
 import type { Filter, ListRequest, ListTasksResponse, RefRequest } from "../../proto/gen/control.ts";
@@ -20,7 +20,7 @@ export function* listTasks(view: ReadTx, { filters }: ListRequest): Generator<Li
   for (const tasks of pagesOf(found.sort(byServiceSlotAge), Task)) yield { tasks: [...tasks] };
 }
 
-/** Those of the services or nodes that a filter names, so that the rest of a large cluster is not looked at. */
+/** Uses the service or node index when a filter allows it, to avoid scanning a large cluster. */
 function candidates(view: ReadTx, filters: readonly Filter[]): WholeTask[] {
   const services = new Set(valuesOf(filters, "service").map((ref) => findService(view, ref).id));
   if (services.size > 0) return [...services].flatMap((id) => view.tasks.byService(id));
@@ -34,8 +34,8 @@ export function getTask(view: ReadTx, { ref }: RefRequest): Task {
 }
 
 /**
- * The task that `ref` means: an id or the beginning of one, "web.1.<id>", or "web.1": of a slot's tasks the one that runs, else the
- * one that is to run, else the newest. Throws NotFound or InvalidArgument.
+ * Finds a task by ID, ID prefix, "web.1.<id>" or "web.1". Within a slot it prefers the running task, then the one that
+ * should run, then the newest. Throws NotFound or InvalidArgument.
  */
 export function findTask(view: ReadTx, ref: string): WholeTask {
   const inSlot = [...view.tasks.all()].filter((task) => taskName(task) === ref);
@@ -86,7 +86,7 @@ function taskFilters(view: ReadTx): FilterTable<WholeTask> {
       if (state === undefined)
         throw new SwarmError(
           "InvalidArgument",
-          `invalid desired-state filter: '${value}': it is one of running, shutdown, accepted`,
+          `invalid desired-state filter: '${value}': it must be one of running, shutdown, accepted`,
         );
       return (task) => task.desiredState === state;
     },

@@ -1,5 +1,5 @@
-// Changing what a service is asked to be: by a new spec, or back to an earlier one. What the change means for an update that is
-// under way is decided here, in the transaction that writes it; the tasks follow by the orchestrator's passes.
+// Updates a service to a new spec or rolls it back. The same transaction decides the effect on an update in progress,
+// and the orchestrator's passes then replace the tasks.
 
 import { SwarmError } from "../../proto/base/errors.ts";
 import type { UpdateServiceRequest, UpdateServiceResponse } from "../../proto/gen/control.ts";
@@ -32,7 +32,7 @@ const CANARY_MAX = 100_000;
 
 type TimedTx = ReadTx & Pick<WriteTx, "atMs">;
 
-/** The spec that is to be, and how the history calls the change. */
+/** The new spec, and the action recorded in the revision. */
 interface Change {
   readonly spec: WholeServiceSpec;
   readonly action: string;
@@ -40,8 +40,8 @@ interface Change {
 }
 
 /**
- * Throws OutOfSequence for a stale version; the name and the mode stay. The spec before is kept, and every change is a revision. A
- * spec that changes nothing changes nothing, but lets an update go on that was paused, as docker's does.
+ * Throws OutOfSequence for a stale version. The name and mode cannot change. The previous spec is retained, and every
+ * change creates a revision. An identical spec only resumes a paused update, as in Docker.
  */
 export async function updateService(
   deps: ServiceDeps,
@@ -91,13 +91,13 @@ export async function updateService(
   return { service, warnings: warningsOf(deps.store.view(), service.spec, request.imageVolumes) };
 }
 
-/** The service as an update to this spec would make it. */
+/** Returns the service as it would be after an update to this spec. */
 export function withSpec(tx: TimedTx, service: WholeService, spec: WholeServiceSpec): WholeService {
   checkKept(service, spec, {});
   return changedService(tx, service, { ...forward(spec), canary: 0 });
 }
 
-/** The service as a rollback to this spec, which is the last one that ran, would make it. */
+/** Returns the service as it would be after a rollback to this spec, which must be the last one that ran. */
 export function withEarlierSpec(tx: TimedTx, service: WholeService, spec: WholeServiceSpec): WholeService {
   const changed = changedService(tx, service, { spec, action: "rollback", isRollback: true, canary: 0 });
   return { ...changed, workingSpec: isJob(spec) ? undefined : spec };
@@ -114,7 +114,7 @@ function checkCanary({ canary, rollbackTo }: UpdateServiceRequest): void {
   if (canary === undefined) return;
   checkNumber({ path: "canary", value: canary }, { min: 1, max: CANARY_MAX });
   if (rollbackTo !== undefined)
-    throw refused("canary", "a rollback goes back everywhere: leave --canary out, or leave --rollback out");
+    throw refused("canary", "a rollback applies to all tasks: --canary cannot be combined with --rollback");
 }
 
 function checkKept(
@@ -127,14 +127,14 @@ function checkKept(
   if (modeOf(spec) !== modeOf(service.spec))
     throw refused("mode", `service mode change is not allowed: service ${name} stays ${modeOf(service.spec)}`);
   if (canary !== undefined && isJob(spec))
-    throw refused("canary", `service ${name} is a job: an update of it makes no canary, its next run has the new spec`);
+    throw refused("canary", `service ${name} is a job and cannot have a canary: its next run uses the new spec`);
 }
 
 function forward(spec: WholeServiceSpec): Change {
   return { spec, action: "update", isRollback: false };
 }
 
-/** Throws FailedPrecondition when there is nothing to go back to. */
+/** Throws FailedPrecondition if there is no spec to roll back to. */
 function wayBack(tx: ReadTx, service: WholeService, { rollbackTo = 0 }: UpdateServiceRequest): Change {
   const { name } = service.spec;
   if (rollbackTo === 0) {
@@ -147,14 +147,14 @@ function wayBack(tx: ReadTx, service: WholeService, { rollbackTo = 0 }: UpdateSe
   if (revision === undefined)
     throw new SwarmError(
       "FailedPrecondition",
-      `service ${name} has no revision ${rollbackTo}: there are ${kept.map(({ number }) => number).join(", ") || "none"}`,
+      `service ${name} has no revision ${rollbackTo} (available: ${kept.map(({ number }) => number).join(", ") || "none"})`,
     );
   if (rollbackTo === service.revision)
-    throw new SwarmError("FailedPrecondition", `service ${name} is at revision ${rollbackTo} already`);
+    throw new SwarmError("FailedPrecondition", `service ${name} is already at revision ${rollbackTo}`);
   return { spec: revision.spec, action: `rollback to ${rollbackTo}`, isRollback: true };
 }
 
-/** The service after the change; the very same where there is nothing to do. */
+/** Returns the same object if nothing changes. */
 function changedService(
   tx: TimedTx,
   service: WholeService,
@@ -171,7 +171,7 @@ function changedService(
   const working = sameTasks && !isRollback ? withTasksOf(spec, ran) : ran;
   return {
     ...service,
-    // An unchanged template stays the same object: tasks made from it need no look.
+    // Reusing the unchanged task spec object lets existing tasks be compared by identity.
     spec: sameTasks ? { ...spec, task } : spec,
     previousSpec,
     workingSpec: working === undefined || makesSameTasks(working, previousSpec) ? undefined : working,
@@ -185,8 +185,8 @@ function changedService(
 }
 
 /**
- * After a change that restarts nothing. Other rules for updates are given to one that is paused so that it goes on by them; one that a
- * canary holds waits for its promotion.
+ * The update status after a change that restarts no tasks. Changing the update config resumes a paused update, unless a
+ * canary holds it.
  */
 function keptStatus(
   { spec: before, updateStatus: status }: WholeService,
@@ -202,14 +202,14 @@ function makesSameTasks(a: WholeServiceSpec, b: WholeServiceSpec): boolean {
 }
 
 /**
- * What a rollback returns to after a change in the middle of an update that restarts nothing: the earlier tasks, with everything else
- * as it is now. Whoever scales meanwhile does not mean to have that undone with a bad image.
+ * The rollback target after a mid-update change that restarts no tasks: the earlier task spec with the other current
+ * settings. Rolling back a bad image should not undo scaling that happened during the update.
  */
 function withTasksOf(spec: WholeServiceSpec, earlier: WholeServiceSpec | undefined): WholeServiceSpec | undefined {
   return earlier === undefined ? undefined : { ...spec, task: earlier.task, endpoint: earlier.endpoint };
 }
 
-/** None of a job: its next run has the other spec, nothing is replaced step by step. */
+/** Jobs have no rollback status, because their next run simply uses the other spec. */
 function rollbackStatus(spec: WholeServiceSpec, atMs: number): UpdateStatus | undefined {
   if (isJob(spec)) return undefined;
   const state = UpdateStatus_State.ROLLBACK_STARTED;

@@ -1,4 +1,4 @@
-// Whether a container may be what its spec asks: image, process, environment, users, names and limits of the kernel.
+// Validates a container spec: image, process, environment, users, DNS and kernel limits.
 
 import { isIP } from "node:net";
 import { capabilityName } from "../../proto/base/capabilities.ts";
@@ -27,7 +27,7 @@ const GRACE_MS_MAX = 7 * 86_400_000;
 const HOSTS_NAME = /^[a-zA-Z0-9_](?:[a-zA-Z0-9_.-]{0,251}[a-zA-Z0-9_])?$/;
 const DIGEST = /^sha256:[0-9a-f]{64}$/;
 const USER = /^[a-zA-Z0-9_.][a-zA-Z0-9_.-]{0,63}\$?$/;
-/** Those that belong to a container's own namespaces; any other would change the machine. */
+/** Only namespaced sysctls are allowed, because any other would change the host. */
 const SYSCTL =
   /^(?:kernel\.(?:msgmax|msgmnb|msgmni|sem|shmall|shmmax|shmmni|shm_rmid_forced|domainname)|(?:fs\.mqueue|net)\.[a-zA-Z0-9_./-]+)$/;
 
@@ -45,14 +45,14 @@ export function checkContainer({ path, value: spec }: Field<ContainerSpec>): voi
   else if (spec.hostname !== "" && !isHostName(spec.hostname))
     throw invalid(
       at("hostname", "hostname"),
-      "a host name has letters, digits, '-', '_' and '.', and 63 characters at most",
+      "a hostname may contain only letters, digits, '-', '_' and '.', and at most 63 characters",
     );
   checkList(at("env", "env"), ENV_MAX, checkEnv);
   checkDirectory(at("dir", "dir"));
   checkUser(at("user", "user"));
   checkList(at("groups", "groups"), 64, (group) => {
-    checkForm(group, { pattern: USER, expected: "a group is a name or a number" });
-    if (group.value === "") throw invalid(group, "a group is a name or a number");
+    checkForm(group, { pattern: USER, expected: "it must be a group name or number" });
+    if (group.value === "") throw invalid(group, "it must be a group name or number");
   });
   checkMounts(at("mounts", "mounts"));
   validateReferences({ path, value: spec });
@@ -64,13 +64,15 @@ export function checkContainer({ path, value: spec }: Field<ContainerSpec>): voi
   checkNumber({ path: `${path}.stop_grace_ms`, value: spec.stopGraceMs ?? 0 }, { min: 0, max: GRACE_MS_MAX });
   checkList(at("hosts", "hosts"), LINES_MAX, checkHostsLine);
   checkList(at("dnsServers", "dns_servers"), 16, (server) => {
-    if (isIP(server.value) === 0) throw invalid(server, "a DNS server is an IP address");
+    if (isIP(server.value) === 0) throw invalid(server, "a DNS server must be an IP address");
   });
   checkList(at("dnsSearch", "dns_search"), 32, (domain) => {
-    if (domain.value !== "." && !HOSTS_NAME.test(domain.value)) throw invalid(domain, "a search domain is a DNS name");
+    if (domain.value !== "." && !HOSTS_NAME.test(domain.value))
+      throw invalid(domain, "a search domain must be a DNS name");
   });
   checkList(at("dnsOptions", "dns_options"), 32, (option) => {
-    if (!/^[a-zA-Z0-9_.:-]{1,64}$/.test(option.value)) throw invalid(option, "a resolver option looks like ndots:2");
+    if (!/^[a-zA-Z0-9_.:-]{1,64}$/.test(option.value))
+      throw invalid(option, "it must be a resolver option, such as ndots:2");
   });
   checkList(at("capabilityAdd", "capability_add"), 64, checkCapability);
   checkList(at("capabilityDrop", "capability_drop"), 64, checkCapability);
@@ -87,9 +89,12 @@ function checkImage(field: Field<string>): void {
 }
 
 function checkDigest({ path, value = "" }: Field<string | undefined>, spec: ContainerSpec): void {
-  checkForm({ path, value }, { pattern: DIGEST, expected: "it must be sha256: and 64 hexadecimal digits" });
+  checkForm({ path, value }, { pattern: DIGEST, expected: "it must be sha256: followed by 64 hexadecimal digits" });
   if (value !== "" && imageDigestOf(spec) !== value)
-    throw refused(path, `${path} ${value} is not the digest in the image's name, ${spec.image}; leave one of them out`);
+    throw refused(
+      path,
+      `${path} ${value} does not match the digest in the image name ${spec.image}; remove one of them`,
+    );
 }
 
 export function checkArguments(field: Field<readonly string[]>): void {
@@ -97,7 +102,7 @@ export function checkArguments(field: Field<readonly string[]>): void {
     checkText(argument, ARG_LENGTH_MAX);
   });
   if (field.value[0] === "")
-    throw invalid({ path: `${field.path}[0]`, value: "" }, "the first word is a program's name");
+    throw invalid({ path: `${field.path}[0]`, value: "" }, "the first argument must not be empty");
 }
 
 function checkLog({ path }: Field<string>, spec: ContainerSpec): void {
@@ -123,7 +128,7 @@ export function checkDirectory(field: Field<string>): void {
 export function checkUser(field: Field<string>): void {
   const parts = field.value.split(":");
   if (field.value !== "" && (parts.length > 2 || !parts.every((part) => USER.test(part))))
-    throw invalid(field, "a user is name|uid[:group|gid]");
+    throw invalid(field, "it must be name|uid[:group|gid]");
 }
 
 function checkHostsLine(field: Field<string>): void {
@@ -134,12 +139,12 @@ function checkHostsLine(field: Field<string>): void {
     names.length === 0 ||
     !names.every((n) => HOSTS_NAME.test(n))
   )
-    throw invalid(field, 'a line for /etc/hosts is "IP NAME [NAME...]", such as "10.0.0.7 db"');
+    throw invalid(field, 'it must be "IP NAME [NAME...]", such as "10.0.0.7 db"');
 }
 
 function checkCapability(field: Field<string>): void {
   if (capabilityName(field.value) === null)
-    throw invalid(field, "it must be a capability of Linux, such as NET_ADMIN, or ALL");
+    throw invalid(field, "it must be a Linux capability, such as NET_ADMIN, or ALL");
 }
 
 function nameOf(limit: Ulimit): string {
@@ -158,12 +163,12 @@ function checkUlimit({ path, value: limit }: Field<Ulimit>): void {
 
 function checkSysctls(field: Field<Readonly<Record<string, string>>>): void {
   const names = Object.keys(field.value);
-  if (names.length > 128) throw refused(field.path, `${field.path} has ${names.length} entries; 128 are allowed`);
+  if (names.length > 128) throw refused(field.path, `${field.path} has ${names.length} entries; the maximum is 128`);
   for (const name of names) {
     if (name.length > 256 || !SYSCTL.test(name) || name.split(/[./]/).includes(""))
       throw refused(
         field.path,
-        `sysctl ${JSON.stringify(name.slice(0, 80))} cannot be set in a container: net.*, fs.mqueue.* and the kernel's IPC settings can`,
+        `sysctl ${JSON.stringify(name.slice(0, 80))} cannot be set in a container: only net.*, fs.mqueue.* and the kernel's IPC settings are allowed`,
       );
     checkText({ path: `${field.path}[${name}]`, value: field.value[name] ?? "" }, 1_024);
   }

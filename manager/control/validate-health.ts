@@ -1,4 +1,4 @@
-// Whether a health check may be what the spec asks.
+// Validates a health check.
 
 import type { HealthConfig } from "../../proto/gen/specs.ts";
 import { type Field, checkNumber, invalid } from "./validate.ts";
@@ -25,5 +25,5 @@ function checkTest(field: Field<readonly string[]>): void {
   if (kind === undefined) return;
   checkArguments(field);
   const ok = kind === "NONE" ? words.length === 0 : ["CMD", "CMD-SHELL"].includes(kind) && (words[0] ?? "") !== "";
-  if (!ok) throw invalid(field, 'a check is ["NONE"], ["CMD", PROGRAM, WORD...] or ["CMD-SHELL", LINE]');
+  if (!ok) throw invalid(field, 'it must be ["NONE"], ["CMD", PROGRAM, ARG...] or ["CMD-SHELL", COMMAND]');
 }

@@ -1,5 +1,5 @@
-// Whether a service may have the mode that its spec asks for, with what belongs to it: replicas, completions, a schedule, and what
-// becomes of the tasks of lost nodes.
+// Validates a service's mode and the settings that depend on it: replicas, completions, schedule, rebalancing and the
+// disconnect policy.
 
 import { never } from "../../proto/base/assert.ts";
 import { isSwarmError } from "../../proto/base/errors.ts";
@@ -23,7 +23,7 @@ import { type Field, checkEnum, checkNumber, invalid, refused } from "./validate
 const TASKS_MAX = 100_000;
 const REPLACE_AFTER_MAX_MS = 365 * 86_400_000;
 
-/** Throws InvalidArgument for the first thing in it that cannot be. */
+/** Throws InvalidArgument for the first invalid field. */
 export function checkMode(spec: WholeServiceSpec): void {
   const { mode } = spec;
   switch (mode.$case) {
@@ -52,20 +52,26 @@ export function checkMode(spec: WholeServiceSpec): void {
   checkMoves(spec);
 }
 
-/** Tasks of replicated services alone are moved: the others belong to their nodes, or end by themselves. */
+/** Only tasks of replicated services are moved. Global tasks belong to their nodes, and jobs exit on their own. */
 function checkMoves(spec: WholeServiceSpec): void {
   const { minAvailable, rebalance } = spec;
   const replicas = replicasOf(spec);
   if (minAvailable !== undefined) {
     if (replicas === undefined)
-      throw refused("min_available", "min-available can only be used with replicated mode: only its tasks are moved");
+      throw refused(
+        "min_available",
+        "min-available can only be used with replicated mode: tasks of other modes are never moved",
+      );
     checkNumber({ path: "min_available", value: minAvailable }, { min: 0, max: TASKS_MAX });
   }
   if (rebalance?.automatic !== true) return;
   if (replicas === undefined)
-    throw refused("rebalance", "rebalance can only be used with replicated mode: only its tasks are moved");
+    throw refused("rebalance", "rebalance can only be used with replicated mode: tasks of other modes are never moved");
   if (movesStopFirst(spec))
-    throw refused("rebalance", "rebalance needs --update-order start-first: tasks are not interrupted for the balance");
+    throw refused(
+      "rebalance",
+      "rebalance needs --update-order start-first, so that moving a task does not interrupt the service",
+    );
   checkNumber(
     { path: "rebalance.moves_per_minute", value: rebalance.movesPerMinute ?? DEFAULTS.rebalanceMovesPerMinute },
     { min: 1, max: 1_000 },
@@ -78,7 +84,7 @@ function checkDisconnect(spec: WholeServiceSpec): void {
   checkEnum({ path: "on_disconnect.action", value: action }, DisconnectPolicy_Action);
   checkNumber(after, { min: 0, max: REPLACE_AFTER_MAX_MS });
   if (action === DisconnectPolicy_Action.KEEP && replaceAfterMs > 0)
-    throw invalid(after, "tasks that are kept are not replaced after any time: leave it 0, or make the action replace");
+    throw invalid(after, "the keep action never replaces tasks: set it to 0, or use the replace action");
   if (isGlobal(spec) && (action !== DisconnectPolicy_Action.REPLACE || replaceAfterMs > 0))
     throw refused(
       "on_disconnect",
@@ -95,7 +101,7 @@ function checkReplicatedJob({ path, value: job }: Field<ReplicatedJob>): void {
   if (job.schedule.concurrency === CronSchedule_Concurrency.ALLOW && isPartial)
     throw refused(
       `${path}.max_concurrent`,
-      `concurrency policy allow needs all ${job.totalCompletions} tasks of a run at once: leave --max-concurrent out, or use forbid or replace`,
+      `concurrency policy allow needs all ${job.totalCompletions} tasks of a run at once: omit --max-concurrent, or use forbid or replace`,
     );
 }
 
@@ -120,7 +126,7 @@ function checkSchedule({ path, value: schedule }: Field<CronSchedule>): void {
     );
 }
 
-/** A refusal of the reader's, with the field that it is of. */
+/** Adds the field path to a parser's error. */
 function asRead<T>(path: string, read: () => T): T {
   try {
     return read();

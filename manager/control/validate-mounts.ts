@@ -1,4 +1,4 @@
-// Whether a container's mounts can be made: kinds with their own options, absolute paths without "..", no two on one place.
+// Validates mounts: options must match the type, paths must be absolute without "..", and targets must be unique.
 
 import { errorText } from "../../proto/base/errors.ts";
 import { Mount_Type, type Mount } from "../../proto/gen/specs.ts";
@@ -42,7 +42,7 @@ function checkMount({ path, value: mount }: Field<Mount>): void {
   else checkTmpfs({ path, value: mount });
 }
 
-/** Options of one kind say nothing to another. */
+/** Rejects options that belong to another mount type. */
 function checkOwnOptions({ path, value: mount }: Field<Mount>): void {
   const isSaid = (texts: Readonly<Record<string, string>>): boolean => Object.keys(texts).length > 0;
   const given: readonly (readonly [Mount_Type, string, boolean])[] = [
@@ -89,7 +89,7 @@ function checkVolume({ path, value: mount }: Field<Mount>): void {
   if (source === "" && mount.readOnly)
     throw refused(path, `mount ${target}: must not set ReadOnly mode when using anonymous volumes`);
   try {
-    // What a template becomes is seen on the node.
+    // A templated name is checked on the node, after expansion.
     if (source !== "" && !isTemplate(source)) checkVolumeName(source);
     checkVolumeDriver(volumeDriver);
     volumeMount(volumeOptions);
@@ -102,7 +102,7 @@ function checkPath(field: Field<string>): void {
   checkText(field, PATH_LENGTH_MAX);
   if (!field.value.startsWith("/")) throw invalid(field, "it must be an absolute path");
   checkFilledIn(field);
-  if (field.value.split("/").includes("..")) throw invalid(field, 'a path may not hold ".."');
+  if (field.value.split("/").includes("..")) throw invalid(field, 'a path must not contain ".."');
 }
 
 function tidyPath(path: string): string {

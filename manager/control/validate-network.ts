@@ -1,5 +1,5 @@
-// Whether a network may be what its spec asks. Pure: answers nothing, throws InvalidArgument that names the field. It knows no store;
-// what other networks and nodes have is looked at where the network is written.
+// Validates a network spec and throws InvalidArgument naming the field. It does not use the store: conflicts with other
+// networks and nodes are checked when the network is written.
 
 import { type IpamConfig, NetworkSpec } from "../../proto/gen/specs.ts";
 import { ipamFault, mtuFault } from "../../proto/model/ipam.ts";
@@ -19,17 +19,17 @@ import { SPEC_BYTES_MAX } from "./validate-service.ts";
 
 const ENCRYPTED_OPTION = "encrypted";
 const DRIVERS: readonly string[] = [OVERLAY_DRIVER, BRIDGE_DRIVER, MACVLAN_DRIVER];
-/** Of a driver, beside the MTU. */
+/** The option that each driver accepts besides the MTU. */
 const MORE_OPTIONS: ReadonlyMap<string, string> = new Map([
   [OVERLAY_DRIVER, DATAPATH_OPTION],
   [MACVLAN_DRIVER, PARENT_OPTION],
 ]);
 
-/** Throws InvalidArgument for the first thing in the spec that cannot be. */
+/** Throws InvalidArgument for the first invalid field. */
 export function validateNetworkSpec(spec: NetworkSpec): void {
   checkName({ path: "name", value: spec.name });
   if (PREDEFINED_NETWORKS.includes(spec.name))
-    throw refused("name", `operation is not permitted on predefined ${spec.name} network: take another name`);
+    throw refused("name", `operation is not permitted on predefined ${spec.name} network: choose another name`);
   checkLabels({ path: "labels", value: spec.labels });
   checkDriver({ path: "driver", value: spec.driver });
   checkOptions({ path: "options", value: spec.options }, spec);
@@ -38,14 +38,14 @@ export function validateNetworkSpec(spec: NetworkSpec): void {
   checkUnique(
     { path: "ipam", value: spec.ipam },
     ({ subnet }) => (subnet.includes(":") ? "IPv6" : "IPv4"),
-    (family) => `a network has one ${family} subnet: take one that is large enough`,
+    (family) => `a network can have only one ${family} subnet: choose one that is large enough`,
   );
   const bytes = NetworkSpec.encode(spec).finish().byteLength;
   if (bytes > SPEC_BYTES_MAX)
-    throw refused("", `the network's spec takes ${bytes} bytes; ${SPEC_BYTES_MAX} are allowed: shorten its labels`);
+    throw refused("", `the network spec is ${bytes} bytes; the maximum is ${SPEC_BYTES_MAX}: shorten its labels`);
 }
 
-/** The MTU that the options ask for; 0: none. */
+/** Returns the MTU set in the options, or 0. */
 export function mtuOf({ options }: NetworkSpec): number {
   return Number(options[MTU_OPTION] ?? 0);
 }
@@ -56,22 +56,22 @@ function checkDriver(driver: Field<string>): void {
   if (value === "host" || value === "null" || value === "none")
     throw invalid(
       driver,
-      `only one instance of "${value}" network is allowed, and it is there: use --network ${value === "host" ? value : "none"}`,
+      `only one instance of "${value}" network is allowed: use --network ${value === "host" ? value : "none"}`,
     );
-  throw invalid(driver, `there is no such driver: there are ${DRIVERS.join(", ")}`);
+  throw invalid(driver, `the supported drivers are ${DRIVERS.join(", ")}`);
 }
 
-/** A macvlan network is on a device, and has the addresses of the network that the device is in. */
+/** A macvlan network needs a parent interface and the subnet of that interface's LAN. */
 function checkParent({ driver, ipam, options }: NetworkSpec): void {
   if (driver !== MACVLAN_DRIVER) return;
   const value = options[PARENT_OPTION] ?? "";
   const field = { path: `options[${PARENT_OPTION}]`, value };
   if (!/^[^\s/]{1,15}$/.test(value))
-    throw invalid(field, "a macvlan network needs the name of a device of its nodes, such as --opt parent=eth0");
+    throw invalid(field, "a macvlan network needs a parent interface on its nodes, such as --opt parent=eth0");
   if (!ipam.some(({ subnet }) => !subnet.includes(":")))
     throw refused(
       "ipam",
-      "a macvlan network has the addresses of the network that its device is in: give its --subnet, and an --ip-range that nobody else has",
+      "a macvlan network uses the addresses of its parent interface's network: specify that --subnet, and an --ip-range that nothing else uses",
     );
 }
 
@@ -82,7 +82,7 @@ function checkOptions(options: Field<Readonly<Record<string, string>>>, { driver
     if (key === ENCRYPTED_OPTION)
       throw refused(
         field.path,
-        "encrypted networks are not supported: they need WireGuard between the nodes, which is not built in yet; leave --opt encrypted out, or encrypt below (a VPN between the nodes) or above (TLS)",
+        "encrypted networks are not supported: omit --opt encrypted, and use a VPN between the nodes (such as WireGuard) or TLS in the application",
       );
     if (key === PARENT_OPTION && driver === MACVLAN_DRIVER) continue;
     if (key === DATAPATH_OPTION && driver === OVERLAY_DRIVER) {
@@ -91,8 +91,8 @@ function checkOptions(options: Field<Readonly<Record<string, string>>>, { driver
     }
     if (key !== MTU_OPTION) {
       const more = MORE_OPTIONS.get(driver);
-      const known = more === undefined ? `is ${MTU_OPTION}` : `are ${MTU_OPTION} and ${more}`;
-      throw refused(field.path, `option ${JSON.stringify(key)} is not known: there ${known}`);
+      const known = more === undefined ? `option is ${MTU_OPTION}` : `options are ${MTU_OPTION} and ${more}`;
+      throw refused(field.path, `unknown option ${JSON.stringify(key)}: the supported ${known}`);
     }
     const fault = mtuFault(value, { ipv6 });
     if (fault !== undefined) throw invalid(field, fault);
@@ -101,9 +101,9 @@ function checkOptions(options: Field<Readonly<Record<string, string>>>, { driver
 
 function checkDatapath(field: Field<string>, ipv6: boolean): void {
   if (!DATAPATHS.some((each) => each === field.value))
-    throw invalid(field, `there is no such way from node to node: there are ${DATAPATHS.join(" and ")}`);
+    throw invalid(field, `the supported datapaths are ${DATAPATHS.join(" and ")}`);
   if (ipv6 && field.value === "direct")
-    throw refused(field.path, "networks without encapsulation are of IPv4: leave --ipv6 or --opt tsswarm.datapath out");
+    throw refused(field.path, "the direct datapath supports only IPv4: omit --ipv6 or --opt tsswarm.datapath");
 }
 
 function checkIpam({ path, value: config }: Field<IpamConfig>, { ipv6 }: NetworkSpec): void {

@@ -1,4 +1,4 @@
-// Whether a node's or the cluster's spec may be what it asks. Pure; what a change of role means is decided by its writer.
+// Validates node and cluster specs. The checks for role changes need the store and are made when the node is written.
 
 import { printDuration } from "../../proto/base/units.ts";
 import {
@@ -13,11 +13,11 @@ import { checkPools } from "./validate-pools.ts";
 import { checkEnum, checkNumber, refused } from "./validate.ts";
 import { checkLabels, checkName } from "./validate-names.ts";
 
-/** A node that only starts anew is back by then. */
+/** Long enough for a node to restart. */
 const PRUNE_AFTER_MIN_MS = 60_000;
 const TEN_YEARS_MS = 10 * 365 * 86_400_000;
 
-/** Throws InvalidArgument for the first thing in the spec that cannot be. */
+/** Throws InvalidArgument for the first invalid field. */
 export function validateNodeSpec(spec: NodeSpec): void {
   if (spec.name !== "") checkName({ path: "name", value: spec.name });
   checkLabels({ path: "labels", value: spec.labels });
@@ -25,7 +25,7 @@ export function validateNodeSpec(spec: NodeSpec): void {
   checkEnum({ path: "availability", value: spec.availability }, NodeSpec_Availability);
 }
 
-/** Throws InvalidArgument for the first thing in the spec that cannot be. An absent field has its default. */
+/** Throws InvalidArgument for the first invalid field. Absent fields take their defaults. */
 export function validateClusterSpec(spec: ClusterSpec): void {
   if (spec.name !== "") checkName({ path: "name", value: spec.name });
   checkNumber(
@@ -47,7 +47,7 @@ export function validateClusterSpec(spec: ClusterSpec): void {
     checkNumber({ path: "data_path_port", value: spec.dataPathPort }, { min: 1_024, max: 49_151 });
 }
 
-/** A setting that people give as a duration, which is what they are told as well. `never`: the value that switches it off. */
+/** Checks a duration and prints it as one in errors. `never` is the value that disables the setting. */
 function checkTime(
   path: string,
   ms: number | undefined,

@@ -1,5 +1,4 @@
-// Whether a placement may be what it asks, and the generic resources of a task: each field by its path, its value and what would be
-// valid.
+// Validates a task's placement settings and generic resources.
 
 import { isSwarmError } from "../../proto/base/errors.ts";
 import { type GenericResource, type Placement, Placement_Strategy, type Platform } from "../../proto/gen/specs.ts";
@@ -20,7 +19,7 @@ import {
 
 const LIST_MAX = 64;
 const IMAGE_PLATFORMS_MAX = 200;
-/** Of an image's word for an os or an architecture. */
+/** Maximum length of an image's OS or architecture name. */
 const OFFERED_MAX = 64;
 const PREFERENCES_MAX = 8;
 const TEXT_MAX = 512;
@@ -28,7 +27,7 @@ const COUNT_MAX = 4_294_967_295;
 const GENERIC_COUNT_MAX = 1_000_000;
 const PLATFORM_PART = {
   pattern: /^[a-z0-9_]{1,32}$/,
-  expected: "it must be as images name it, such as linux or amd64",
+  expected: "it must be an OS or architecture name, such as linux or amd64",
 };
 
 export function checkPlacement({ path, value: placement }: Field<Placement>): void {
@@ -45,7 +44,7 @@ export function checkPlacement({ path, value: placement }: Field<Placement>): vo
   checkUnique(
     preferences,
     ({ spread }) => spread,
-    (spread) => `${path}.preferences has spread=${spread} twice; once is enough`,
+    (spread) => `${path}.preferences has spread=${spread} twice`,
   );
   checkList({ path: `${path}.platforms`, value: placement.platforms }, LIST_MAX, checkPlatform);
   checkList({ path: `${path}.image_platforms`, value: placement.imagePlatforms }, IMAGE_PLATFORMS_MAX, checkOffered);
@@ -56,36 +55,36 @@ export function checkPlacement({ path, value: placement }: Field<Placement>): vo
 function checkPlatform(platform: Field<Platform>): void {
   const { os, architecture } = platform.value;
   if (os === "" && architecture === "")
-    throw invalid(platform, "a platform has an os, an architecture or both, such as linux/amd64");
+    throw invalid(platform, "a platform needs an OS, an architecture or both, such as linux/amd64");
   checkForm({ path: `${platform.path}.os`, value: os }, PLATFORM_PART);
   checkForm({ path: `${platform.path}.architecture`, value: architecture }, PLATFORM_PART);
 }
 
-/** An image's own words, which nobody typed: "x86-64". */
+/** These come from the image rather than the user, so unusual names such as "x86-64" are accepted. */
 function checkOffered({ path, value: { architecture, os } }: Field<Platform>): void {
   checkText({ path: `${path}.os`, value: os }, OFFERED_MAX);
   checkText({ path: `${path}.architecture`, value: architecture }, OFFERED_MAX);
 }
 
-/** What a service reserves of what only the operator knows. */
+/** Validates reservations of operator-defined resources. */
 export function checkGeneric(field: Field<readonly GenericResource[]>): void {
   checkList(field, LIST_MAX, ({ path, value: { kind, count, names } }) => {
     if (!isGenericKind(kind))
       throw invalid(
         { path: `${path}.kind`, value: kind },
-        "a kind has 1 to 63 letters, digits, '-', '_' and '.', and begins and ends with a letter or a digit",
+        "a kind must be 1 to 63 letters, digits, '-', '_' and '.', and begin and end with a letter or digit",
       );
     if (names.length > 0)
       throw invalid(
         { path: `${path}.names`, value: names },
-        `a service asks for a number, such as ${kind}=1; named generic resources are declared by nodes alone`,
+        `a service must request a count, such as ${kind}=1; only nodes declare named generic resources`,
       );
     checkNumber({ path: `${path}.count`, value: count }, { min: 1, max: GENERIC_COUNT_MAX });
   });
   checkUnique(
     field,
     ({ kind }) => kind,
-    (kind) => `${field.path} has ${kind} twice; give one number for it`,
+    (kind) => `${field.path} has ${kind} twice; specify a single count`,
   );
 }
 
@@ -96,7 +95,7 @@ function checkTexts({ path, value }: Field<readonly string[]>, parse: (text: str
   });
 }
 
-/** What the reader of a text refuses, with the path of the field that holds it. */
+/** Adds the field path to a parser's error. */
 function named(path: string, read: () => unknown): void {
   try {
     read();

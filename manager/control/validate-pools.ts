@@ -1,20 +1,20 @@
-// Whether networks can get their subnets from these pools. Pure.
+// Validates the address pools from which networks get their subnets. Pure.
 
 import { networkOf, overlaps, parseCidr, printCidr } from "../../proto/base/ip.ts";
 import type { AddressPool } from "../../proto/gen/specs.ts";
 import { type Field, checkList, checkNumber, invalid, refused } from "./validate.ts";
 
 const POOLS_MAX = 32;
-/** Of pools and of subnets; smaller ones have no room for a gateway, a service and a task. */
+/** Applies to pools and subnets. A smaller subnet has no room for a gateway, a service and a task. */
 const PREFIX = { min: 8, max: 29 } as const;
 
 export function checkPools(pools: Field<readonly AddressPool[]>): void {
   checkList(pools, POOLS_MAX, ({ path, value: pool }) => {
     const base = parseCidr(pool.base);
     const field = { path: `${path}.base`, value: pool.base };
-    if (base?.bits !== 32) throw invalid(field, "it must be a subnet of IPv4 in CIDR form, such as 10.0.0.0/8");
+    if (base?.bits !== 32) throw invalid(field, "it must be an IPv4 subnet in CIDR notation, such as 10.0.0.0/8");
     if (networkOf(base).address !== base.address)
-      throw invalid(field, `bits are set behind its prefix: it should be ${printCidr(networkOf(base))}`);
+      throw invalid(field, `it has host bits set: it should be ${printCidr(networkOf(base))}`);
     if (base.prefix < PREFIX.min || base.prefix > PREFIX.max)
       throw invalid(field, `its prefix must be from /${PREFIX.min} to /${PREFIX.max}`);
     checkNumber({ path: `${path}.size`, value: pool.size }, { min: base.prefix, max: PREFIX.max });
@@ -27,7 +27,7 @@ export function checkPools(pools: Field<readonly AddressPool[]>): void {
     if (other !== undefined && range !== undefined)
       throw refused(
         `${pools.path}[${index}].base`,
-        `address pools ${printCidr(other)} and ${printCidr(range)} overlap: name each address once`,
+        `address pools ${printCidr(other)} and ${printCidr(range)} overlap`,
       );
   });
 }

@@ -1,5 +1,5 @@
-// Whether a service may be what its spec asks. Pure: answers nothing, throws InvalidArgument that names the field.
-// It knows no store; conflicts with other objects are checked where the object is written.
+// Validates a service spec and throws InvalidArgument naming the field. It does not use the store: conflicts with other
+// objects are checked when the service is written.
 
 import {
   EndpointSpec_Mode,
@@ -18,12 +18,12 @@ import { checkPlaces } from "./validate-place.ts";
 import { checkTask } from "./validate-task.ts";
 import { checkUpdateConfig } from "./validate-update.ts";
 
-/** Encoded size of a whole spec: a task carries its share of it, and a service two of them. */
+/** Maximum encoded size of a spec. Every task stores part of it, and a service stores two specs. */
 export const SPEC_BYTES_MAX = 131_072;
 
 const PORTS_MAX = 256;
 
-/** Throws InvalidArgument for the first thing in the spec that cannot be. */
+/** Throws InvalidArgument for the first invalid field. */
 export function validateServiceSpec(spec: WholeServiceSpec): void {
   checkName({ path: "name", value: spec.name });
   checkLabels({ path: "labels", value: spec.labels });
@@ -37,7 +37,7 @@ export function validateServiceSpec(spec: WholeServiceSpec): void {
   checkEnum({ path: "on_volume_unavailable", value: spec.onVolumeUnavailable ?? VolumePolicy.DEFAULT }, VolumePolicy);
   const bytes = ServiceSpec.encode(spec).finish().byteLength;
   if (bytes > SPEC_BYTES_MAX)
-    throw refused("", `the service's spec takes ${bytes} bytes; ${SPEC_BYTES_MAX} are allowed: shorten env or labels`);
+    throw refused("", `the service spec is ${bytes} bytes; the maximum is ${SPEC_BYTES_MAX}: shorten env or labels`);
 }
 
 function checkPorts(ports: Field<readonly PortConfig[]>): void {
@@ -56,7 +56,10 @@ function checkPorts(ports: Field<readonly PortConfig[]>): void {
 }
 
 function checkPort({ path, value: port }: Field<PortConfig>): void {
-  checkForm({ path: `${path}.name`, value: port.name }, { pattern: /^[\w.-]{1,63}$/, expected: "a short word" });
+  checkForm(
+    { path: `${path}.name`, value: port.name },
+    { pattern: /^[\w.-]{1,63}$/, expected: "it must be up to 63 letters, digits, '-', '_' and '.'" },
+  );
   checkEnum({ path: `${path}.protocol`, value: port.protocol }, PortConfig_Protocol);
   checkEnum({ path: `${path}.publish_mode`, value: port.publishMode }, PortConfig_PublishMode);
   checkNumber({ path: `${path}.target_port`, value: port.targetPort }, { min: 1, max: 65_535 });

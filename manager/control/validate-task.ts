@@ -1,4 +1,4 @@
-// Whether a task template may be what it asks: resources, restart policy and placement; its container is checked apart.
+// Validates a task template: its container, resources, restart policy and placement.
 
 import { type Resources, type RestartPolicy, RestartPolicy_Condition } from "../../proto/gen/specs.ts";
 import { DEFAULTS } from "../../proto/model/defaults.ts";
@@ -29,14 +29,14 @@ export function checkTask({ path, value: task }: Field<WholeTaskSpec>): void {
 function checkResources({ path, value }: Field<Resources>): void {
   const cpus = { path: `${path}.nano_cpus`, value: value.nanoCpus };
   if (value.nanoCpus !== 0 && (value.nanoCpus < NANO_CPUS_MIN || value.nanoCpus > NANO_CPUS_MAX))
-    throw invalid(cpus, "a share of cpus must be at least 0.001 and at most 4096, in billionths of a cpu");
+    throw invalid(cpus, "it must be from 0.001 to 4096 CPUs, in billionths of a CPU");
   const memory = { path: `${path}.memory_bytes`, value: value.memoryBytes };
   if (value.memoryBytes !== 0 && (value.memoryBytes < MEMORY_BYTES_MIN || value.memoryBytes > MEMORY_BYTES_MAX))
     throw invalid(memory, "memory must be at least 4MiB (4194304 bytes) and at most 1PiB");
   checkNumber({ path: `${path}.pids`, value: value.pids }, { min: 0, max: PIDS_MAX });
 }
 
-/** Memory and swap together can only be more than the memory. */
+/** The swap limit includes memory, so it cannot be below the memory limit. */
 function checkSwap({ limits, reservations }: WholeTaskSpec): void {
   if (reservations.memorySwapBytes !== undefined || reservations.memorySwappiness !== undefined)
     throw refused("task.reservations.memory_swap_bytes", "swap cannot be reserved: set task.limits.memory_swap_bytes");
@@ -45,16 +45,19 @@ function checkSwap({ limits, reservations }: WholeTaskSpec): void {
   if (swap === undefined) return;
   const field = { path: "task.limits.memory_swap_bytes", value: swap };
   checkNumber(field, { min: -1, max: MEMORY_BYTES_MAX });
-  if (limits.memoryBytes === 0) throw invalid(field, "it needs a memory limit beside it: set task.limits.memory_bytes");
+  if (limits.memoryBytes === 0) throw invalid(field, "it requires a memory limit: set task.limits.memory_bytes");
   if (swap !== -1 && swap < limits.memoryBytes)
-    throw invalid(field, `it is memory and swap together, so at least the memory limit (${limits.memoryBytes} bytes)`);
+    throw invalid(
+      field,
+      `it is memory plus swap, so it must be at least the memory limit (${limits.memoryBytes} bytes)`,
+    );
 }
 
 function checkReserved({ limits, reservations }: WholeTaskSpec): void {
   if (reservations.pids !== 0)
     throw refused("task.reservations.pids", "pids cannot be reserved: set task.limits.pids instead");
   if (limits.generic.length > 0)
-    throw refused("task.limits.generic", "generic resources have no limit: set task.reservations.generic instead");
+    throw refused("task.limits.generic", "generic resources cannot be limited: set task.reservations.generic instead");
 }
 
 function checkRestart({ path, value: restart }: Field<RestartPolicy>): void {
@@ -66,5 +69,5 @@ function checkRestart({ path, value: restart }: Field<RestartPolicy>): void {
   const longest = { path: `${path}.max_delay_ms`, value: restart.maxDelayMs ?? delayMs };
   checkNumber(longest, { min: 0, max: DURATION_MS_MAX });
   if (longest.value < delayMs)
-    throw invalid(longest, `it may not be shorter than the delay, which is ${delayMs} (--restart-delay)`);
+    throw invalid(longest, `it must be at least the restart delay of ${delayMs} (--restart-delay)`);
 }

@@ -1,10 +1,10 @@
-// Whether nodes can fill in the templates of a service.
+// Validates the templates that nodes expand in a service spec.
 
 import { errorText } from "../../proto/base/errors.ts";
 import { checkTemplate } from "../../proto/model/task-template.ts";
 import { type Field, invalid } from "./validate.ts";
 
-/** A text without templates is fine. */
+/** Text without templates is valid. */
 export function checkFilledIn(field: Field<string>): void {
   try {
     checkTemplate(field.value);

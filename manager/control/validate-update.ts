@@ -1,4 +1,4 @@
-// Whether an update, or the way back, may go as the spec says.
+// Validates a service's update and rollback configs.
 
 import { type UpdateConfig, UpdateConfig_FailureAction, UpdateConfig_Order } from "../../proto/gen/specs.ts";
 import { type Field, checkEnum, checkNumber, invalid } from "./validate.ts";
@@ -6,7 +6,7 @@ import { type Field, checkEnum, checkNumber, invalid } from "./validate.ts";
 const PARALLELISM_MAX = 4_294_967_295;
 const DURATION_MS_MAX = 365 * 86_400_000;
 
-/** Throws InvalidArgument for the first thing in it that cannot be. A rollback is not rolled back. */
+/** Throws InvalidArgument for the first invalid field. */
 export function checkUpdateConfig({ path, value }: Field<UpdateConfig>, part: "update" | "rollback"): void {
   const duration = (name: string, ms: number): void =>
     checkNumber({ path: `${path}.${name}`, value: ms }, { min: 0, max: DURATION_MS_MAX });
@@ -17,7 +17,7 @@ export function checkUpdateConfig({ path, value }: Field<UpdateConfig>, part: "u
   const action = { path: `${path}.failure_action`, value: value.failureAction };
   checkEnum(action, UpdateConfig_FailureAction);
   if (part === "rollback" && value.failureAction === UpdateConfig_FailureAction.ROLLBACK)
-    throw invalid({ ...action, value: "rollback" }, "a rollback is never rolled back: it must be pause or continue");
+    throw invalid({ ...action, value: "rollback" }, "a rollback cannot be rolled back: it must be pause or continue");
   checkEnum({ path: `${path}.order`, value: value.order ?? UpdateConfig_Order.STOP_FIRST }, UpdateConfig_Order);
   const { maxFailureRatio } = value;
   if (!(maxFailureRatio >= 0 && maxFailureRatio <= 1))

@@ -1,10 +1,10 @@
-// Optimistic locking: an update names the version it was made from.
+// Optimistic locking: an update carries the version that it was based on.
 
 import { SwarmError } from "../../proto/base/errors.ts";
 
 /**
- * Throws OutOfSequence with Docker's words when somebody else wrote in between. `found` is the version in the transaction; an
- * object whose change is on its way through the log has one below 0 there, which nobody can have read.
+ * Throws OutOfSequence with Docker's message after a concurrent write. `found` is the version in the transaction. It is
+ * negative while a change to the object is uncommitted, so no client can have read it.
  */
 export function checkVersion({ found, asked }: { readonly found: number; readonly asked: number }): void {
   if (found !== asked || found < 0) throw new SwarmError("OutOfSequence", "update out of sequence");

@@ -1,4 +1,4 @@
-// Watching the cluster: the present objects when asked for, then every committed change of the kinds wanted.
+// Watches the cluster: optionally the existing objects, then every committed change of the requested kinds.
 
 import { StoreChange, type WatchMessage, type WatchRequest } from "../../proto/gen/control.ts";
 import type { CallContext, Caller } from "../../proto/rpc/caller.ts";
@@ -12,8 +12,8 @@ import { isHidden, shownTo } from "./shown.ts";
 import { invalid, refused } from "./validate.ts";
 
 /**
- * With `include_present`, the objects of now come first as created, and an empty message marks their end. Throws
- * ResourceExhausted when the reader falls too far behind: it lists and watches again.
+ * With `include_present`, existing objects are sent first as created, followed by an empty message. Throws
+ * ResourceExhausted if the reader falls too far behind, and it must then list and watch again.
  */
 export async function* watch(
   store: Store,
@@ -42,7 +42,7 @@ export async function* watch(
 
 function selection({ kinds, serviceId }: WatchRequest): (event: StoreEvent) => boolean {
   if (kinds.length > KIND_NAMES.length)
-    throw refused("kinds", `${kinds.length} kinds were given; there are ${KIND_NAMES.length}`);
+    throw refused("kinds", `too many kinds (${kinds.length}): the maximum is ${KIND_NAMES.length}`);
   kinds.forEach((kind, index) => {
     if (!KIND_NAMES.some((known) => known === kind))
       throw invalid({ path: `kinds[${index}]`, value: kind }, `it must be one of ${KIND_NAMES.join(", ")}`);

@@ -1,4 +1,4 @@
-// The webhooks that alerts are posted to: added, changed, listed, tried and removed. Of a URL only its origin is ever said.
+// Adds, changes, lists, tests and removes alert webhooks. Only the origin of a webhook's URL is ever displayed.
 
 import { SwarmError } from "../../proto/base/errors.ts";
 import type { Random } from "../../proto/base/random.ts";
@@ -23,7 +23,7 @@ import { refused } from "./validate.ts";
 export interface WebhookDeps {
   readonly store: Store;
   readonly random: Random;
-  /** Absent: this manager posts nothing. */
+  /** Absent if this manager does not send alerts. */
   readonly alerts?: { test(webhook: Webhook, signal: AbortSignal): Promise<TestWebhookResponse> } | undefined;
 }
 
@@ -50,7 +50,7 @@ export async function setWebhook(
     };
     if (before !== undefined) tx.webhooks.update(webhook);
     else if (all.length < WEBHOOKS_MAX) tx.webhooks.create(webhook);
-    else throw refused("url", `the cluster has ${WEBHOOKS_MAX} webhooks; remove one with --webhook-rm first`);
+    else throw refused("url", `the cluster already has ${WEBHOOKS_MAX} webhooks; remove one with --webhook-rm first`);
     return { id: webhook.id, created: same === undefined };
   });
   return { webhook: shownTo(caller, "webhook", findWebhook(store.view(), id)), created };
@@ -64,7 +64,7 @@ export function listWebhooks(view: ReadTx, { caller }: CallContext): ListWebhook
   };
 }
 
-/** With the messages that wait for it. */
+/** Also removes its queued messages. */
 export function removeWebhook({ store }: WebhookDeps, ref: string): Promise<RemoveResponse> {
   return store.update((tx) => {
     const { id } = findWebhook(tx, ref);
@@ -79,11 +79,11 @@ export async function testWebhook(
   ref: string,
   signal: AbortSignal,
 ): Promise<TestWebhookResponse> {
-  if (alerts === undefined) throw new SwarmError("FailedPrecondition", "this manager posts no alerts");
+  if (alerts === undefined) throw new SwarmError("FailedPrecondition", "this manager does not send alerts");
   return await alerts.test(findWebhook(store.view(), ref), signal);
 }
 
-/** By its id, its whole URL or its origin. */
+/** Finds a webhook by ID, full URL or origin. */
 function findWebhook({ webhooks }: ReadTx, ref: string): WholeWebhook {
   const href = URL.parse(ref)?.href;
   const exact = webhooks.all().find(({ url }) => url === href);

@@ -1,4 +1,4 @@
-// The part of `tsswarm why` about a task without a node: what each node says to it, and what would place it.
+// The part of `tsswarm why` for an unscheduled task: each node's verdict, and changes that would let it be placed.
 
 import type { WhyTask } from "../../proto/gen/control.ts";
 import type { WholeTask } from "../../proto/model/objects.ts";
@@ -15,7 +15,7 @@ import { volumeFilter } from "../volumes/filter.ts";
 
 type Answer = Pick<WhyTask, "verdicts" | "remedies"> & Partial<Pick<WhyTask, "reason">>;
 
-/** With at most `room` verdicts. */
+/** Returns at most `room` verdicts. */
 export function whyNotPlaced(
   view: ReadTx,
   book: LoadBook,
@@ -24,12 +24,12 @@ export function whyNotPlaced(
   const filters = filtersFor(wishOf(view, task));
   const ofVolumes = volumeFilter({ tx: view, book, task, filters });
   const { verdicts, remedies } = verdictsOf(book, ofVolumes === undefined ? filters : [...filters, ofVolumes], room);
-  // An obstacle names its own remedies; those of other nodes would lead away from the data.
+  // A volume obstacle includes its own remedies. Remedies for other nodes would move the task away from its data.
   const obstacle = verdicts.some(({ accepted }) => accepted) ? undefined : ofVolumes?.obstacle();
   return obstacle === undefined ? { verdicts, remedies } : { reason: obstacle, verdicts, remedies: [] };
 }
 
-/** For a start-first successor that no node accepts only because its predecessor is still there. Undefined for any other task. */
+/** Explains a start-first successor that is blocked only by its predecessor. Returns undefined for any other task. */
 export function startFirstAdvice(
   view: ReadTx,
   book: LoadBook,

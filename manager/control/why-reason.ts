@@ -1,4 +1,5 @@
-// What holds up one task, in a sentence: its place, its time, the task before it, its node, or itself. Empty where nothing does.
+// Explains in one sentence what a task is waiting for: a node, its restart delay, its predecessor or its own startup.
+// The explanation is empty for a healthy task.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { printDuration } from "../../proto/base/units.ts";
@@ -17,10 +18,10 @@ export function reasonFor(view: ReadTx, task: WholeTask, now: UnixMs): string {
   const { state, error, message } = task.status;
   if (isEnded(state)) return ended(task);
   if (!wantsToRun(task.desiredState))
-    return state < TaskState.ASSIGNED ? "it is not wanted any more" : `it is told to stop${on(view, task)}`;
+    return state < TaskState.ASSIGNED ? "it is no longer needed" : `it is being stopped${on(view, task)}`;
   if (task.kept !== undefined) return `it differs from the restored backup, and runs until ${APPLY_COMMAND}`;
   const waits = state < TaskState.STARTING ? waitsFor(view, task, now) : "";
-  if (state < TaskState.ASSIGNED) return error || waits || `it waits to be placed: ${message}`;
+  if (state < TaskState.ASSIGNED) return error || waits || `it is waiting to be scheduled: ${message}`;
   const silent = silentNode(view, task);
   if (silent !== "") return silent;
   if (waits !== "") return waits;
@@ -36,32 +37,33 @@ function ended({ status }: WholeTask): string {
   return `it ended (${taskStateName(status.state)})${code}${memory}${error === "" ? "" : `: ${error}`}`;
 }
 
-/** Of a task that is ready to start, or on its way there, and may not yet. */
+/** Explains why a task whose desired state is READY may not start yet. */
 function waitsFor(view: ReadTx, task: WholeTask, now: UnixMs): string {
   if (task.desiredState !== TaskState.READY) return "";
-  if (task.notBeforeMs > now) return `it waits for its restart delay: ${printDuration(task.notBeforeMs - now)} more`;
+  if (task.notBeforeMs > now)
+    return `it is waiting for its restart delay: ${printDuration(task.notBeforeMs - now)} left`;
   const service = view.services.get(task.serviceId);
   const [writer] = service === undefined ? [] : earlierWriters(view, service, task);
   if (writer !== undefined) return waitingFor(view, writer);
   const predecessor = predecessorOf(view, task);
   if (predecessor !== undefined && task.status.state === TaskState.READY)
-    return `it is prepared, and task ${predecessor.id} before it stops when the update reaches it`;
+    return `it is prepared, and the previous task ${predecessor.id} stops when the update reaches it`;
   const before = view.tasks
     .bySlot(task)
     .find(
       ({ id, status }) =>
         id !== task.id && id !== predecessor?.id && status.state >= TaskState.ASSIGNED && !isEnded(status.state),
     );
-  return before === undefined ? "" : `it waits for task ${before.id} before it to stop${on(view, before)}`;
+  return before === undefined ? "" : `it is waiting for the previous task ${before.id} to stop${on(view, before)}`;
 }
 
 function silentNode(view: ReadTx, task: WholeTask): string {
   const node = view.nodes.get(task.nodeId);
-  if (node === undefined) return `its node ${task.nodeId} is gone`;
+  if (node === undefined) return `its node ${task.nodeId} was removed`;
   if (node.status.state === NodeStatus_State.READY) return "";
   const down = node.status.state === NodeStatus_State.DOWN;
-  const what = down ? "is down" : "has not reported since the manager began to lead";
-  const fate = task.status.state === TaskState.RUNNING ? "; the task may still run there" : "";
+  const what = down ? "is down" : "has not reported since the current leader was elected";
+  const fate = task.status.state === TaskState.RUNNING ? "; the task may still be running there" : "";
   return `node ${nodeName(node)} ${what}${node.status.message === "" ? "" : ` (${node.status.message})`}${fate}`;
 }
 

@@ -1,5 +1,5 @@
-// `tsswarm why`: what holds up a task or a service. Placement is judged by the scheduler's own filters over what is committed; large
-// clusters are looked at piece by piece, so that the manager goes on meanwhile.
+// `tsswarm why`: explains what is holding up a task or service. It runs the scheduler's own filters on the committed
+// state, and reads large clusters in batches to keep the manager responsive.
 
 import type { Clock } from "../../proto/base/clock.ts";
 import { isSwarmError } from "../../proto/base/errors.ts";
@@ -34,10 +34,10 @@ interface ReadDeps {
 
 const TASKS_MAX = 100;
 const HISTORY_MAX = 5;
-/** Nodes in one answer, whatever the number of its tasks. */
+/** Maximum node verdicts in one response, across all tasks. */
 const VERDICTS_MAX = 1_000;
 
-/** Throws NotFound for what is neither a service nor a task. */
+/** Throws NotFound if the reference matches neither a service nor a task. */
 export async function why(deps: ReadDeps, { ref }: RefRequest, { signal }: CallContext): Promise<WhyResponse> {
   const { store, clock } = deps;
   const found = find(store.view(), ref);
@@ -45,7 +45,7 @@ export async function why(deps: ReadDeps, { ref }: RefRequest, { signal }: CallC
   while (!book.sync(store.view())) await clock.sleep(0, signal);
   const view = store.view();
   const now = clock.now();
-  // Like tasks get the same answer from every node: it is given once.
+  // Equivalent tasks get the same verdicts, so only the first one lists them.
   const told = new Set<string>();
   let room = VERDICTS_MAX;
   const tasks = found.tasks.map((task): WhyTask => {
@@ -91,7 +91,7 @@ function find(view: ReadTx, ref: string): Found {
   }
 }
 
-/** The newest wanted task of each slot, or else its newest; those that do not run first. */
+/** Returns each slot's newest desired task, or else its newest task. Tasks that are not running come first. */
 function currentTasks(view: ReadTx, { id }: WholeService): readonly WholeTask[] {
   const slots = new Map<string, WholeTask>();
   for (const task of view.tasks.byService(id)) {

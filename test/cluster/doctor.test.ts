@@ -134,7 +134,7 @@ test("a cable that swallows large packets is told with the size that it carries"
   try {
     const { found, kind, text } = await problem();
     assert.equal(kind, "mtu");
-    assert.match(text, /^Packets of more than 14\d\d bytes get lost .*w2 \(.*their MTU is 1450/);
+    assert.match(text, /^Packets of more than 14\d\d bytes are dropped .*w2 \(.*the network MTU is 1450/);
     assert.deepEqual(
       waysOf(found, ({ PathMTU }) => PathMTU < 1_500),
       ["m1>w2", "w1>w2", "w2>m1", "w2>w1"],
@@ -149,7 +149,7 @@ test("a node that is cut off is named while the others are told of, and all is w
   try {
     const { found, kind, text } = await problem();
     assert.equal(kind, "unreachable");
-    assert.match(text, /^Node w2 .* Its host does not answer m1 and w1 either/);
+    assert.match(text, /^Node w2 .* Its host does not respond to m1 and w1 either/);
     assert.deepEqual(
       waysOf(found, ({ VXLAN }) => VXLAN),
       ["m1>w1", "w1>m1"],
@@ -165,5 +165,5 @@ test("what was mended on a node is counted and shown", async () => {
   assert.equal(flushed.code, 0, flushed.stderr);
   const mended = await untilFound((found) => found.Findings.find(({ Kind }) => Kind === "repairs"));
   assert.equal(mended.Severity, "note");
-  assert.match(mended.Text, /^Node w1 has mended \d+ things? .* last: .*the rules on this node/);
+  assert.match(mended.Text, /^Node w1 has made \d+ repairs? .* last: .*the rules on this node/);
 });

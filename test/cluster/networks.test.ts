@@ -165,11 +165,14 @@ test("on a network without encapsulation, packets go as large as the nodes' netw
 test("containers on a macvlan network are in the network of their node's device, with addresses of their own", async () => {
   assert.match(
     await refused("network", "create", "-d", "macvlan", "--subnet", "10.77.0.0/24", "lan"),
-    /a macvlan network needs the name of a device of its nodes, such as --opt parent=eth0$/,
+    /a macvlan network needs a parent interface on its nodes, such as --opt parent=eth0$/,
   );
   const lan = lab.address("m1").replace(/\.\d+$/, "");
   const flags = ["--subnet", `${lan}.0/24`, "--ip-range", `${lan}.192/28`, "--gateway", `${lan}.1`];
-  assert.match(await refused("network", "create", "-d", "macvlan", "-o", "parent=eth0", "lan"), /give its --subnet/);
+  assert.match(
+    await refused("network", "create", "-d", "macvlan", "-o", "parent=eth0", "lan"),
+    /specify that --subnet/,
+  );
   await lab.run("network", "create", "-d", "macvlan", "-o", "parent=eth0", ...flags, "lan");
   await lab.create("own", "--replicas", "2", "--replicas-max-per-node", "1", "--network", "lan", DEMO);
   const tasks = await lab.untilRunning("own", 2);

@@ -58,7 +58,7 @@ test("each line arrives once over an outage and a killed daemon, also of a servi
   await say("said-2");
   const away = await lab.tsswarm("m1", ["service", "logs", "--raw", "chat"]);
   assert.equal(away.stdout, "said-1\nsaid-2\n");
-  assert.match(away.stderr, /^warning: only the logs that nodes have are shown: .*Redis.*\n$/);
+  assert.match(away.stderr, /^warning: only the logs stored on nodes are shown: .*Redis.*\n$/);
   await lab.create("brief", ...FLAGS, DEMO, "sh", "-c", "trap 'echo bye; exit' TERM; sleep 1000 & wait");
   await lab.untilRunning("brief", 1);
   await lab.remove("brief");
@@ -80,7 +80,7 @@ test("logs, capsules and events of a node are read when it is down, and when it 
   await lab.until((view) => view.node("w1")?.status.state === NodeStatus_State.DOWN || undefined);
   const down = await lab.tsswarm("m1", ["service", "logs", "--tail", "2", "--raw", "chat"]);
   assert.equal(down.stdout, "said-2\nsaid-3\n");
-  assert.match(down.stderr, /^warning: node w1 is down: .* as far as they reached Redis\n$/);
+  assert.match(down.stderr, /^warning: node w1 is down: .* only if they reached Redis\n$/);
   await lab.run("node", "rm", "--force", "w1");
   assert.match(await lab.run("service", "logs", "--since", "1h", "chat"), /^(chat\.1\.\w{12}@w1 +\| said-\d\n){3}$/);
   assert.match(await lab.run("capsule", "ls", "-f", "node=w1"), /brief\.1 .* w1 .* exit 3/);

@@ -118,7 +118,7 @@ test("a canary waits for its promotion", async () => {
   assert.deepEqual(images(await lab.untilRunning("bird", 3)), [DEMO, DEMO, NEW]);
   const refused = await lab.tsswarm("m1", ["service", "resume", "bird"]);
   assert.equal(refused.code, 1);
-  assert.match(refused.stderr, /waits behind its canary/);
+  assert.match(refused.stderr, /is held by its canary/);
   await lab.run("service", "promote", "bird");
   assert.deepEqual(images(await lab.untilRunning("bird", 3)), [NEW, NEW, NEW]);
 });

@@ -1,4 +1,4 @@
-// The capsules that the Archive has and no node has shown.
+// Reads from Redis the capsules that no node has returned.
 
 import { isSwarmError } from "../../../proto/base/errors.ts";
 import type { CapsulesMessage, CapsulesRequest } from "../../../proto/gen/control.ts";
@@ -14,7 +14,7 @@ import {
 
 interface Asked {
   readonly request: CapsulesRequest;
-  /** Ids of tasks; those found are added. */
+  /** IDs of the tasks already returned. Tasks found in Redis are added. */
   readonly shown: Set<string>;
   readonly max: number;
 }
@@ -27,7 +27,10 @@ export async function archivedCapsules(archive: Archive, asked: Asked, signal: A
   try {
     for await (const found of listed(archive, asked, signal)) {
       if (capsules.length === max)
-        return { capsules, warning: request.withLog ? "" : "Redis has older capsules than these: ask with a filter" };
+        return {
+          capsules,
+          warning: request.withLog ? "" : "Redis has older capsules than these: use a filter to see them",
+        };
       const whole = request.withLog ? await newestIn(archive, capsuleSeries(found.capsule.taskId), signal) : undefined;
       capsules.push((whole && archivedCapsule(whole)) ?? found);
     }
@@ -36,7 +39,7 @@ export async function archivedCapsules(archive: Archive, asked: Asked, signal: A
   } catch (error) {
     signal.throwIfAborted();
     if (!isSwarmError(error)) throw error;
-    return { capsules, warning: `only the capsules that nodes have are shown: ${error.message}` };
+    return { capsules, warning: `only the capsules stored on nodes are shown: ${error.message}` };
   }
 }
 

@@ -1,4 +1,4 @@
-// What the Archive has of the logs that one request asks for. A Redis that does not answer costs one warning, and is not asked again.
+// Reads logs from Redis for one request. If Redis fails, the request gets one warning and does not query it again.
 
 import type { UnixMs } from "../../../proto/base/clock.ts";
 import { isSwarmError } from "../../../proto/base/errors.ts";
@@ -18,20 +18,20 @@ import { taskName } from "../../../proto/model/task-name.ts";
 import { NAME_MAX } from "../validate-names.ts";
 
 export interface ListedTask extends LoggedTask {
-  /** Time of its first line, as far back as was asked. */
+  /** Time of the task's first line within the requested range. */
   readonly firstAtMs: UnixMs;
 }
 
-/** Lines by their numbers, and a time before which none of them lies. */
+/** A range of line numbers (exclusive). No line in it is older than `sinceMs`. */
 export interface Stretch {
   readonly after: number;
   readonly before: number;
   readonly sinceMs: UnixMs;
-  /** So many of the last; undefined: all. */
+  /** Return only the last `tail` lines. Undefined means all. */
   readonly tail: number | undefined;
 }
 
-/** The number of each stream's first line, and a time before which neither lies. */
+/** The number of each stream's first line. Neither is older than `sinceMs`. */
 interface Start {
   readonly stdout: number;
   readonly stderr: number;
@@ -41,7 +41,7 @@ interface Start {
 const TASKS_MAX = 20_000;
 
 export class ArchivedLogs {
-  /** Warnings, for the caller to take out. */
+  /** Warnings, which the caller drains. */
   readonly notes: LogsMessage[] = [];
   readonly #archive: Archive;
   readonly #request: LogsRequest;
@@ -58,7 +58,7 @@ export class ArchivedLogs {
     return this.#archive.isSet && !this.#isAway;
   }
 
-  /** Of every service that had this name. */
+  /** Lists the tasks of every service that has had this name. */
   async tasksOf(serviceName: string): Promise<readonly ListedTask[]> {
     const tasks = new Map<string, ListedTask>();
     const range = { sinceMs: hourOf(this.#request.sinceMs), untilMs: Infinity, newestFirst: true };
@@ -74,7 +74,7 @@ export class ArchivedLogs {
     return [...tasks.values()];
   }
 
-  /** By what stands before their lines: "web", "web.1" or "web.1.nhhule1rnbn4". A service's name may have dots itself. */
+  /** Finds tasks by log prefix: "web", "web.1" or "web.1.nhhule1rnbn4". Service names may contain dots too. */
   async tasksCalled(ref: string): Promise<readonly ListedTask[]> {
     const words = ref.split(".");
     for (const cut of [0, 1, 2].slice(0, words.length)) {
@@ -97,7 +97,7 @@ export class ArchivedLogs {
     }
   }
 
-  /** The number after the last line that the Archive has now. */
+  /** Returns the number after the last line currently in Redis. */
   async endOf(taskId: string): Promise<number> {
     const range = { sinceMs: this.#request.sinceMs, untilMs: Infinity, newestFirst: true };
     for await (const page of this.#read(lineSeries(taskId), range))
@@ -105,7 +105,7 @@ export class ArchivedLogs {
     return 0;
   }
 
-  /** In their order, each once. */
+  /** Yields lines in order, without duplicates. */
   async *lines(taskId: string, stretch: Stretch): AsyncGenerator<readonly LogLine[], void, undefined> {
     let { after } = stretch;
     if (stretch.tail === 0 || after >= stretch.before - 1) return;
@@ -123,7 +123,7 @@ export class ArchivedLogs {
     }
   }
 
-  /** Goes back over the tail's lines. Undefined: there are none. */
+  /** Reads backwards to find where the tail starts. Returns undefined if there are no lines. */
   async #startOf(taskId: string, { before, sinceMs, tail }: Stretch): Promise<Start | undefined> {
     if (tail === undefined) return { sinceMs, stdout: 0, stderr: 0 };
     const lastLines = new LastLines(tail);
@@ -160,7 +160,7 @@ export class ArchivedLogs {
   #failed(error: unknown): void {
     this.#signal.throwIfAborted();
     if (!isSwarmError(error)) throw error;
-    if (!this.#isAway) this.#warn(`only the logs that nodes have are shown: ${error.message}`);
+    if (!this.#isAway) this.#warn(`only the logs stored on nodes are shown: ${error.message}`);
     this.#isAway = true;
   }
 

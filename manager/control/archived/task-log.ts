@@ -1,12 +1,11 @@
-// One task's log from two places, joined by the numbers of its lines: what its node has, and from the Archive what lies before and
-// after that.
+// Joins a task's log from two sources by line number: its node, and Redis for the lines before and after the node's.
 
 import type { TaskLogLine } from "../../../proto/gen/control.ts";
 import type { LogLine } from "../../../proto/gen/streams.ts";
 import type { LoggedTask } from "../../../proto/model/archived-logs.ts";
 import type { ArchivedLogs, Stretch } from "./logs.ts";
 
-/** Batches of a node's answer that are held in order to count its lines. */
+/** Maximum batches from the node that are buffered to count their lines. */
 const HELD_MAX = 8;
 
 export type Lines = AsyncGenerator<readonly TaskLogLine[], void, undefined>;
@@ -20,7 +19,7 @@ export class JoinedLog {
   readonly #archived: ArchivedLogs;
   readonly #task: LoggedTask;
   #from: LogsFrom;
-  /** Number of the last line given out. */
+  /** Number of the last line returned. */
   #last = 0;
 
   constructor(archived: ArchivedLogs, task: LoggedTask, from: LogsFrom) {
@@ -29,12 +28,12 @@ export class JoinedLog {
     this.#from = from;
   }
 
-  /** Where to ask on. */
+  /** Returns the position to resume from. */
   from(): LogsFrom {
     return this.#from;
   }
 
-  /** Those that were not given out yet, labelled. */
+  /** Drops the lines that were already returned and labels the rest. */
   fresh(lines: readonly { readonly line?: LogLine | undefined }[]): readonly TaskLogLine[] {
     const { id: taskId, nodeId, nodeName, serviceName, slot } = this.#task;
     const origin = { serviceName, slot, nodeName };
@@ -47,9 +46,9 @@ export class JoinedLog {
     return fresh.map(({ line }) => ({ taskId, nodeId, origin, line }));
   }
 
-  /** `askNode` answers the request as far as the node can. */
+  /** Yields the complete log. `askNode` reads the part that the node has. */
   async *whole(askNode: () => Lines): Lines {
-    // Fixed before the node is asked, so that nothing written after its answer is added to it.
+    // Read before the node is queried, so that lines written after its response are not appended.
     const end = await this.#archived.endOf(this.#task.id);
     const answer = askNode();
     for await (const lines of answer) {
@@ -58,7 +57,7 @@ export class JoinedLog {
       if (this.#last === 0 && before > 1) {
         const { tail } = this.#from;
         const isWhole = tail !== undefined && (await readAhead(answer, { held, tail }));
-        // A long tail is read once more to count it. Lines written in between then make the answer shorter.
+        // A long tail is read a second time to count it. Lines written in between shorten the result.
         yield* this.rest({ before, tail: tail && (await tailLeft(tail, isWhole ? held : askNode())) });
       }
       for (const each of held) yield this.fresh(each);
@@ -66,7 +65,7 @@ export class JoinedLog {
     yield* this.rest({ before: end });
   }
 
-  /** What the Archive has now, after the last line given out. */
+  /** Yields what Redis currently has after the last line returned. */
   async *rest(bounds: Partial<Stretch> = {}): Lines {
     const before = bounds.before ?? (await this.#archived.endOf(this.#task.id));
     const stretch = { ...this.#from, after: this.#last, ...bounds, before };
@@ -77,7 +76,7 @@ export class JoinedLog {
 
 type Batch = readonly TaskLogLine[];
 
-/** Adds the next batches to `held`. Returns whether it then has all that the node contributes to the tail. */
+/** Appends batches to `held`. Returns whether it now contains the node's entire share of the tail. */
 async function readAhead(
   answer: Lines,
   { held, tail }: { readonly held: Batch[]; readonly tail: number },
@@ -91,10 +90,10 @@ async function readAhead(
   return true;
 }
 
-/** How many lines of the tail the node's answer lacks. */
+/** Counts the lines of the tail that the node's response lacks. */
 async function tailLeft(tail: number, answer: Lines | readonly Batch[]): Promise<number> {
   let left = tail;
-  /** By `stderr`: whether the stream ends without a newline, which makes one more line. */
+  /** Keyed by `stderr`: whether the stream ends without a newline, which counts as one more line. */
   const isOpen = new Map<boolean, boolean>();
   for await (const lines of answer) {
     left -= wholeLines(lines);

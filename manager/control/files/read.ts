@@ -1,4 +1,4 @@
-// Listing and inspecting secrets and configs. A config's content is given out; a secret's never.
+// Lists and inspects secrets and configs. The content of a secret is never returned.
 
 import type { ListFilesRequest } from "../../../proto/gen/control.ts";
 import { FileDetails, type FileRequest, type ListFilesResponse } from "../../../proto/gen/files.ts";

@@ -1,5 +1,5 @@
-// The secrets and configs of a service's spec as they are stored: each with id, name, version, target, owner and mode. The version
-// is part of what tasks are made of, so another one is an update like any other, and a rollback brings back the one before.
+// Completes a service's secret and config references with ID, name, version, target, owner and mode. The version is
+// part of the task spec, so changing it is an ordinary update and a rollback restores the previous one.
 
 import type { FileReference } from "../../../proto/gen/specs.ts";
 import { FILE_MODE, type FileNoun, referencesOf, versionId } from "../../../proto/model/files.ts";
@@ -8,7 +8,10 @@ import type { ReadTx } from "../../store/tx.ts";
 import { refused } from "../validate.ts";
 import { versionsIn } from "./use.ts";
 
-/** A reference without a version gets the one that `before` has, else the current one. Throws InvalidArgument for what is not there. */
+/**
+ * A reference without a version keeps the one in `before`, or gets the current one. Throws InvalidArgument if the
+ * secret, config or version does not exist.
+ */
 export function withFileVersions(view: ReadTx, spec: WholeServiceSpec, before?: WholeServiceSpec): WholeServiceSpec {
   return mapReferences(spec, (asked, noun) => {
     const files = view[`${noun}s`];
@@ -20,16 +23,16 @@ export function withFileVersions(view: ReadTx, spec: WholeServiceSpec, before?: 
       spec: { name },
     } = file;
     if (name.toLowerCase() !== asked.name.toLowerCase())
-      throw refused(path, `${noun} not found: ${asked.name}; the ID ${id} is that of ${name}`);
+      throw refused(path, `${noun} not found: ${asked.name}; the ID ${id} belongs to ${name}`);
     const version = asked.version || (versionsIn(before?.task, id)[0] ?? file.current);
     if (view.fileVersions.get(versionId({ id, version })) === undefined)
-      throw refused(path, `${noun} ${name} has no version ${version}; its current one is ${file.current}`);
+      throw refused(path, `${noun} ${name} has no version ${version}; the current version is ${file.current}`);
     const { target, uid, gid, mode = FILE_MODE } = asked;
     return { id, name, version, target: target || asked.name, uid: uid || "0", gid: gid || "0", mode };
   });
 }
 
-/** What a client means that knows of no secrets and configs, and so has dropped them. */
+/** Restores the references dropped by a client that does not support secrets and configs. */
 export function withKeptFiles(asked: WholeServiceSpec, before: WholeServiceSpec): WholeServiceSpec {
   return referencesOf(asked.task.container).length > 0 ? asked : withFiles(asked, before.task.container);
 }

@@ -1,5 +1,5 @@
-// Secrets and configs in a transaction: making one, giving it another version, removing it. No service is touched here. One content
-// can fill most of a transaction: who writes several asks `tx.fits` first.
+// Creates, versions and removes secrets and configs in a transaction, without touching services. One content can fill
+// most of a transaction, so callers that write several must check `tx.fits` first.
 
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { FileVersion, StoredFile } from "../../../proto/gen/objects.ts";
@@ -15,7 +15,7 @@ export interface FileContent {
   readonly data: Uint8Array;
 }
 
-/** Of all versions together: every manager holds them in memory, and in each snapshot. */
+/** Limit for all versions together, because every manager holds them in memory and in each snapshot. */
 const TOTAL_MIB_MAX = 256;
 
 export function findFile(view: ReadTx, noun: FileNoun, ref: string): WholeFile {
@@ -27,13 +27,13 @@ export function currentVersion(view: ReadTx, { id, current }: WholeFile): WholeF
   return view.fileVersions.get(versionId({ id, version: current }));
 }
 
-/** Whether tasks would get the same as they get of its current version. Labels do not count. */
+/** Whether tasks would get the same content as from the current version. Labels are ignored. */
 export function holds(view: ReadTx, file: WholeFile, { spec, data }: FileContent): boolean {
   const version = currentVersion(view, file);
   return version?.templateDriver === spec.templateDriver && Buffer.compare(version.data, data) === 0;
 }
 
-/** With its version 1. Throws AlreadyExists. */
+/** Creates it at version 1. Throws AlreadyExists. */
 export function addFile(
   tx: WriteTx,
   noun: FileNoun,
@@ -48,7 +48,7 @@ export function addFile(
   return file;
 }
 
-/** Makes the content the current version, and the spec the file's. Services stay with the version that they have. */
+/** Stores the content as the new current version and replaces the spec. Services keep the version they have. */
 export function addVersion(
   tx: WriteTx,
   noun: FileNoun,
@@ -61,7 +61,7 @@ export function addVersion(
   return file;
 }
 
-/** Makes a version that is still kept the current one again. Throws FailedPrecondition when it is gone. */
+/** Makes a retained version current again. Throws FailedPrecondition if it was pruned. */
 export function returnTo(
   tx: WriteTx,
   noun: FileNoun,
@@ -70,14 +70,14 @@ export function returnTo(
   const before = findFile(tx, noun, wanted.id);
   const version = tx.fileVersions.get(versionId(wanted));
   if (version === undefined)
-    throw new SwarmError("FailedPrecondition", `${noun} ${before.spec.name} has no version ${wanted.version} any more`);
+    throw new SwarmError("FailedPrecondition", `${noun} ${before.spec.name} no longer has version ${wanted.version}`);
   const spec = { ...before.spec, templateDriver: version.templateDriver };
   const file = { ...before, spec, current: version.number, toUpdate: [] };
   tx[`${noun}s`].update(file);
   return file;
 }
 
-/** Its versions follow by the leader's pass. Throws InvalidArgument, as Docker does, while it is in use. */
+/** The leader's pass removes its versions later. Throws InvalidArgument while it is in use, as Docker does. */
 export function dropFile(tx: WriteTx, noun: FileNoun, { id, spec }: WholeFile): void {
   const users = usersOf(tx, id);
   if (users.length > 0)
@@ -93,7 +93,7 @@ function writeCurrent(tx: WriteTx, { id: fileId, current, spec }: WholeFile, dat
   if (total > TOTAL_MIB_MAX * 1_048_576)
     throw new SwarmError(
       "ResourceExhausted",
-      `the cluster keeps ${TOTAL_MIB_MAX} MiB of secrets and configs at most: remove some to make room for ${spec.name}`,
+      `the cluster stores at most ${TOTAL_MIB_MAX} MiB of secrets and configs: remove some to make room for ${spec.name}`,
     );
   const id = versionId({ id: fileId, version: current });
   const { templateDriver } = spec;

@@ -1,4 +1,4 @@
-// Who uses a secret or a config.
+// Finds the services that use a secret or config.
 
 import { referencesOf } from "../../../proto/model/files.ts";
 import type { WholeService, WholeTaskSpec } from "../../../proto/model/objects.ts";
@@ -7,7 +7,7 @@ import { UNTIL_UPDATED, specStillNeeded } from "../../../proto/model/working-spe
 import type { ReadTx } from "../../store/tx.ts";
 import { compareText } from "../text.ts";
 
-/** The versions of the file that tasks of this spec get. */
+/** Returns the versions of the secret or config that this task spec references. */
 export function versionsIn(spec: WholeTaskSpec | undefined, fileId: string): readonly number[] {
   if (spec === undefined) return [];
   return referencesOf(spec.container)
@@ -15,7 +15,7 @@ export function versionsIn(spec: WholeTaskSpec | undefined, fileId: string): rea
     .map(({ version }) => version);
 }
 
-/** Those whose spec has it, by name. */
+/** Returns the services whose spec references it, sorted by name. */
 export function servicesWith(view: ReadTx, fileId: string): readonly WholeService[] {
   return view.services
     .all()
@@ -23,10 +23,10 @@ export function servicesWith(view: ReadTx, fileId: string): readonly WholeServic
     .sort((a, b) => compareText(a.spec.name, b.spec.name));
 }
 
-/** Names of the services that keep it from being removed: those that have it, or are not yet through an update that takes it away. */
+/** Names the services that block its removal: those that reference it, or are still in an update that removes it. */
 export function usersOf(view: ReadTx, fileId: string): readonly string[] {
   const has = (spec: WholeTaskSpec | undefined): boolean => versionsIn(spec, fileId).length > 0;
-  // A wanted task that has ended is about to be restarted, behind a canary with the same spec.
+  // An exited task that should be running is about to be restarted, with the same spec if a canary holds the update.
   const runsWith = ({ id }: WholeService): boolean =>
     view.tasks.byService(id).some((task) => wantsToRun(task.desiredState) && has(task.spec));
   return view.services

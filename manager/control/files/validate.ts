@@ -1,4 +1,4 @@
-// What a secret or a config may be, and how a container may refer to one. No message here holds anything of a content.
+// Validates secrets, configs and a container's references to them. Error messages never include the content.
 
 import { FileKind } from "../../../proto/gen/files.ts";
 import type { ContainerSpec, FileReference } from "../../../proto/gen/specs.ts";
@@ -24,7 +24,7 @@ export function validateFile(noun: FileNoun, { spec, data }: FileContent): void 
   checkFileName({ path: `${noun} name`, value: spec.name });
   checkFileLabels(spec.labels);
   if (!["", "golang"].includes(spec.templateDriver))
-    throw invalid({ path: "template driver", value: spec.templateDriver }, 'the only one is "golang"');
+    throw invalid({ path: "template driver", value: spec.templateDriver }, 'only "golang" is supported');
   if (data.length === 0 || data.length > FILE_BYTES_MAX[noun])
     throw refused(
       "data",
@@ -33,11 +33,11 @@ export function validateFile(noun: FileNoun, { spec, data }: FileContent): void 
   if (spec.templateDriver !== "") checkFileTemplate({ noun, name: spec.name, data });
 }
 
-/** They share a log entry with the content. */
+/** Labels are limited in size because they share a Raft log entry with the content. */
 export function checkFileLabels(labels: Readonly<Record<string, string>>): void {
   checkLabels({ path: "labels", value: labels });
   if (Buffer.byteLength(Object.entries(labels).join()) > LABELS_BYTES_MAX)
-    throw refused("labels", `the labels are too long: together they may have ${LABELS_BYTES_MAX} bytes`);
+    throw refused("labels", `the labels are too long: the maximum is ${LABELS_BYTES_MAX} bytes in total`);
 }
 
 export function validateReferences({ path, value: container }: Field<ContainerSpec>): void {
@@ -62,7 +62,10 @@ function checkReference({ path, value }: Field<FileReference>): void {
     if (!/^\d{0,10}$/.test(value[key]) || Number(value[key]) > OWNER_MAX)
       throw invalid({ path: `${path}.${key}`, value: value[key] }, `it must be a number from 0 to ${OWNER_MAX}`);
   if (value.mode !== undefined && value.mode > 0o7777)
-    throw invalid({ path: `${path}.mode`, value: `0${value.mode.toString(8)}` }, "it must be permission bits, as 0440");
+    throw invalid(
+      { path: `${path}.mode`, value: `0${value.mode.toString(8)}` },
+      "it must be permission bits, such as 0440",
+    );
 }
 
 function checkFileName(field: Field<string>): void {

@@ -1,4 +1,4 @@
-// The calls that change secrets and configs.
+// Handlers that create, change and remove secrets and configs.
 
 import type { RemoveResponse } from "../../../proto/gen/control.ts";
 import type {
@@ -31,7 +31,7 @@ export async function createFile(
   return findFile(store.view(), noun, id);
 }
 
-/** Docker's update: of the labels alone. Throws OutOfSequence for a stale version. */
+/** Docker's update, which changes only labels. Throws OutOfSequence for a stale version. */
 export async function updateFile(
   { store }: ServiceDeps,
   { kind, ref, version, spec = FileSpec.create(), data }: UpdateFileRequest,
@@ -51,8 +51,9 @@ export async function updateFile(
 }
 
 /**
- * Notes with the new version which services are to get it: there may be more than a transaction holds, and the leader's pass updates
- * them, whoever leads by then. The same content again makes no version, but is brought to services that have another.
+ * Stores a new version with the list of services to update. They may not fit in one transaction, so the leader's pass
+ * updates them, even after a change of leader. Unchanged content creates no version, but is still rolled out to
+ * services that use an older one.
  */
 export async function setFile(
   { members, store }: ServiceDeps,

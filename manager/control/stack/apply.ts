@@ -1,5 +1,5 @@
-// What one step of a deployment writes. The plan tries every step with these functions on a copy of the state, and the leader's pass
-// then calls the same ones: what the plan accepts is refused later only if the cluster has changed meanwhile.
+// Applies one step of a deployment. Planning runs these functions on a copy of the state and the leader's pass runs
+// them for real, so an accepted plan fails later only if the cluster has changed.
 
 import { defined } from "../../../proto/base/assert.ts";
 import { Action, type Step, StepKind, StepState, isRemoval, withoutPayload } from "../../../proto/model/stack.ts";
@@ -10,7 +10,7 @@ import { fileNoun, writeFile } from "./files.ts";
 import { liveService } from "./members.ts";
 import { type Writer, remembering, writeService } from "./write-service.ts";
 
-/** Writes the object, and the step as begun. Throws what the API would. */
+/** Writes the object and marks the step as started or done. Throws the same errors as the API. */
 export function applyStep(writer: Writer, step: Step): void {
   const facts = step.action === Action.KEEP ? {} : written(writer, step);
   const state = step.kind === StepKind.SERVICE && !isRemoval(step) ? StepState.STARTED : StepState.DONE;
@@ -31,7 +31,7 @@ function written(writer: Writer, step: Step): Partial<Step> {
   return { objectId };
 }
 
-/** What is gone already is no error. Throws for what is in use. */
+/** Ignores an object that is already gone. Throws if it is in use. */
 export function removeObject(tx: WriteTx, step: Step): void {
   const { kind, objectId } = step;
   if (kind === StepKind.SERVICE) {

@@ -1,13 +1,13 @@
-// Deployments in the store: finding them and their steps, and the changes of state that both the API and the leader's pass make.
+// Lookups and state transitions of stored deployments, shared by the API and the leader's pass.
 
 import type { UnixMs } from "../../../proto/base/clock.ts";
 import { DeploymentStep, type StackRequest } from "../../../proto/gen/stacks.ts";
 import { DeploymentState, type Step, type WholeDeployment, hasEnded, withMeta } from "../../../proto/model/stack.ts";
 import type { ReadTx } from "../../store/tx.ts";
 
-/** Of a deploy without rolling updates; and the least that a rollback or a removal has, however short the deploy's time was. */
+/** The timeout of a deploy without rolling updates, and the minimum timeout of any rollback or removal. */
 export const TIMEOUT_MS = 600_000;
-/** In a deployment's reason, before and after the name of who ended it. */
+/** A deployment's reason has these before or after the name of the user who ended it. The CLI matches them. */
 export const CANCELLED_BY = "cancelled by ";
 export const IS_REMOVING = " is removing the stack";
 
@@ -15,7 +15,9 @@ export function newestDeployment(view: ReadTx, stack: string): WholeDeployment |
   return view.deployments.byStack(stack).toSorted((a, b) => b.number - a.number)[0];
 }
 
-/** The one that the request began; without an id the newest. One that is not stored whole does not count. */
+/**
+ * Returns the deployment that the request started, or the newest if there is no request ID. Ignores incomplete ones.
+ */
 export function deploymentOf(view: ReadTx, { stack, requestId }: StackRequest): WholeDeployment | undefined {
   return view.deployments
     .byStack(stack)
@@ -41,7 +43,9 @@ export function failing(deployment: WholeDeployment, reason: string, now: UnixMs
   return { ...entering(deployment, state, now), reason };
 }
 
-/** Does a deployment still need the versions under this id: of a secret or a config that it may roll back, or of a step that is to write one? */
+/**
+ * Whether an active deployment needs the versions under this ID, to roll back a secret or config or as staged content.
+ */
 export function needsVersions(view: ReadTx, fileId: string): boolean {
   return [view.deploymentSteps.get(fileId), ...view.deploymentSteps.byObject(fileId)].some((step) => {
     const deployment = view.deployments.get(step?.deploymentId ?? "");

@@ -1,4 +1,4 @@
-// A deployment while it is planned: its steps, and a copy of the cluster's objects on which they are tried. Nothing here is stored.
+// A deployment being planned: its steps, and a copy of the cluster's objects to simulate them on. Nothing is stored.
 
 import type { Clock } from "../../../proto/base/clock.ts";
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
@@ -18,13 +18,13 @@ export interface Drafted {
   readonly differences?: readonly string[] | undefined;
 }
 
-/** Objects that are worked on before others get the event loop. */
+/** Objects processed before yielding to the event loop. */
 const AT_ONCE = 25;
-/** Tasks and revisions are many, and decide nothing here. */
+/** Tasks and revisions are not copied, because they are numerous and do not affect the plan. */
 const COPIED = ["cluster", "node", "network", "service", "secret", "config", "fileVersion", "volume"] as const;
 
 interface DraftOptions {
-  /** The cluster as it is. */
+  /** The actual cluster state. */
   readonly real: ReadTx;
   readonly deployment: WholeDeployment;
   readonly clock: Clock;
@@ -34,7 +34,7 @@ interface DraftOptions {
 export class Draft {
   readonly stack: string;
   readonly real: ReadTx;
-  /** The cluster as it would be after the steps that were tried. */
+  /** The cluster state after the steps simulated so far. */
   readonly view: ReadTx;
   readonly steps: Drafted[] = [];
   readonly warnings: string[] = [];
@@ -52,7 +52,7 @@ export class Draft {
     for (const kind of COPIED) for (const object of this.real[`${kind}s`].all()) this.#put(kind, object);
   }
 
-  /** Answers its position. */
+  /** Adds a step and returns its position. */
   add(
     facts: Partial<Step>,
     more: { readonly data?: Uint8Array; readonly differences?: readonly string[] } = {},
@@ -65,7 +65,7 @@ export class Draft {
     return step.position;
   }
 
-  /** Does something for each, without holding the event loop. What is refused gets the object's title before it. */
+  /** Maps the objects without blocking the event loop. Errors are prefixed with the object's title. */
   async map<T, R>(objects: readonly T[], titleOf: (object: T) => string, action: (object: T) => R): Promise<R[]> {
     const results: R[] = [];
     for (const object of objects) {
@@ -80,7 +80,7 @@ export class Draft {
     return results;
   }
 
-  /** Tries the steps that were added since the last call. */
+  /** Simulates the steps added since the last call. */
   async rehearse(): Promise<void> {
     const steps = this.steps.slice(this.#tried).map(({ step }) => step);
     this.#tried = this.steps.length;

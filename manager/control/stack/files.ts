@@ -1,5 +1,5 @@
-// Steps that write secrets and configs. A step does not hold its content: until its turn that is stored as a version of its own, under
-// the step's id, and so is kept out of answers and backups as every other content is.
+// Steps that write secrets and configs. Until a step runs, its content is staged as a version under the step's ID,
+// which keeps it out of responses and backups like any other content.
 
 import { defined } from "../../../proto/base/assert.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
@@ -19,7 +19,7 @@ export function stagedContent({ id }: Step, data: Uint8Array): WholeFileVersion 
   return wholeFileVersion(FileVersion.create({ id: versionId({ id, version: 1 }), fileId: id, number: 1, data }));
 }
 
-/** Answers what the step has to remember. */
+/** Returns the fields to record in the step. */
 export function writeFile({ tx, newId }: Writer, step: Step): Partial<Step> {
   const noun = fileNoun(step);
   const [staged] = tx.fileVersions.byFile(step.id);

@@ -1,4 +1,4 @@
-// What belongs to a stack: whatever bears its label, whether it came by a deployment or object by object, as from `docker stack deploy`.
+// Finds the objects of a stack by its label, whether a deployment or `docker stack deploy` created them.
 
 import type { WholeService } from "../../../proto/model/objects.ts";
 import { STACK_LABEL, StepKind } from "../../../proto/model/stack.ts";
@@ -24,7 +24,7 @@ export function labelled<T extends Labelled>(spec: T, stack: string): T {
   return { ...spec, labels: { ...spec.labels, [STACK_LABEL]: stack } };
 }
 
-/** Ends a sentence about an object that is another's. */
+/** Describes an object's owner, to end an error message. */
 export function ownerText({ labels }: Labelled): string {
   const stack = labels[STACK_LABEL];
   return stack === undefined ? "belongs to no stack" : `belongs to stack ${stack}`;
@@ -39,7 +39,7 @@ export function serviceNamed(view: ReadTx, name: string): WholeService | undefin
   return view.services.byName(name).find(({ pendingDelete }) => !pendingDelete);
 }
 
-/** In the order in which Docker removes them; with the services that are being removed already. */
+/** Lists them in Docker's removal order, including services that are already being removed. */
 export function membersOf(view: ReadTx, stack: string): readonly Member[] {
   const of = (kind: StepKind, objects: readonly { readonly id: string; readonly spec: Labelled }[]): Member[] =>
     objects

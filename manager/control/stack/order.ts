@@ -1,4 +1,4 @@
-// The order of a stack's services: each after those that it depends on, and after the jobs that come before a deploy. It knows no store.
+// Sorts a stack's services so that each follows its dependencies and the pre-deploy jobs. Does not use the store.
 
 import type { ImageVolumes } from "../../../proto/gen/specs.ts";
 import { StackDependency_Condition, type StackService } from "../../../proto/gen/stacks.ts";
@@ -18,7 +18,7 @@ export function runsOnce(spec: WholeServiceSpec): boolean {
   return isJob(spec) && scheduleOf(spec) === undefined;
 }
 
-/** Throws InvalidArgument for a cycle, and for a wait that could never end. */
+/** Throws InvalidArgument for a cycle or a condition that can never be met. */
 export function inOrder(services: readonly StackService[], warn: (warning: string) => void): readonly Ordered[] {
   const specs = new Map(services.map(({ spec }) => [spec?.name ?? "", wholeServiceSpec(spec)]));
   const all = new Map(services.map((service) => [service.spec?.name ?? "", checked(service, { specs, warn })]));
@@ -31,7 +31,7 @@ export function inOrder(services: readonly StackService[], warn: (warning: strin
       const cycle = [...path, name].slice([...path].indexOf(name));
       throw refused(
         "depends_on",
-        `services depend on each other: ${cycle.join(" -> ")}; take one of these out of depends_on`,
+        `dependency cycle between services: ${cycle.join(" -> ")}; remove one of these from depends_on`,
       );
     }
     path.add(name);
@@ -50,16 +50,16 @@ function checked(
   { specs, warn }: { readonly specs: ReadonlyMap<string, WholeServiceSpec>; readonly warn: (warning: string) => void },
 ): Ordered {
   const spec = wholeServiceSpec(asked.spec);
-  const noJob = "which is no job that runs once: give it the mode replicated-job, and no schedule";
+  const noJob = "which is not a one-off job: use mode replicated-job without a schedule";
   if (preDeploy && !runsOnce(spec))
     throw refused("pre_deploy", `x-pre-deploy is set on service ${spec.name}, ${noJob}`);
   const after = dependsOn.flatMap(({ service, condition }) => {
     const other = specs.get(service);
     if (other === undefined) {
-      // Docker takes such a file: one stack is often deployed from several, one after the other.
-      const sentence = `service ${spec.name} depends on ${service}, which is not among the services that are deployed`;
+      // Docker accepts this, because a stack is often deployed from several files in turn.
+      const sentence = `service ${spec.name} depends on ${service}, which is not part of this deploy`;
       if (condition !== StackDependency_Condition.STARTED) throw refused("depends_on", sentence);
-      warn(`${sentence}: it is not waited for`);
+      warn(`${sentence}: the dependency is ignored`);
       return [];
     }
     if (condition === StackDependency_Condition.COMPLETED && !runsOnce(other))

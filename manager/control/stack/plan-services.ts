@@ -1,5 +1,5 @@
-// The steps for services: those of the file in their order, jobs that have to run again, other users of secrets that change, and what
-// `--prune` removes.
+// Plans the service steps: the file's services in order, jobs that must rerun, other users of changed secrets, and
+// removals for `--prune`.
 
 import { Mount_Type } from "../../../proto/gen/specs.ts";
 import type { StackService } from "../../../proto/gen/stacks.ts";
@@ -53,7 +53,7 @@ export async function planServices(
   for (const service of pruned) remove(service, Action.REMOVE, []);
 }
 
-/** Call it when all steps have been tried: a warning can be about several services of the stack. */
+/** Call this after all steps are simulated, because a warning can involve several services of the stack. */
 export async function addServiceWarnings(draft: Draft, services: readonly StackService[]): Promise<void> {
   await draft.map(services, titleOf, (asked) => {
     const service = serviceNamed(draft.view, asked.spec?.name ?? "");
@@ -87,7 +87,7 @@ function hasCompleted({ real }: Draft, job: WholeService): boolean {
   return serviceWithCounts(real, job).completedTasks >= (completionsOf(job.spec) ?? 1);
 }
 
-/** An unchanged job that a changing service waits for runs again if it is a pre-deploy job, or has not completed. */
+/** Reruns an unchanged job that a changing service waits for, if it is a pre-deploy job or has not completed. */
 function withReruns(draft: Draft, changes: readonly ServiceChange[]): readonly ServiceChange[] {
   const awaited = new Set<string>();
   const isDue = ({ action, before, preDeploy, spec }: ServiceChange): boolean => {
@@ -105,7 +105,7 @@ function withReruns(draft: Draft, changes: readonly ServiceChange[]): readonly S
   return judged.reverse();
 }
 
-/** What a service cannot share with the one that it succeeds: a renamed database must not run twice on its data. */
+/** Resources that a service cannot share with one it replaces. A renamed database must not run twice on its data. */
 function claimsOf(spec: WholeServiceSpec | undefined): ReadonlySet<string> {
   if (spec === undefined) return new Set();
   const written = spec.task.container.mounts.filter(
@@ -118,7 +118,7 @@ function claimsOf(spec: WholeServiceSpec | undefined): ReadonlySet<string> {
   ]);
 }
 
-/** Services that are not in the file get new contents last, and go back with the rest. No job is run again for that. */
+/** Services outside the file get changed secrets and configs last, and roll back with the rest. Jobs are not rerun. */
 function planOtherUsers(draft: Draft, services: readonly WholeService[]): void {
   const steps = draft.steps.map(({ step }) => step).filter(({ action }) => action !== Action.KEEP);
   const files = new Set(steps.filter((step) => step.kind !== kind).map(({ objectId }) => objectId));

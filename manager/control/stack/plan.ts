@@ -1,5 +1,5 @@
-// From a stack as it is wanted to the steps that lead there: networks, secrets, configs, then services. Everything is checked and tried
-// before anything is changed.
+// Plans the steps that deploy a stack: networks, secrets, configs, then services. Every step is validated and simulated
+// before anything changes.
 
 import { SwarmError } from "../../../proto/base/errors.ts";
 import type { NetworkSpec } from "../../../proto/gen/specs.ts";
@@ -16,7 +16,7 @@ import { fileNoun } from "./files.ts";
 import { belongsTo, labelled, ownerText } from "./members.ts";
 import { addServiceWarnings, planServices } from "./plan-services.ts";
 
-/** Throws for the first thing that cannot be, by its name. */
+/** Throws for the first invalid object, naming it. */
 export async function planStack(draft: Draft, stack: StackSpec, options: { readonly prune: boolean }): Promise<void> {
   const each = async <T extends { readonly name: string }>(
     kind: StepKind,
@@ -31,7 +31,7 @@ export async function planStack(draft: Draft, stack: StackSpec, options: { reado
       (spec) => {
         if (last.get(spec.name) === spec) plan(spec);
         else if (!equalValues(last.get(spec.name), spec))
-          throw refused("name", "it is declared twice, and differently");
+          throw refused("name", "it is declared twice with different settings");
       },
     );
   };
@@ -53,7 +53,8 @@ export async function planStack(draft: Draft, stack: StackSpec, options: { reado
 function planNetwork(draft: Draft, asked: NetworkSpec): void {
   const network = labelled({ ...asked, driver: asked.driver || OVERLAY_DRIVER }, draft.stack);
   const { name } = network;
-  if (network.ingress) throw refused("ingress", "a cluster has one ingress network, from its beginning");
+  if (network.ingress)
+    throw refused("ingress", "a stack cannot create an ingress network: the cluster already has one");
   validateNetworkSpec(network);
   const [found] = draft.view.networks.byName(name);
   if (found === undefined) {
@@ -66,7 +67,7 @@ function planNetwork(draft: Draft, asked: NetworkSpec): void {
   const differing = Object.entries(network).filter(([key, value]) => !equalValues(value, Reflect.get(found.spec, key)));
   if (differing.length > 0)
     draft.warnings.push(
-      `network ${name} differs in ${differing.map(([key]) => key).join(", ")}, and stays as it is; ${fix}`,
+      `network ${name} differs in ${differing.map(([key]) => key).join(", ")}, and is left unchanged; ${fix}`,
     );
   draft.add({ kind: StepKind.NETWORK, name, objectId: found.id });
 }
@@ -83,7 +84,7 @@ function planFile(draft: Draft, kind: StepKind, { data, ...asked }: StackFile): 
   }
   const isOurs = belongsTo(found.spec, draft.stack);
   const isSame = holds(draft.view, found, { spec: file, data });
-  if (!isOurs && !isSame) throw foreign(`${ownerText(found.spec)}, with another content`);
+  if (!isOurs && !isSame) throw foreign(`${ownerText(found.spec)}, with different content`);
   const differences = [
     ...(isSame ? [] : [`~ content: version ${found.current} -> ${found.newest + 1}`]),
     ...(!isOurs || equalValues(found.spec.labels, file.labels) ? [] : ["~ labels"]),

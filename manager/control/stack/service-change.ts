@@ -1,4 +1,4 @@
-// What a deploy means for one service of its file: whether it is new, another, or the same as the one that runs.
+// Decides whether a deploy creates, updates or keeps one service of the stack file.
 
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import { DEFAULTS } from "../../../proto/model/defaults.ts";
@@ -30,7 +30,7 @@ export interface ServiceChange extends Ordered {
   readonly differences: readonly string[];
 }
 
-/** Its spec still names networks, secrets and configs: those that are new have no ids yet. */
+/** The returned spec still refers to networks, secrets and configs by name, because new ones have no IDs yet. */
 export function changeOf(draft: Draft, asked: Ordered): ServiceChange {
   const { view, stack } = draft;
   const before = serviceNamed(view, asked.spec.name);
@@ -47,10 +47,13 @@ export function changeOf(draft: Draft, asked: Ordered): ServiceChange {
   if (!equalValues(before.spec, stored))
     return { ...change, action: Action.UPDATE, differences: differencesOf(view, before, stored) };
   if (!isHalfUpdated(draft.real, before)) return { ...change, action: Action.KEEP };
-  return { ...change, action: Action.UPDATE, differences: ["its unfinished update goes on"] };
+  return { ...change, action: Action.UPDATE, differences: ["its unfinished update continues"] };
 }
 
-/** A digest may stand in the name, as files have it, or beside it, as Docker's API stores it; the tag "latest" may be left out. */
+/**
+ * Treats equivalent image references as equal: the digest may be in the name (stack files) or in its own field
+ * (Docker's API), and the tag "latest" may be omitted.
+ */
 function withSameImage(spec: WholeServiceSpec, { spec: { task: had } }: WholeService): WholeServiceSpec {
   const { container, placement } = spec.task;
   if (imageText(container) !== imageText(had.container)) return spec;
@@ -63,7 +66,7 @@ function withSameImage(spec: WholeServiceSpec, { spec: { task: had } }: WholeSer
   return { ...spec, task };
 }
 
-/** A default that one spells out and the other leaves unsaid is no difference, nor is an earlier `update --force`. */
+/** Ignores differences that are only an explicit default versus an omitted one, or an earlier `update --force`. */
 function inTheWordsOf(spec: WholeServiceSpec, { spec: before }: WholeService): WholeServiceSpec {
   const alike = <T extends object>(
     asked: T,
@@ -107,7 +110,7 @@ function checkSuccessor(
     throw refused("mode", `service mode change is not allowed, from ${modeOf(before)} to ${modeOf(spec)}: ${fix}`);
 }
 
-/** The stack's own are in the view by now: what is missing is external. */
+/** The stack's own objects are already in the view, so anything missing is external. */
 function checkExternal(view: ReadTx, { task }: WholeServiceSpec): void {
   const missing = (title: string): SwarmError =>
     new SwarmError(

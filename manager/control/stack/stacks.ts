@@ -1,4 +1,5 @@
-// The calls that begin and stop deployments. Each answers once its wish is stored: the leader's pass does the work.
+// Handlers that start and cancel deployments. Each returns once the request is stored, and the leader's pass does the
+// work.
 
 import type { Clock } from "../../../proto/base/clock.ts";
 import { SwarmError, errorText } from "../../../proto/base/errors.ts";
@@ -36,11 +37,11 @@ export interface StackDeps extends ServiceDeps {
 }
 
 const TIMEOUT_MAX_MS = 30 * 86_400_000;
-/** What a batch of a rolling update is given beside its delay, where nobody says how long the deploy may take. */
+/** Time allowed per batch of a rolling update, on top of its delay, when the deploy specifies no timeout. */
 const BATCH_MS = 60_000;
 const WARNINGS_MAX = 200;
 
-/** Throws, with nothing changed, for a stack that cannot be, and while another deployment of it is under way. */
+/** Throws without changing anything if the stack is invalid or another deployment of it is in progress. */
 export async function* deployStack(
   deps: StackDeps,
   requests: AsyncIterable<DeployStackRequest>,
@@ -70,7 +71,7 @@ export async function* deployStack(
   if (dryRun) for (const steps of portionsOf(plannedSteps(draft), PlannedStep)) yield { steps, warnings: [] };
 }
 
-/** Ends a deployment that is under way. Throws NotFound when there is nothing of the stack. */
+/** Also ends a deployment in progress. Throws NotFound if the stack has no objects. */
 export async function removeStack(deps: StackDeps, request: StackRequest, context: CallContext): Promise<Deployment> {
   const { store } = deps;
   const facts = factsOf(deps, request, context);
@@ -88,7 +89,7 @@ export async function removeStack(deps: StackDeps, request: StackRequest, contex
   return findDeployment(store.view(), facts);
 }
 
-/** Rolls a deploy back. Of a rollback it ends the waiting: what is not yet back gets its old spec at once. */
+/** Rolls a deploy back. During a rollback, stops waiting and restores all remaining specs at once. */
 export async function cancelDeployment(
   deps: StackDeps,
   request: StackRequest,
@@ -126,7 +127,7 @@ function checkIdle(view: ReadTx, stack: string): void {
   );
 }
 
-/** Managers repeat a call that the log did not take; this one's messages are used up, so its caller has to. */
+/** Managers retry a call that Raft did not accept, but this request stream is consumed, so the client must retry. */
 function leaveToCaller(error: unknown): never {
   throw isNotTaken(error) ? new SwarmError("Unavailable", errorText(error)) : error;
 }

@@ -1,5 +1,5 @@
-// Hands a planned deployment to the leader's pass. Most fit in one transaction. A larger one is STORING until its last step is
-// written; one that stays so has changed nothing, gives way to the next, and is forgotten.
+// Stores a planned deployment for the leader's pass. One that needs several transactions is STORING until its last step
+// is written. If it never completes, it has changed nothing, does not block the next, and is deleted.
 
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { Deployment } from "../../../proto/gen/stacks.ts";
@@ -10,15 +10,15 @@ import { entering, newestDeployment } from "./deployments.ts";
 import type { Drafted } from "./draft.ts";
 
 const OBJECTS_AT_ONCE = 100;
-/** Between two of its transactions. */
+/** Timeout between two of its transactions. */
 const STORING_MS = 60_000;
 
-/** The one after the stack's newest. */
+/** Creates a deployment numbered after the stack's newest. */
 export function nextDeployment(view: ReadTx, facts: Partial<Deployment> & { readonly stack: string }): WholeDeployment {
   return withMeta(Deployment.create({ ...facts, number: (newestDeployment(view, facts.stack)?.number ?? 0) + 1 }));
 }
 
-/** `begin` runs in the first transaction. Throws FailedPrecondition when another deployment of the stack has come between. */
+/** `begin` runs in the first transaction. Throws FailedPrecondition if another deployment of the stack intervenes. */
 export async function submit(
   store: Store,
   begin: (tx: WriteTx) => { readonly deployment: WholeDeployment; readonly steps: readonly Drafted[] },
@@ -39,7 +39,7 @@ export async function submit(
   while (rest.length > 0) rest = await store.update(goOn);
 }
 
-/** One at least; answers the others. */
+/** Writes at least one step and returns the rest. */
 function writeSome(tx: WriteTx, deployment: WholeDeployment, steps: readonly Drafted[]): readonly Drafted[] {
   let count = 0;
   for (const { step, content } of steps) {

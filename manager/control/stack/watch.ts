@@ -1,4 +1,4 @@
-// One deployment for somebody who waits for it: all of it as it is now, then what changes, until it has ended.
+// Streams a deployment's progress: its current state, then each change until it ends.
 
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { type DeploymentProgress, DeploymentStep, type StackRequest } from "../../../proto/gen/stacks.ts";
@@ -12,7 +12,7 @@ import { deploymentOf, stepsOf } from "./deployments.ts";
 
 export function findDeployment(view: ReadTx, request: StackRequest): WholeDeployment {
   const deployment = deploymentOf(view, request);
-  if (deployment === undefined) throw new SwarmError("NotFound", `no recent deploy of stack ${request.stack} is known`);
+  if (deployment === undefined) throw new SwarmError("NotFound", `no recent deploy found for stack ${request.stack}`);
   return deployment;
 }
 
@@ -40,7 +40,7 @@ export async function* watchDeployment(
       if (deployment !== undefined && hasEnded(deployment)) return;
     }
   } finally {
-    watching.abort(new SwarmError("Cancelled", "the watch is over"));
+    watching.abort(new SwarmError("Cancelled", "the watch has ended"));
     watching.release();
   }
 }

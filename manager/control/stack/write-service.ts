@@ -1,5 +1,5 @@
-// Steps that write services, forward and back. Each write is a revision, as one by the API is. A published port may move from one
-// service of the stack to another: it is taken from the first when the second is written.
+// Steps that write and restore services. Each write creates a revision, as an API update does. A published port may
+// move between services of the stack: it is removed from the old one when the new one is written.
 
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { JobStatus, Service } from "../../../proto/gen/objects.ts";
@@ -33,7 +33,7 @@ export interface Writer {
   readonly newId: () => string;
 }
 
-/** The step with the version of its service that a failed deploy returns to, unless it has one already. */
+/** Records in the step the spec that a failed deploy restores, unless it already has one. */
 export function remembering(tx: WriteTx, step: Step): Step {
   const service = liveService(tx, step.objectId);
   if (service === undefined || step.specBefore !== undefined || step.action === Action.CREATE) return step;
@@ -43,7 +43,7 @@ export function remembering(tx: WriteTx, step: Step): Step {
   return { ...step, specBefore, runningBefore: runningTasks < desiredTasks ? runningTasks : undefined };
 }
 
-/** Answers the step with what it has to remember. */
+/** Returns the step with the fields needed to track and undo it. */
 export function writeService(writer: Writer, step: Step): Step {
   const { tx } = writer;
   const spec = resolved(tx, wholeServiceSpec(step.service));
@@ -57,7 +57,7 @@ export function writeService(writer: Writer, step: Step): Step {
   return { ...remembered, objectId: service.id, specVersion: service.specVersion };
 }
 
-/** Gives it the spec from before the deployment; one that the deployment removed is made anew. Answers its id. */
+/** Restores the spec from before the deployment, recreating the service if it was removed. Returns its ID. */
 export function restoreService(writer: Writer, step: Step): string {
   const { tx } = writer;
   const spec = resolved(tx, wholeServiceSpec(step.specBefore));
@@ -82,14 +82,14 @@ function created({ tx, newId }: Writer, spec: WholeServiceSpec): WholeService {
   return wholeService(Service.create({ id: newId(), spec, specVersion: 1 }));
 }
 
-/** A deploy is for all tasks: an earlier update that was paused, or waits with a canary, goes on. */
+/** A deploy applies to all tasks, so it resumes an earlier update that is paused or held by a canary. */
 function unpaused(service: WholeService): WholeService {
   const { updateStatus: status } = service;
   if (status === undefined) return service;
   return { ...service, updateStatus: { ...(isPaused(status) ? resumed(status) : status), canary: 0 } };
 }
 
-/** Going back runs no job: the old migration must not run over the new schema. */
+/** A rollback never runs a job, because an old migration must not run against the new schema. */
 function halted(service: WholeService): WholeService {
   const { jobStatus = JobStatus.create({ iteration: 1 }), spec, specVersion } = service;
   if (!isJob(spec)) return service;
@@ -105,7 +105,7 @@ function put({ tx, deployment, newId }: Writer, service: WholeService, action: s
   else tx.services.update(withoutOldPorts(revised, before.spec));
 }
 
-/** From those services that the deployment is still going to change or remove. */
+/** Takes the service's published ports from services that the deployment has yet to change or remove. */
 function takePorts(writer: Writer, { id, spec }: WholeService, isToCome: (step: Step) => boolean): void {
   const { tx, deployment } = writer;
   const wanted = new Map(
@@ -125,7 +125,7 @@ function takePorts(writer: Writer, { id, spec }: WholeService, isToCome: (step: 
   }
 }
 
-/** Ports that it no longer asks for are free for the next step, which comes before the allocator's turn. */
+/** Releases unused ports immediately, because the next step runs before the allocator does. */
 function withoutOldPorts(service: WholeService, before: WholeServiceSpec): WholeService {
   const { endpoint, spec } = service;
   if (endpoint === undefined) return service;

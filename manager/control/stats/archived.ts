@@ -1,4 +1,4 @@
-// What the archive has of figures: which nodes there were, and the minutes of one.
+// Reads stats from Redis: the list of nodes, and the per-minute stats of one node.
 
 import { type SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import { Slots } from "../../../proto/base/slots.ts";
@@ -17,10 +17,10 @@ import { HOUR_MS, MINUTE_MS, type PastWanted } from "../../../proto/model/figure
 type Listed = ReturnType<typeof listedNode>;
 
 const NODES_MAX = 10_000;
-/** Pages that arrive together are decoded in one turn of the leader's event loop. */
+/** Limited because pages that arrive together are decoded in one turn of the leader's event loop. */
 const READERS_MAX = 3;
 
-/** Those that recorded figures in or shortly before the range. `warning`: the archive does not answer. */
+/** Lists the nodes that recorded stats in or shortly before the range. Sets `warning` if Redis is unavailable. */
 export async function archivedNodes(
   { archive }: { readonly archive?: Archive | undefined },
   range: FiguresRange | undefined,
@@ -28,7 +28,7 @@ export async function archivedNodes(
 ): Promise<{ readonly nodes: readonly Listed[]; readonly oldestMs: number; readonly warning: string }> {
   if (range === undefined || archive?.isSet !== true) return { nodes: [], oldestMs: 0, warning: "" };
   const nodes = new Map<string, Listed>();
-  // One entry of a node may have been lost.
+  // Look back two intervals, in case one of a node's entries was lost.
   const around = { sinceMs: Math.max(0, range.sinceMs - 2 * LISTED_EVERY_MS), untilMs: range.untilMs };
   try {
     for await (const page of archive.read(NODE_LIST, around, signal)) {
@@ -38,18 +38,18 @@ export async function archivedNodes(
     return { nodes: [...nodes.values()], oldestMs: await oldestIn(archive, signal), warning: "" };
   } catch (error) {
     if (!isSwarmError(error, "Unavailable")) throw error;
-    return { nodes: [], oldestMs: 0, warning: `figures that only Redis has are missing: ${error.message}` };
+    return { nodes: [], oldestMs: 0, warning: `stats stored only in Redis are missing: ${error.message}` };
   }
 }
 
-/** 0: it has none. */
+/** Returns 0 if Redis has no stats. */
 async function oldestIn(archive: Archive, signal: AbortSignal): Promise<number> {
   for await (const [first] of archive.read(NODE_LIST, { sinceMs: 0, untilMs: Infinity }, signal))
     if (first !== undefined) return first.atMs;
   return 0;
 }
 
-/** Where steps are whole hours, the mean of an hour stands for its minutes. Throws Unavailable. */
+/** If the step is a multiple of an hour, hourly averages replace their minutes. Throws Unavailable. */
 export async function* archivedMinutes(
   archive: Archive,
   { nodeId, wanted }: { readonly nodeId: string; readonly wanted: PastWanted },
@@ -72,7 +72,7 @@ export async function* archivedMinutes(
   yield* upTo(seriesOf(nodeId), untilMs - MINUTE_MS);
 }
 
-/** The reads of one answer. After one that failed, the archive is not waited for once more for each node. */
+/** Limits the concurrent Redis reads of one request. After one fails, the rest fail at once instead of timing out. */
 export class ArchiveTurns {
   readonly #slots = new Slots(READERS_MAX);
   #failure: SwarmError | undefined;

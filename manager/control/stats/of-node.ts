@@ -1,5 +1,5 @@
-// The figures of one node: from itself, and from the archive what it cannot say or no longer has. A step in which the two meet comes in
-// two parts.
+// Collects one node's stats from the node, and from Redis if the node is unavailable or no longer has them. A step that
+// spans both sources is returned in two parts.
 
 import { isSwarmError } from "../../../proto/base/errors.ts";
 import { type Figures, type FiguresOpen, StatsMessage } from "../../../proto/gen/figures.ts";
@@ -20,21 +20,24 @@ export interface NodeStatsDeps extends AskDeps {
 export interface Source {
   readonly id: string;
   readonly name: string;
-  /** Absent: it was removed from the cluster. */
+  /** Absent if the node was removed from the cluster. */
   readonly node?: WholeNode;
 }
 
 interface Asked {
   readonly source: Source;
   readonly wanted: FiguresOpen;
-  /** Undefined: the archive has just failed. */
+  /** Undefined if Redis has just failed. */
   readonly turns: ArchiveTurns | undefined;
 }
 
 const FIGURES_LEVEL = 2;
-/** A dead node that is not marked down yet holds the answer up so long. Short: now, which takes a second to measure, or up to an hour. */
+/**
+ * How long a dead node that is not yet marked down delays the response. The short timeout is for current stats, which
+ * take a second to measure, and for ranges of up to an hour.
+ */
 const ANSWER_MS_MAX = { short: 2_500, long: 15_000 } as const;
-/** Of one node: some 2 MB. */
+/** The limit per node, about 2 MB. */
 const ROWS_MAX = 20_000;
 
 class Gathered {
@@ -42,7 +45,7 @@ class Gathered {
   oldestMs = Infinity;
   rows = 0;
 
-  /** Returns whether there was room. */
+  /** Returns false if the row limit is exceeded. */
   add(figures: Figures): boolean {
     this.rows += 1 + figures.services.length + figures.tasks.length;
     if (this.rows <= ROWS_MAX) this.figures.push(figures);
@@ -54,23 +57,23 @@ export async function statsOf(deps: NodeStatsDeps, asked: Asked, signal: AbortSi
   const { id, name } = asked.source;
   const own = await fromNode(deps, asked, signal);
   const found = typeof own === "string" ? new Gathered() : own;
-  const standsIn = typeof own === "string" ? `node ${name} ${own}: its figures are` : undefined;
+  const standsIn = typeof own === "string" ? `node ${name} ${own}: its stats are` : undefined;
   let warning = "";
   try {
     const lost = await addArchived(deps, { ...asked, found }, signal);
-    if (standsIn !== undefined) warning = `${standsIn} ${found.rows === 0 ? "missing" : "those that Redis has"}`;
-    if (lost > 0) warning += `${warning && "; "}up to ${lost} minutes of node ${name} never reached Redis`;
+    if (standsIn !== undefined) warning = `${standsIn} ${found.rows === 0 ? "missing" : "read from Redis"}`;
+    if (lost > 0) warning += `${warning && "; "}up to ${lost} minutes of stats from node ${name} never reached Redis`;
   } catch (error) {
     if (!isSwarmError(error, "Unavailable")) throw error;
-    warning = `${standsIn ?? `older figures of node ${name} are`} missing: ${error.message}`;
+    warning = `${standsIn ?? `older stats of node ${name} are`} missing: ${error.message}`;
   }
   if (found.rows > ROWS_MAX)
-    warning = `node ${name} has more than ${ROWS_MAX} rows, the rest is missing: name services, or choose a longer step`;
+    warning = `stats of node ${name} are truncated at ${ROWS_MAX} rows: specify services, or choose a longer step`;
   const oldestMs = Number.isFinite(found.oldestMs) ? found.oldestMs : 0;
   return { ...StatsMessage.create({ nodeId: id, nodeName: name, oldestMs, warning }), figures: found.figures };
 }
 
-/** A text says why there are none, and follows the node's name. */
+/** On failure, returns the reason as text that follows the node's name. */
 async function fromNode(
   deps: AskDeps,
   { source: { node }, wanted }: Asked,
@@ -89,10 +92,10 @@ async function fromNode(
   const { sinceMs = 0, untilMs = 0 } = wanted.range ?? {};
   const ms = ANSWER_MS_MAX[untilMs - sinceMs <= HOUR_MS ? "short" : "long"];
   const failure = await askNode(deps, { node, kind: { $case: "figures", value: wanted }, ms, take }, signal);
-  return failure === undefined ? found : `did not answer (${failure})`;
+  return failure === undefined ? found : `did not respond (${failure})`;
 }
 
-/** Returns how many minutes the archive lacks. */
+/** Returns the number of minutes missing from Redis. */
 async function addArchived(
   { archive }: NodeStatsDeps,
   { found, source, turns, wanted }: Asked & { readonly found: Gathered },

@@ -1,4 +1,4 @@
-// What nodes and services use, now or over a range of time: which nodes are asked, and for what.
+// The Stats handler: selects the nodes and services to query for current or historical resource usage.
 
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import { StatsMessage, type StatsRequest } from "../../../proto/gen/figures.ts";
@@ -21,7 +21,7 @@ export interface StatsDeps extends NodeStatsDeps {
 const REFS_MAX = 1_000;
 const REF_LENGTH_MAX = 255;
 
-/** Throws NotFound for an unknown node, and for an unknown service unless the past is asked for. */
+/** Throws NotFound for an unknown node, and for an unknown service unless a time range is given. */
 export async function* stats(
   deps: StatsDeps,
   request: StatsRequest,
@@ -78,14 +78,14 @@ function ifThere<T>(find: () => T): T | undefined {
 function check({ nodeRefs, range, serviceRefs }: StatsRequest): void {
   const refs = [...nodeRefs, ...serviceRefs];
   if (refs.length > REFS_MAX || refs.some(({ length }) => length > REF_LENGTH_MAX))
-    throw refused("refs", `${REFS_MAX} names of ${REF_LENGTH_MAX} characters can be given at a time`);
+    throw refused("refs", `at most ${REFS_MAX} names of up to ${REF_LENGTH_MAX} characters can be specified`);
   if (range === undefined) return;
   const { sinceMs, stepMs, untilMs } = range;
   if ([sinceMs, stepMs, untilMs].some((ms) => ms < 0 || ms % MINUTE_MS !== 0) || stepMs === 0 || untilMs <= sinceMs)
-    throw refused("range", "it must be of whole minutes, and end after it begins");
+    throw refused("range", "the range must be in whole minutes and end after it begins");
   if ((untilMs - sinceMs) / stepMs > STEPS_MAX)
     throw new SwarmError(
       "InvalidArgument",
-      `these are more than ${STEPS_MAX} steps: choose a longer step or a shorter time`,
+      `the range has more than ${STEPS_MAX} steps: choose a longer step or a shorter range`,
     );
 }

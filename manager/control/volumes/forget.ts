@@ -1,4 +1,4 @@
-// `volume forget`: an operator gives up the home of a volume, so that its task starts on a new, empty one. Only records change.
+// `volume forget`: discards a volume's home, so that its task starts on a new, empty volume. Only records change.
 
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { NodeStatus_State } from "../../../proto/gen/objects.ts";
@@ -17,7 +17,7 @@ import { reportsVolumes } from "./use.ts";
 
 export function forgetVolume(tx: WriteTx, { dryRun, name, nodeRef }: ForgetVolumeRequest): VolumeHomeResponse {
   checkVolumeName(name);
-  // Says which manager to upgrade.
+  // The error names the manager to upgrade.
   if (!tx.allows(VOLUME_HOMES)) tx.require(VOLUME_HOMES);
   const home = findHome(tx, name, nodeRef);
   const { homeOf: services, hostname, nodeId } = home;
@@ -28,7 +28,8 @@ export function forgetVolume(tx: WriteTx, { dryRun, name, nodeRef }: ForgetVolum
   const isGone = node === undefined || home.missing || isNeverReported;
   if (!dryRun) {
     putCopies(tx, withoutHome(tx, home));
-    // Without a record the home would be derived again from the tasks that ran on it. The node's next complete report drops it.
+    // Without a record, the home would be derived again from the tasks that ran on it. The node's next complete report
+    // removes the placeholder.
     const placeholder = { ...home, homeOf: [], stale: true, hasData: false, missing: false, reported: false };
     if (isGone && tasks.length > 0) tx.volumes.update(placeholder);
     else if (isGone) tx.volumes.remove(home.id);
@@ -37,7 +38,7 @@ export function forgetVolume(tx: WriteTx, { dryRun, name, nodeRef }: ForgetVolum
   return { nodeId, hostname, services, warnings: isGone ? [] : [kept] };
 }
 
-/** The node may have been removed: it is then known by the id and host name in the record. */
+/** A removed node is matched by the ID and hostname in the record. */
 function findHome(tx: ReadTx, name: string, nodeRef: string): WholeVolumeCopy {
   const homes = tx.volumes.byName(name).filter(isHome);
   const nodeId = nodeRef === "" ? undefined : nodeIdOf(tx, homes, nodeRef);

@@ -1,4 +1,4 @@
-// `volume ls --cluster`: the stored records, joined with what the nodes say about their volumes now.
+// `volume ls --cluster`: joins the stored volume records with current information from the nodes.
 
 import type { Filter, ListClusterVolumesRequest } from "../../../proto/gen/control.ts";
 import { NodeStatus_State } from "../../../proto/gen/objects.ts";
@@ -22,13 +22,13 @@ import { nodeName } from "../node-name.ts";
 import { compareText } from "../text.ts";
 import { reportsVolumes } from "./use.ts";
 
-/** Longest a node may take to list and measure its volumes. */
+/** Timeout for a node to list and measure its volumes. */
 const ANSWER_MS_MAX = 10_000;
 const STATUSES = ["home", "stale", "missing", "node down", "node removed", "shared", "local"] as const;
 
 interface Answer {
   readonly nodeId: string;
-  /** By name. */
+  /** Keyed by name. */
   readonly volumes: ReadonlyMap<string, NodeVolume>;
   readonly warning?: string;
 }
@@ -38,7 +38,7 @@ export async function* listClusterVolumes(
   { filters, sizes }: ListClusterVolumesRequest,
   signal: AbortSignal,
 ): AsyncGenerator<ListClusterVolumesResponse, void, undefined> {
-  // Refuses a bad filter before any node is asked.
+  // Reject an invalid filter before querying any node.
   select([], filters);
   const open = { sizes, labels: valuesOf(filters, "label") };
   const view = deps.store.view();
@@ -55,7 +55,7 @@ function select(volumes: readonly ClusterVolume[], filters: readonly Filter[]): 
     compileFilters<ClusterVolume>(filters, {
       dangling: byBoolean(({ users }) => users.length === 0),
       driver: (value) => () => value === VOLUME_DRIVER,
-      // Only the nodes know the labels; they apply this filter.
+      // Only the nodes know the labels, so they apply this filter.
       label: () => () => true,
       name: byPattern(volumes, ({ name }) => [name]),
       node: (value) => (volume) => volume.hostname === value || volume.nodeId === value,
@@ -85,7 +85,7 @@ async function ask(
     { node, kind: { $case: "volumes", value: open }, ms: ANSWER_MS_MAX, take },
     signal,
   );
-  return failure === undefined ? { nodeId: node.id, volumes } : incomplete(`did not answer in full: ${failure}`);
+  return failure === undefined ? { nodeId: node.id, volumes } : incomplete(`sent an incomplete response: ${failure}`);
 }
 
 function rowsOf(
@@ -94,12 +94,12 @@ function rowsOf(
   { onlyAnswered }: { readonly onlyAnswered: boolean },
 ): ClusterVolume[] {
   const live = new Map(answers.map(({ nodeId, volumes }) => [nodeId, volumes]));
-  // Not those that only say that a lost home was given up.
+  // Skip the placeholders left by `volume forget`.
   const records = view.volumes.all().filter(({ hasData, reported, stale }) => hasData || reported || !stale);
   const homed = new Set(records.filter(isHome).map(({ name }) => name));
   const names = new VolumeNames(view, ({ spec }) => spec.task.container.mounts);
   const copies = new Map(onlyAnswered ? [] : records.map((copy) => [copy.id, copy]));
-  // While a manager is older than 0.3.0 there are no records, only answers.
+  // While any manager is older than 0.3.0 there are no records, only the nodes' responses.
   for (const node of view.nodes.all()) {
     for (const { name, shared } of live.get(node.id)?.values() ?? []) {
       const copy = copyOn(view, node, name);
@@ -121,7 +121,7 @@ function rowsOf(
   });
 }
 
-/** `homed`: the names that have a home somewhere. */
+/** `homed` holds the names of the volumes that have a home on some node. */
 function statusOf(
   copy: WholeVolumeCopy,
   node: WholeNode | undefined,

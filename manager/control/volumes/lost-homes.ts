@@ -17,6 +17,6 @@ export function lostHomes(tx: ReadTx, node: WholeNode): readonly string[] {
   if (homes.length === 0) return [];
   return [
     `node ${nodeName(node)} is the home of ${homes.length === 1 ? "volume" : "volumes"} ${shortList(homes, SHOWN_MAX)}. ` +
-      'The data stays on that machine. Choose another copy with "tsswarm volume use NAME NODE", or start empty with "tsswarm volume forget NAME".',
+      'The data stays on that host. Choose another copy with "tsswarm volume use NAME NODE", or start empty with "tsswarm volume forget NAME".',
   ];
 }

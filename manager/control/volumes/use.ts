@@ -1,4 +1,4 @@
-// `volume use`: an operator chooses which copy of a volume is the home. Only records change; the passes move the tasks.
+// `volume use`: makes one copy of a volume its home. Only records change, and the passes then move the tasks.
 
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { NodeStatus_State } from "../../../proto/gen/objects.ts";
@@ -28,7 +28,7 @@ export function useVolume(tx: WriteTx, { force, name, nodeRef, serviceRef }: Use
   const hostname = nodeName(node);
   const copy = usableCopy(tx, node, { name, force });
   const services = chosenServices(tx, node, { name, serviceRef });
-  // A home without data would be given up as unused.
+  // A home without data would be released as unused.
   putCopies(tx, withHome(tx, { ...copy, hasData: true }, services));
   const warnings = [
     ...(copy.hasData ? [] : [`volume ${name} on node ${hostname} is empty`]),
@@ -46,7 +46,7 @@ function usableCopy(
   const where = `node ${nodeName(node)}`;
   if (copy.shared) throw refusal(`volume ${name} on ${where} has a device option: shared storage has no home`);
   if (copy.missing)
-    throw refusal(`volume ${name} is missing from ${where}: restore its folder, or choose another copy`);
+    throw refusal(`volume ${name} is missing from ${where}: restore its directory, or choose another copy`);
   if (tx.volumes.get(copy.id) !== undefined) return copy;
   if (reportsVolumes(node))
     throw new SwarmError("NotFound", `${where} has no volume ${name}: "tsswarm volume ls --cluster" lists the copies`);
@@ -54,7 +54,7 @@ function usableCopy(
   throw refusal(`${where} is older than 0.3.0 and does not report its volumes: if it has volume ${name}, add --force`);
 }
 
-/** The services that have a home for the volume, which includes removed ones, and those that need one. */
+/** Selects the services that have a home for the volume, including removed ones, and those that need one. */
 function chosenServices(
   tx: ReadTx,
   node: WholeNode,

@@ -122,15 +122,15 @@ test("a check, a score or a swap that cannot be is refused by its field", () => 
     const { task } = created(...words);
     assert.throws(() => checkTask({ path: "task", value: task }), message);
   };
-  bad(["--memory-swap", "1g"], /task\.limits\.memory_swap_bytes 1073741824 is not valid: it needs a memory limit/);
-  bad(["--memory-swap", "0"], /memory_swap_bytes 0 is not valid: it needs a memory limit/);
+  bad(["--memory-swap", "1g"], /task\.limits\.memory_swap_bytes 1073741824 is not valid: it requires a memory limit/);
+  bad(["--memory-swap", "0"], /memory_swap_bytes 0 is not valid: it requires a memory limit/);
   const { container } = created().task;
   const check = (test: readonly string[]): void => {
     checkContainer({ path: "task.container", value: { ...container, healthcheck: { test } } });
   };
   for (const test of [["NONE"], ["CMD", "a", "b"], ["CMD-SHELL", "a b"], ["CMD-SHELL", "a", "b"], []]) check(test);
   for (const test of [["NONE", "x"], ["CMD"], ["CMD-SHELL"], ["wget"], ["CMD", ""]])
-    assert.throws(() => check(test), /task\.container\.healthcheck\.test .* is not valid: a check is \["NONE"\]/);
+    assert.throws(() => check(test), /task\.container\.healthcheck\.test .* is not valid: it must be \["NONE"\]/);
   const range = /task\.container\.oom_score_adj 1001 is not valid/;
   assert.throws(() => checkContainer({ path: "task.container", value: { ...container, oomScoreAdj: 1_001 } }), range);
 });

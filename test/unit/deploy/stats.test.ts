@@ -57,17 +57,17 @@ test("the archive answers for nodes that are down or gone and for older times, a
   const { archive, run } = await tenMinutes(t);
   const ran = await run("service stats web --since 10m --step 2m");
   assert.equal(ran.out, [3, 3, 2, 1, 1].map((tasks) => `web ${tasks} ${tasks}00.00%\n`).join(""));
-  assert.match(
-    ran.err,
-    /node host-down is down: its figures are those that Redis has\n.*node old runs a tsswarm older/,
-  );
+  assert.match(ran.err, /node host-down is down: its stats are read from Redis\n.*node old runs a tsswarm older/);
   assert.equal(reachOf(ran), START_MS);
   assert.equal(
     (await run("node stats host-gone host-up --since 1h --step 1h")).out,
     "host-gone 1 25.00%\nhost-up 1 25.00%\n",
   );
   archive.lost(seriesOf("gone"), { records: 2, sinceMs: START_MS, untilMs: START_MS });
-  assert.match((await run("node stats --at 10m")).err, /up to 2 minutes of node host-gone never reached Redis/);
+  assert.match(
+    (await run("node stats --at 10m")).err,
+    /up to 2 minutes of stats from node host-gone never reached Redis/,
+  );
 });
 
 test("long steps take the archive's means of whole hours, and minutes for the rest", async (t) => {
@@ -105,7 +105,7 @@ test("without the archive the nodes answer, and what is missing is said", async 
   assert.deepEqual([ran.out, reachOf(ran)], ["web 1 100.00%\n", START_MS + 3 * MINUTE_MS]);
   assert.match(
     ran.err,
-    /only Redis has are missing: Redis does not answer\n.*host-down is down: its figures are missing/,
+    /host-down is down: its stats are missing\n.*\n.*stored only in Redis are missing: Redis does not answer\n/,
   );
 });
 

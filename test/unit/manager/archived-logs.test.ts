@@ -132,7 +132,7 @@ test("lost lines and a Redis that is away are told", async () => {
   bench.archive.lost(listingSeries("web"), { records: 7, sinceMs: 1, untilMs: 2 });
   assert.match(await bench.ask(), /^\(7 lines of service web were dropped before they reached Redis\) 10 /);
   bench.archive.isAway = true;
-  assert.equal(await bench.ask(), "(only the logs that nodes have are shown: Redis does not answer) 30 40 50 60");
+  assert.equal(await bench.ask(), "(only the logs stored on nodes are shown: Redis does not answer) 30 40 50 60");
 });
 
 test("a removed service is found by its name, its slots and its tasks, in order however many it had", async () => {

@@ -55,24 +55,24 @@ test("what a network cannot be is refused with the field, the value and what wou
     [{ name: "a b" }, /^name "a b" is not valid: /],
     [{ name: "app\u0000" }, /^name "app\\u0000" is not valid: /],
     [{ name: "host" }, /^operation is not permitted on predefined host network: /],
-    [{ driver: "foo" }, /^driver "foo" is not valid: there is no such driver: there are overlay, bridge, macvlan$/],
-    [{ driver: "macvlan" }, /^options\[parent\] "" is not valid: a macvlan network needs the name of a device /],
-    [{ driver: "macvlan", options: { parent: "eth0" } }, /^a macvlan network has the addresses of the network that /],
-    [{ driver: "bridge", options: { parent: "eth0" } }, /^option "parent" is not known: there is com\./],
-    [{ driver: "host" }, /^driver "host" is not valid: only one instance of "host" network is allowed, /],
-    [{ options: { encrypted: "" } }, /^encrypted networks are not supported: they need WireGuard /],
+    [{ driver: "foo" }, /^driver "foo" is not valid: the supported drivers are overlay, bridge, macvlan$/],
+    [{ driver: "macvlan" }, /^options\[parent\] "" is not valid: a macvlan network needs a parent interface /],
+    [
+      { driver: "macvlan", options: { parent: "eth0" } },
+      /^a macvlan network uses the addresses of its parent interface's /,
+    ],
+    [{ driver: "bridge", options: { parent: "eth0" } }, /^unknown option "parent": the supported option is com\./],
+    [{ driver: "host" }, /^driver "host" is not valid: only one instance of "host" network is allowed: /],
+    [{ options: { encrypted: "" } }, /^encrypted networks are not supported: omit --opt encrypted, and use a VPN /],
     [
       { options: { foo: "1" } },
-      /^option "foo" is not known: there are com\.docker\.network\.driver\.mtu and tsswarm\.datapath$/,
+      /^unknown option "foo": the supported options are com\.docker\.network\.driver\.mtu and tsswarm\.datapath$/,
     ],
-    [
-      { options: { "tsswarm.datapath": "fast" } },
-      /"fast" is not valid: there is no such way from node to node: there are vxlan and direct$/,
-    ],
-    [{ options: { "tsswarm.datapath": "direct" }, ipv6: true }, /^networks without encapsulation are of IPv4: /],
+    [{ options: { "tsswarm.datapath": "fast" } }, /"fast" is not valid: the supported datapaths are vxlan and direct$/],
+    [{ options: { "tsswarm.datapath": "direct" }, ipv6: true }, /^the direct datapath supports only IPv4: /],
     [
       { driver: "bridge", options: { "tsswarm.datapath": "direct" } },
-      /^option "tsswarm\.datapath" is not known: there is com\./,
+      /^unknown option "tsswarm\.datapath": the supported option is com\./,
     ],
     [
       { options: { "com.docker.network.driver.mtu": "99" } },
@@ -98,7 +98,10 @@ test("what a network cannot be is refused with the field, the value and what wou
       /gateway "10\.2\.0\.1" is not valid: it must be an address in subnet 10\.1\.0\.0\/24$/,
     ],
     [ipam("10.1.0.0/24", { gateway: "10.1.0.255" }), /: it must not be the first or the last address of subnet/],
-    [{ ipam: [...ipam("10.1.0.0/24").ipam, ...ipam("10.2.0.0/24").ipam] }, /^a network has one IPv4 subnet: /],
+    [
+      { ipam: [...ipam("10.1.0.0/24").ipam, ...ipam("10.2.0.0/24").ipam] },
+      /^a network can have only one IPv4 subnet: /,
+    ],
   ];
   for (const [change, message] of cases)
     assert.throws(() => validateNetworkSpec(spec("app", change)), refusal("InvalidArgument", message));
@@ -211,7 +214,7 @@ test("who looks at a network sees its services, its tasks and how full it is", a
   );
   assert.deepEqual(details.use, [{ subnet: "10.20.0.0/29", total: 5, used: 4 }]);
   assert.deepEqual(details.warnings, [
-    "network small is 80% full: 4 of the 5 addresses of 10.20.0.0/29 are in use; further tasks will wait when there is none left",
+    "network small is 80% full: 4 of the 5 addresses of 10.20.0.0/29 are in use; new tasks will stay pending when none is left",
   ]);
   const { warnings } = await control.createService({ spec: web("more", { places: [{ target: "small" }] }) }, LOCAL);
   assert.deepEqual(warnings, details.warnings);
@@ -227,17 +230,14 @@ test("pools and the data path port are checked, and stay as they were given", as
   validateClusterSpec(pools(["10.0.0.0/8", 24], ["192.168.0.0/16", 16]));
   refused(
     pools(["10.0.0.0", 24]),
-    /^address_pools\[0\]\.base "10\.0\.0\.0" is not valid: it must be a subnet of IPv4 in CIDR form/,
+    /^address_pools\[0\]\.base "10\.0\.0\.0" is not valid: it must be an IPv4 subnet in CIDR notation/,
   );
   refused(pools(["10.0.0.7/8", 24]), /it should be 10\.0\.0\.0\/8$/);
   refused(
     pools(["10.0.0.0/16", 8]),
     /^address_pools\[0\]\.size 8 is not valid: it must be a whole number from 16 to 29$/,
   );
-  refused(
-    pools(["10.0.0.0/8", 24], ["10.3.0.0/16", 24]),
-    /^address pools 10\.0\.0\.0\/8 and 10\.3\.0\.0\/16 overlap: /,
-  );
+  refused(pools(["10.0.0.0/8", 24], ["10.3.0.0/16", 24]), /^address pools 10\.0\.0\.0\/8 and 10\.3\.0\.0\/16 overlap$/);
   refused({ ...ClusterSpec.create(), dataPathPort: 80 }, /^data_path_port 80 is not valid: .* from 1024 to 49151$/);
   const { control } = await set();
   const { meta, spec } = await control.getCluster({}, LOCAL);
@@ -253,11 +253,11 @@ test("pools and the data path port are checked, and stay as they were given", as
     );
   await assert.rejects(
     change(pools(["10.0.0.0/8", 24])),
-    refusal("InvalidArgument", /^address pools are given when a cluster is made and stay: /),
+    refusal("InvalidArgument", /^address pools cannot be changed after the cluster is created: /),
   );
   await assert.rejects(
     change({ dataPathPort: 5_000 }),
-    refusal("InvalidArgument", /^the data path port is given when a cluster is made and stays/),
+    refusal("InvalidArgument", /^the data path port cannot be changed after the cluster is created/),
   );
   await change({ taskHistoryLimit: 3 });
 });

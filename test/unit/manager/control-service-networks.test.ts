@@ -26,7 +26,7 @@ test("a service names networks by name or id, and keeps their ids", async () => 
   await refused(
     { places: [{ target: "app" }, { target: id }] },
     "InvalidArgument",
-    /^the service is on network app twice/,
+    /^network app is specified more than once/,
   );
   await refused(
     { places: [{ target: "ingress" }] },
@@ -36,12 +36,12 @@ test("a service names networks by name or id, and keeps their ids", async () => 
   await refused(
     { places: [{ target: "host" }, { target: "app" }] },
     "InvalidArgument",
-    /^a service on network host can be on no other/,
+    /^network host cannot be combined with other networks/,
   );
   await refused(
     { places: [{ target: "host" }], ports: [{ targetPort: 80 }] },
     "InvalidArgument",
-    /^port 80 cannot be published: on network host /,
+    /^port 80 cannot be published: on network host, /,
   );
   await refused(
     { places: [{ target: "app", aliases: ["a b"] }] },
@@ -51,12 +51,12 @@ test("a service names networks by name or id, and keeps their ids", async () => 
   await refused(
     { places: [{ target: "app", addresses: ["10.0.0.1"] }] },
     "InvalidArgument",
-    /without its gateway 10\.0\.0\.1$/,
+    /the gateway 10\.0\.0\.1$/,
   );
   await refused(
     { places: [{ target: "app", addresses: ["10.9.0.1"] }] },
     "InvalidArgument",
-    /hands out the addresses of 10\.0\.0\.0\/16/,
+    /assigns addresses from 10\.0\.0\.0\/16/,
   );
   await create(control, "db", { places: [{ target: "app", addresses: ["10.0.0.9"] }] });
   await refused(
@@ -93,7 +93,7 @@ test("settings of the network are refused on a node's own, save those that a ser
   await assert.rejects(update({ sysctls }), refused);
 });
 
-test("who is on internal networks alone has no port of its node, but one of every node", async () => {
+test("who is only on internal networks has no port of its node, but one of every node", async () => {
   const { control } = await set();
   await make(control, "in", { internal: true });
   await make(control, "out");
@@ -103,7 +103,7 @@ test("who is on internal networks alone has no port of its node, but one of ever
     create(control, "web", { places: [{ target: "in" }], ports: [ingress, host] }),
     refusal(
       "InvalidArgument",
-      /^port 80 cannot be published with mode=host: the service is on internal networks alone; /,
+      /^port 80 cannot be published with mode=host: the service is only on internal networks; /,
     ),
   );
   await create(control, "web", { places: [{ target: "in" }], ports: [ingress] });
@@ -151,13 +151,16 @@ test("the cluster's own ports are refused by name, and a service that has one al
     assert.rejects(create(control, "x", { ports: [{ targetPort: 80, ...port }] }), refusal("InvalidArgument", message));
   const host = { publishMode: PortConfig_PublishMode.HOST };
   const udp = { protocol: PortConfig_Protocol.UDP };
-  await refused({ publishedPort: 2_377 }, /^port 2377\/tcp is the cluster's own \(nodes reach their managers there\)/);
+  await refused(
+    { publishedPort: 2_377 },
+    /^port 2377\/tcp is reserved by the cluster \(nodes reach their managers there\)/,
+  );
   await refused({ publishedPort: 2_377, ...host }, /^port 2377\/tcp /);
   await refused(
     { publishedPort: 7_946 },
-    /^port 7946\/tcp is the cluster's own \(nodes give each other images there\)/,
+    /^port 7946\/tcp is reserved by the cluster \(nodes give each other images there\)/,
   );
-  await refused({ publishedPort: 4_789, ...udp }, /^port 4789\/udp is the cluster's own \(packets of networks /);
+  await refused({ publishedPort: 4_789, ...udp }, /^port 4789\/udp is reserved by the cluster \(packets of networks /);
   await create(control, "free", { ports: [{ targetPort: 80, publishedPort: 4_789 }] });
   const { id, meta } = await create(control, "old", { ports: [{ targetPort: 80, publishedPort: 2_400 }] });
   // Where a manager listens elsewhere, that is taken too.
@@ -166,7 +169,7 @@ test("the cluster's own ports are refused by name, and a service that has one al
     assert.ok(node !== undefined);
     tx.nodes.update({ ...node, managerStatus: ManagerStatus.create({ addr: "10.0.0.1:2400" }) });
   });
-  await refused({ publishedPort: 2_400 }, /^port 2400\/tcp is the cluster's own/);
+  await refused({ publishedPort: 2_400 }, /^port 2400\/tcp is reserved by the cluster/);
   const spec = web("old", { ports: [{ targetPort: 81, publishedPort: 2_400 }] });
   await control.updateService({ id, version: meta?.version ?? 0, spec }, LOCAL);
 });
@@ -200,7 +203,7 @@ test("names that would answer for each other do not meet on a network, and who h
   for (const network of ["app", "back"]) await make(control, network);
   const on = (target: string): Asked => ({ places: [{ target }] });
   const foo = await create(control, "foo", on("app"));
-  const clash = /^service FOO cannot be on network app, where service foo is: /;
+  const clash = /^service FOO cannot join network app: its name conflicts with service foo, /;
   await assert.rejects(create(control, "FOO", on("app")), refusal("AlreadyExists", clash));
   const apart = await create(control, "FOO", on("back"));
   const update = async ({ id, meta }: typeof foo, name: string, asked: Asked): Promise<typeof foo> => {
@@ -209,7 +212,8 @@ test("names that would answer for each other do not meet on a network, and who h
   };
   const both = { places: [{ target: "back" }, { target: "app" }] };
   await assert.rejects(update(apart, "FOO", both), refusal("AlreadyExists", clash));
-  const ofTasks = /^service tasks\.foo cannot be on network app: there tasks\.foo means the tasks of a service foo; /;
+  const ofTasks =
+    /^service tasks\.foo cannot join network app: the DNS name tasks\.foo is reserved for the tasks of service foo; /;
   await assert.rejects(create(control, "tasks.foo", on("app")), refusal("InvalidArgument", ofTasks));
   await create(control, "tasks.foo", {});
   await create(control, "Tasks.foo", on("host"));

@@ -182,7 +182,7 @@ test("a node that cannot answer costs a warning and not the others' lines", asyn
     "! logs of task web.2 on node host-n2 are incomplete: node host-n2 did not open the stream",
     "! logs of task web.4 on node host-n1: no log",
     "! node host-n3 is down: the logs of its tasks are missing",
-    "! nodes that did not answer: host-n2, host-n3",
+    "! nodes that did not respond: host-n2, host-n3",
     "t1: hello",
   ]);
 });
@@ -246,6 +246,9 @@ test("logs are asked for in one way", async () => {
     collect(control.logs({ ...ALL, stdout: false, stderr: false }, LOCAL)),
     /stdout, stderr or both/,
   );
-  await assert.rejects(collect(control.logs({ ...ALL, taskRefs: ["t1"] }, LOCAL)), /one service or of named tasks/);
+  await assert.rejects(
+    collect(control.logs({ ...ALL, taskRefs: ["t1"] }, LOCAL)),
+    /either a service or a list of tasks/,
+  );
   await assert.rejects(collect(control.logs({ ...ALL, serviceRef: "foo" }, LOCAL)), /service foo not found/);
 });

@@ -126,11 +126,11 @@ test("the newest revisions are kept, and an update that changes nothing is none"
   );
   await assert.rejects(
     update(made, { rollbackTo: 1 }),
-    refusal("FailedPrecondition", /^service web has no revision 1: there are 13, 12, /),
+    refusal("FailedPrecondition", /^service web has no revision 1 \(available: 13, 12, /),
   );
   await assert.rejects(
     update(made, { rollbackTo: 13 }),
-    refusal("FailedPrecondition", /^service web is at revision 13 already$/),
+    refusal("FailedPrecondition", /^service web is already at revision 13$/),
   );
 });
 
@@ -170,7 +170,7 @@ test("a canary is for a change of the tasks by a new spec, and the name and the 
     update(made, { spec: webSpec(), canary: 0 }),
     refusal("InvalidArgument", /^canary 0 is not valid: it must be a whole number from 1 to 100000$/),
   );
-  await assert.rejects(update(made, { rollbackTo: 1, canary: 1 }), refusal("InvalidArgument", /goes back everywhere/));
+  await assert.rejects(update(made, { rollbackTo: 1, canary: 1 }), refusal("InvalidArgument", /applies to all tasks/));
 });
 
 test("an update is paused, resumed and promoted where there is something to pause, to resume, to promote", async () => {
@@ -191,7 +191,7 @@ test("an update is paused, resumed and promoted where there is something to paus
   assert.deepEqual([(await steer(PAUSE))?.state, (await steer(RESUME))?.state], [ROLLBACK_PAUSED, ROLLBACK_STARTED]);
 
   await setStatus(made, { state: PAUSED, canary: 1 });
-  await assert.rejects(steer(RESUME), no(/waits behind its canary: let it go on with "service promote web"/));
+  await assert.rejects(steer(RESUME), no(/is held by its canary: continue with "service promote web"/));
   const promoted = await steer(PROMOTE);
   assert.deepEqual([promoted?.state, promoted?.canary], [UPDATING, 0]);
 });
@@ -246,11 +246,14 @@ test("an image's digest stays with its name, whoever changes the service, and go
   assert.deepEqual(await after({ spec: spec({ env: ["A=1"], imageDigest: "" }, platforms) }), [undefined, 0, 11]);
   await assert.rejects(
     update(made, { spec: spec({ imageDigest: "sha256:12" }) }),
-    refusal("InvalidArgument", /^task\.container\.image_digest "sha256:12" is not valid: it must be sha256: and 64/),
+    refusal(
+      "InvalidArgument",
+      /^task\.container\.image_digest "sha256:12" is not valid: it must be sha256: followed by 64/,
+    ),
   );
   await assert.rejects(
     update(made, { spec: spec({ image: `web@${String(first)}`, imageDigest: second }) }),
-    refusal("InvalidArgument", /is not the digest in the image's name/),
+    refusal("InvalidArgument", /does not match the digest in the image name/),
   );
 });
 
@@ -270,6 +273,6 @@ test("an update config that cannot be is refused with its path, its value and wh
   await refused(
     "rollback",
     { failureAction: ROLLBACK },
-    /^rollback\.failure_action "rollback" is not valid: a rollback is never rolled back: it must be pause or continue$/,
+    /^rollback\.failure_action "rollback" is not valid: a rollback cannot be rolled back: it must be pause or continue$/,
   );
 });

@@ -105,16 +105,16 @@ const REFUSED: readonly (readonly [Change, string | RegExp])[] = [
   [{ spec: { name: "w eb" } }, /name "w eb" is not valid/],
   [{ spec: { name: "x".repeat(64) } }, /63 characters or fewer/],
   [{ spec: { mode: { $case: "replicated", value: { replicas: 100_001 } } } }, /replicas 100001 is not valid/],
-  [{ spec: { labels: { "": "x" } } }, /a key may not be empty/],
+  [{ spec: { labels: { "": "x" } } }, /a key must not be empty/],
   [{ container: { image: "" } }, /image reference must be provided/],
   [{ container: { image: "Web:1" } }, /must be lowercase/],
   [{ container: { env: ["=x"] } }, /task\.container\.env\[0\] "=x" is not valid: it must be KEY=VALUE/],
   [{ container: { env: ["A=\0"] } }, /NUL/],
   [{ container: { dir: "srv" } }, /absolute path/],
   [{ container: { user: "a:b:c" } }, /name\|uid/],
-  [{ container: { hostname: "-x" } }, /host name/],
-  [{ container: { hostname: "a b" } }, /host name/],
-  [{ container: { hostname: "x".repeat(64) } }, /host name/],
+  [{ container: { hostname: "-x" } }, /a hostname may/],
+  [{ container: { hostname: "a b" } }, /a hostname may/],
+  [{ container: { hostname: "x".repeat(64) } }, /a hostname may/],
   [{ container: { hosts: ["db 10.0.0.7"] } }, /IP NAME/],
   [{ container: { dnsServers: ["dns.example"] } }, /IP address/],
   [{ container: { stopSignal: "SIGNOPE" } }, /SIGTERM/],
@@ -122,8 +122,8 @@ const REFUSED: readonly (readonly [Change, string | RegExp])[] = [
   [{ container: { capabilityAdd: ["NET_NOPE"] } }, /capability_add\[0\] "NET_NOPE"/],
   [{ container: { sysctls: { "kernel.panic": "1" } } }, /cannot be set in a container/],
   [{ container: { sysctls: { "net.../etc": "1" } } }, /cannot be set in a container/],
-  [{ container: { args: Array.from({ length: 1_025 }, () => "x") } }, /1025 items; 1024 are allowed/],
-  [{ container: { command: [""] } }, /program's name/],
+  [{ container: { args: Array.from({ length: 1_025 }, () => "x") } }, /1025 items; the maximum is 1024/],
+  [{ container: { command: [""] } }, /first argument must not be empty/],
   [limit({ name: "files" }), /one of core/],
   [limit({ soft: 3 }), /soft limit \(3\) is above the hard limit \(2\)/],
   [mount({ target: "data" }), /absolute path/],
@@ -150,7 +150,7 @@ const REFUSED: readonly (readonly [Change, string | RegExp])[] = [
     "Duplicate mount point: /data",
   ],
   [{ task: { limits: { ...Resources.create(), memoryBytes: 4_194_303 } } }, /at least 4MiB/],
-  [{ task: { limits: { ...Resources.create(), nanoCpus: 1 } } }, /at least 0\.001/],
+  [{ task: { limits: { ...Resources.create(), nanoCpus: 1 } } }, /from 0\.001/],
   [{ task: { reservations: { ...Resources.create(), pids: 1 } } }, /cannot be reserved/],
   [{ task: { restart: { ...RestartPolicy.create(), condition: 9 } } }, /one of any, on-failure, none/],
   [{ task: { placement: { ...Placement.create(), constraints: ["node.size==big"] } } }, /node\.size/],
@@ -185,7 +185,7 @@ const REFUSED: readonly (readonly [Change, string | RegExp])[] = [
   ],
   [
     { task: { reservations: { ...Resources.create(), generic: [{ kind: "gpu", count: 1, names: ["A"] }] } } },
-    /task\.reservations\.generic\[0\]\.names.*declared by nodes alone/,
+    /task\.reservations\.generic\[0\]\.names.*only nodes declare/,
   ],
   [
     { task: { reservations: { ...Resources.create(), generic: [{ kind: "a b", count: 1, names: [] }] } } },
@@ -193,7 +193,7 @@ const REFUSED: readonly (readonly [Change, string | RegExp])[] = [
   ],
   [
     { task: { limits: { ...Resources.create(), generic: [{ kind: "gpu", count: 1, names: [] }] } } },
-    /generic resources have no limit/,
+    /generic resources cannot be limited/,
   ],
   [port({ targetPort: 0 }), /target_port 0 is not valid/],
   [port({ publishedPort: 70_000 }), /published_port 70000 is not valid/],
@@ -230,7 +230,7 @@ test("a port is published once per protocol", () => {
 
 test("a spec that is too large in all is refused", () => {
   const env = Array.from({ length: 3 }, (_, index) => `A${index}=${"x".repeat(SPEC_BYTES_MAX / 3)}`);
-  assert.throws(() => check({ container: { env } }), /the service's spec takes \d+ bytes/);
+  assert.throws(() => check({ container: { env } }), /the service spec is \d+ bytes/);
 });
 
 test("whatever a name holds, it is accepted or refused with a sentence", () => {

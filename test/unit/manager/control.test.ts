@@ -282,7 +282,7 @@ test("a node is promoted and demoted, but never where the managers that stay wou
     demote(control, "m2"),
     refusal(
       "FailedPrecondition",
-      "can't remove member from the raft: this would result in a loss of quorum (of the 2 managers that stay, host-m3 cannot be reached); start or demote that one first",
+      "can't remove member from the raft: this would result in a loss of quorum (of the 2 remaining managers, host-m3 cannot be reached); start or demote that one first",
     ),
   );
   assert.equal((await demote(control, "m3")).spec?.role, NodeRole.WORKER);
@@ -435,8 +435,8 @@ test("a login that cannot be one is refused, and its secrets are in no message",
       return refusal("InvalidArgument", why)(error);
     });
   for (const registry of ["", "https://reg.example", "reg.example/team", "Reg.example", "index.docker.io", "reg"])
-    await refuse({ registry }, /^login\.registry ".*" is not valid: it must be a registry as images name it/);
-  await refuse({ username: "" }, /has a username and a password, or a token/);
-  await refuse({ password: "", username: "u" }, /has a username and a password, or a token/);
+    await refuse({ registry }, /^login\.registry ".*" is not valid: it must be a registry host as in image names/);
+  await refuse({ username: "" }, /need a username and password, or a token/);
+  await refuse({ password: "", username: "u" }, /need a username and password, or a token/);
   await refuse({ password: "hush".repeat(20_000) }, /login\.password is too long/);
 });

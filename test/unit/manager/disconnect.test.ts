@@ -253,7 +253,10 @@ test("a policy that cannot be is refused with its field and what would be valid"
   });
   assert.equal(refusal({ onDisconnect: after(REPLACE, 600_000) }), "");
   assert.equal(refusal({ onDisconnect: after(KEEP, 0) }), "");
-  assert.match(refusal({ onDisconnect: after(KEEP, 5) }), /^on_disconnect\.replace_after_ms: .*5 is not valid: .*kept/);
+  assert.match(
+    refusal({ onDisconnect: after(KEEP, 5) }),
+    /^on_disconnect\.replace_after_ms: .*5 is not valid: the keep action/,
+  );
   assert.match(refusal({ onDisconnect: after(REPLACE, -1) }), /^on_disconnect\.replace_after_ms: .*from 0 to/);
   const global: WholeServiceSpec["mode"] = { $case: "global", value: {} };
   assert.match(refusal({ mode: global, onDisconnect: after(KEEP, 0) }), /^on_disconnect: .*belong to their nodes/);
@@ -263,6 +266,6 @@ test("a policy that cannot be is refused with its field and what would be valid"
   const container = { ...task.container, image: "web:1" };
   assert.match(
     refusal({ task: { ...task, container, restart } }),
-    /^task\.restart\.max_delay_ms: .*9000 is not valid: it may not be shorter than the delay, which is 10000/,
+    /^task\.restart\.max_delay_ms: .*9000 is not valid: it must be at least the restart delay of 10000/,
   );
 });

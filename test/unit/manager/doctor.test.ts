@@ -139,19 +139,19 @@ test("two directions between two nodes are one finding, and so are all ways of a
 test("a firewall that lets only VXLAN through is a note", () => {
   assert.match(
     only({ direct: [{ from: "m1", to: "w1" }] }),
-    /^note probe-port: of UDP only VXLAN \(port 4789\) gets through/,
+    /^note probe-port: VXLAN \(port 4789\) is the only UDP traffic that gets through/,
   );
 });
 
-test("large packets that get lost are a problem, those that are broken up a note", () => {
+test("large packets that get lost are a problem, those that are fragmented a note", () => {
   const way = { from: "m1", to: "w1", mtu: 1_400 };
   assert.match(
     only({ small: [{ ...way, tunnelFull: false }] }),
-    /^mtu: packets of more than 1400 bytes get lost from m1 .* up to 1500 there \(their MTU is 1450, and VXLAN adds 50\)/,
+    /^mtu: packets of more than 1400 bytes are dropped from m1 .* up to 1500 bytes \(the network MTU is 1450, and VXLAN adds 50\)/,
   );
   assert.match(
     only({ small: [{ ...way, tunnelFull: true }] }),
-    /^note mtu: packets of more than 1400 bytes are broken up from m1/,
+    /^note mtu: packets of more than 1400 bytes are fragmented from m1/,
   );
 });
 
@@ -165,9 +165,9 @@ test("a silent node is named with the reason and with who hears its host, and th
     });
   assert.match(
     silent(true),
-    /^unreachable: node w2 did not answer \(no answer\): .* Its host answers m1 and w1 \(TCP to 10\.0\.0\.3:2377\)/,
+    /^unreachable: node w2 did not respond \(no answer\): .* Its host responds to m1 and w1 \(TCP to 10\.0\.0\.3:2377\)/,
   );
-  assert.match(silent(false), /Its host does not answer m1 and w1 either/);
+  assert.match(silent(false), /Its host does not respond to m1 and w1 either/);
 });
 
 test("a manager's port that some cannot reach names them and the manager", () => {
@@ -195,7 +195,7 @@ test("clocks, host names, uplinks and repairs are told where they are off", () =
     one("w1", () => ({ clockAheadMs: -2_300 })),
     /^clock: the clock of node w1 is 2\.3 s behind that of m1, the leader/,
   );
-  assert.match(only({ names: ["m1", "w1", "w1"] }), /^hostname: 2 nodes are called w1 \(id-w1-2, id-w1-3\)/);
+  assert.match(only({ names: ["m1", "w1", "w1"] }), /^hostname: 2 nodes are named w1 \(id-w1-2, id-w1-3\)/);
   const ready = (node: MeasuredNode, change: Partial<ProbeReady>): Partial<MeasuredNode> => ({
     ready: { ...ProbeReady.create(node.ready), ...change },
   });
@@ -205,11 +205,11 @@ test("clocks, host names, uplinks and repairs are told where they are off", () =
   );
   assert.match(
     one("w1", (node) => ready(node, { repairs: 2, lastRepairs: ["the rule for answers"] })),
-    /^note repairs: node w1 has mended 2 things .* last: the rule for answers\./,
+    /^note repairs: node w1 has made 2 repairs .* last: the rule for answers\./,
   );
   assert.match(
     one("w1", (node) => ready(node, { deviceMtu: 1_400 })),
-    /^note mtu: w1 sends packets of up to 1400 bytes \(as the uplink is, or as the paths were measured\), others up to 1500: the networks use an MTU of 1350/,
+    /^note mtu: w1 sends packets of up to 1400 bytes \(the uplink MTU or the measured path MTU\), others up to 1500, so the networks use an MTU of 1350/,
   );
 });
 
@@ -300,7 +300,10 @@ test("a port for images that is closed is a note with who found it closed, and n
 
 test("a node whose port for images is taken is a note with the reason", () => {
   const change: Trouble["change"] = ({ name }) => (name === "w1" ? { gateProblem: "somebody has its port" } : {});
-  assert.equal(only({ change }), "note image-port: node w1 gives no images to other nodes: somebody has its port.");
+  assert.equal(
+    only({ change }),
+    "note image-port: node w1 is not serving images to other nodes: somebody has its port.",
+  );
 });
 
 test("a run asks every node, and a healthy cluster leaves nothing to say below its nodes", async () => {
@@ -326,7 +329,7 @@ test("nodes that are down, silent or leave in the middle are named, and the rest
   const { clock, doctor, found } = await examined(agents({ silent: ["host-n2"] }), ["n3"]);
   const unreachable = found.findings.filter(({ kind }) => kind === "unreachable").map(({ text }) => text);
   assert.equal(unreachable.length, 2);
-  assert.match(unreachable[0] ?? "", /^node host-n2 did not answer \(the answer took longer than 4 s\)/);
+  assert.match(unreachable[0] ?? "", /^node host-n2 did not respond \(the response took longer than 4 s\)/);
   assert.match(unreachable[1] ?? "", /^node host-n3 is down/);
   assert.match(doctor.warnings()[0] ?? "", /found 3 problems between the nodes .* ago$/);
   await clock.advance(3_700_000);
@@ -334,7 +337,7 @@ test("nodes that are down, silent or leave in the middle are named, and the rest
   const left = await examined(agents({ leaving: ["host-n3"] }));
   assert.match(
     left.found.findings.find(({ kind }) => kind === "unreachable")?.text ?? "",
-    /^node host-n3 did not answer \(the node ended its part too early\): its side is missing here/,
+    /^node host-n3 did not respond \(the node closed the probe stream early\): its results are missing/,
   );
   // What the others tried and heard of it before it went still counts.
   assert.equal(left.found.pathsTried, 6);

@@ -246,7 +246,7 @@ test("what cannot be is refused with the reason", async () => {
   await assert.rejects(site.add({ name: "a/b" }, "x"), /secret name "a\/b" is not valid/);
   for (const size of [0, 512_001])
     await assert.rejects(site.add({ name: "a" }, "x".repeat(size)), /at most 512000 bytes/);
-  await assert.rejects(site.add({ name: "a", templateDriver: "jinja" }, "x"), /the only one is "golang"/);
+  await assert.rejects(site.add({ name: "a", templateDriver: "jinja" }, "x"), /only "golang" is supported/);
   await assert.rejects(site.add({ name: "a", templateDriver: "golang" }, "{{x}}"), /not a valid template/);
   await assert.rejects(site.serve(using({ name: "other" })), /secret not found: other/);
   await assert.rejects(site.serve(using({ version: 7 })), /has no version 7/);

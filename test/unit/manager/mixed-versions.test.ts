@@ -20,9 +20,9 @@ test("a mixed cluster is told with who runs what, what waits for it, and who is 
   assert.deepEqual(mixedVersions(same, 0), []);
   const mixed = [...same, node("m3", "0.1.0"), node("w1", "0.1.0", NodeRole.WORKER)];
   const begin = "the nodes run different versions of tsswarm: 0.1.0 on m3 and w1, 0.2.0 on m1 and m2";
-  assert.deepEqual(mixedVersions(mixed, 0), [`${begin}; what is new in 0.2.0 can be used once m3 is upgraded`]);
+  assert.deepEqual(mixedVersions(mixed, 0), [`${begin}; the new features of 0.2.0 can be used once m3 is upgraded`]);
   assert.deepEqual(mixedVersions(mixed, 2), [
-    `${begin}; the cluster has stored what needs 0.2.0, so older managers take no part until they are upgraded: m3`,
+    `${begin}; the cluster state requires 0.2.0, so older managers cannot participate until they are upgraded: m3`,
   ]);
   const workers = Array.from({ length: 9 }, (_, at) => node(`w${at}`, "0.1.0", NodeRole.WORKER));
   assert.deepEqual(mixedVersions([...same, ...workers], 0), [

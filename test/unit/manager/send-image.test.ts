@@ -56,6 +56,6 @@ test("each node gets a right for as long as it takes, and one that fails does no
     ["it is down"],
   );
   await addNode(store, "n4");
-  assert.match((await send("n4"))[0]?.error ?? "", /is its tsswarm an older one/);
+  assert.match((await send("n4"))[0]?.error ?? "", /it may run an older tsswarm/);
   await assert.rejects(send("n9"), { code: "NotFound" });
 });

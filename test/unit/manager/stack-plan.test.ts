@@ -65,14 +65,17 @@ test("what cannot be is refused by name, and nothing is written", async () => {
   await make(cluster.control, "theirs");
   const { version } = cluster.fake.view;
   const cases: readonly (readonly [StackSpec, RegExp])[] = [
-    [stack(service("a", { after: "b" }), service("b", { after: "a" })), /depend on each other: a -> b -> a/],
+    [
+      stack(service("a", { after: "b" }), service("b", { after: "a" })),
+      /dependency cycle between services: a -> b -> a/,
+    ],
     [
       stack(service("a", { after: "b", condition: StackDependency_Condition.HEALTHY })),
-      /a depends on b, which is not among/,
+      /a depends on b, which is not part of this deploy/,
     ],
     [
       stack(service("b"), service("a", { after: "b", condition: StackDependency_Condition.COMPLETED })),
-      /b, which is no job/,
+      /b, which is not a one-off job/,
     ],
     [stack(service("a"), service("a")), /service a is declared twice/],
     [stack(service("a"), service("b", { image: "" })), /service b: .*image/],

@@ -139,7 +139,7 @@ test("ls --cluster joins records and answers, and says which nodes could not ans
     "lost host-n1 ? missing",
     "nfs host-n2 ? shared",
     "queue host-old ? home",
-    "node host-n2 did not answer in full",
+    "node host-n2 sent an incomplete response",
     "node host-old is older than 0.3.0",
   ]);
   assert.deepEqual(await list(store, { key: "status", values: ["stale"] }), ["data host-n2 ? db web stale"]);

@@ -116,7 +116,7 @@ test("a task that waits says for what: its delay, the task before it, a node tha
   fake.report(running, TaskState.FAILED, "task: non-zero exit (3)");
   fake.run();
   const [next] = (await ask(fake, "web.1")).tasks;
-  assert.match(next?.reason ?? "", /^it waits for its restart delay: 5s more$/);
+  assert.match(next?.reason ?? "", /^it is waiting for its restart delay: 5s left$/);
   assert.deepEqual(
     next?.history.map(({ id, status }) => [id, status?.error]),
     [[running.id, "task: non-zero exit (3)"]],
@@ -126,12 +126,15 @@ test("a task that waits says for what: its delay, the task before it, a node tha
   fake.stubborn.add("s1");
   fake.updateService("s1", (old) => ({ ...old, task: { ...old.task, forceUpdate: 1 } }));
   for (let turn = 0; turn < 10; turn += 1) if (!fake.run()) fake.step();
-  assert.match(await reasonOf(fake, "web"), /^it waits for task \w+ before it to stop on host-n[12] \(web\.1\)$/);
+  assert.match(
+    await reasonOf(fake, "web"),
+    /^it is waiting for the previous task \w+ to stop on host-n[12] \(web\.1\)$/,
+  );
   fake.stubborn.delete("s1");
   fake.settle();
   const [again] = fake.running("s1");
   fake.setState(again?.nodeId ?? "", NodeStatus_State.DOWN);
-  assert.match(await reasonOf(fake, "web"), /^node host-n[12] is down; the task may still run there$/);
+  assert.match(await reasonOf(fake, "web"), /^node host-n[12] is down; the task may still be running there$/);
   await assert.rejects(ask(fake, "nobody"), { code: "NotFound", message: "service or task nobody not found" });
 });
 

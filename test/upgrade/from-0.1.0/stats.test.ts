@@ -22,5 +22,5 @@ test("an upgraded node counts what comes in for a task on a node of the release"
     const ran = await lab.tsswarm("m1", ["service", "stats", "--no-stream", "--format", "{{.Connections}}"]);
     return Number(ran.stdout) > 0 ? ran : undefined;
   });
-  assert.equal(stderr, "warning: node w1 runs a tsswarm older than 0.2.0: its figures are missing\n");
+  assert.equal(stderr, "warning: node w1 runs a tsswarm older than 0.2.0: its stats are missing\n");
 });
