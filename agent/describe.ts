@@ -3,15 +3,9 @@
 import { readFile } from "node:fs/promises";
 import { availableParallelism, release } from "node:os";
 import { SwarmError } from "../proto/base/errors.ts";
+import { HOST_ARCHITECTURE } from "../proto/base/host-architecture.ts";
 import type { DataPath, NodeDescription } from "../proto/gen/objects.ts";
 import type { GenericResource } from "../proto/gen/specs.ts";
-
-/** As images name them, by Node's names. */
-const ARCHITECTURES: Readonly<Partial<Record<NodeJS.Architecture, string>>> = {
-  x64: "amd64",
-  ia32: "386",
-  loong64: "loong64",
-};
 
 export interface DescribeOptions {
   readonly hostname: string;
@@ -27,7 +21,7 @@ export interface DescribeOptions {
 export async function describeNode(options: DescribeOptions): Promise<NodeDescription> {
   return {
     hostname: options.hostname,
-    platform: { architecture: architecture(), os: "linux" },
+    platform: { architecture: HOST_ARCHITECTURE, os: "linux" },
     resources: {
       nanoCpus: availableParallelism() * 1_000_000_000,
       memoryBytes: memoryBytes(await readFile("/proc/meminfo", "utf8")),
@@ -40,11 +34,6 @@ export async function describeNode(options: DescribeOptions): Promise<NodeDescri
     dataPath: options.dataPath,
     diskNearlyFull: options.diskNearlyFull,
   };
-}
-
-/** This machine's architecture as images name it. */
-export function architecture(): string {
-  return ARCHITECTURES[process.arch] ?? process.arch;
 }
 
 /** The total of /proc/meminfo. */

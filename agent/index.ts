@@ -2,7 +2,6 @@
 
 export { Agent } from "./agent.ts";
 export { type AgentComponents, type AgentComponentsOptions, openAgentComponents } from "./open.ts";
-export { architecture } from "./describe.ts";
 export { RedisArchive } from "./archive/redis-archive.ts";
 export { LogShipper } from "./task/shipping/shipper.ts";
 export { MASKED_PATHS, READ_ONLY_PATHS } from "./container/spec.ts";

@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { openContainerRuntime } from "../native/index.ts";
 import type { Clock } from "../proto/base/clock.ts";
 import { errorText } from "../proto/base/errors.ts";
+import { HOST_ARCHITECTURE } from "../proto/base/host-architecture.ts";
 import type { Logger } from "../proto/base/log.ts";
 import type { Random } from "../proto/base/random.ts";
 import type { NodeDescription } from "../proto/gen/objects.ts";
@@ -18,7 +19,7 @@ import { openBuilder } from "./build/open.ts";
 import type { Builder } from "./build/types.ts";
 import { ClusterLogins } from "./cluster-logins.ts";
 import { createCompose, machineServers } from "./container/compose.ts";
-import { architecture, describeNode } from "./describe.ts";
+import { describeNode } from "./describe.ts";
 import { ContainerEngine } from "./engine/engine.ts";
 import { EventFiles } from "./engine/event-files.ts";
 import { EventBus } from "./engine/events.ts";
@@ -262,7 +263,7 @@ export async function openAgentComponents(
     network: clusterNetworks,
     dir: join(stateDir, "containers"),
     capsules: new CapsuleFolder({ dir: join(stateDir, "capsules"), clock, logger: logger.child("capsules") }),
-    node: { hostname: nodeHostname, platform: { architecture: architecture(), os: "linux" } },
+    node: { hostname: nodeHostname, platform: { architecture: HOST_ARCHITECTURE, os: "linux" } },
     describe,
     isDiskNearlyFull,
   });
@@ -282,7 +283,7 @@ export async function openAgentComponents(
     ...{ ...buildOptions, records, images, engine, registries, loginsFor },
     runDir: join(runDir, "build"),
     cacheBytes: options.buildCacheBytes,
-    machine: { architecture: architecture(), os: "linux", variant: "" },
+    machine: { architecture: HOST_ARCHITECTURE, os: "linux", variant: "" },
   });
   return {
     ...builds,

@@ -36,6 +36,7 @@ const PURE = [CLOCK, RANDOM, WAITING];
 const LAYERS: readonly Layer[] = [
   { name: "proto/gen", files: /^proto\/gen\//, may: /^proto\/gen\//, packages: ANY },
   { name: "proto/base", files: /^proto\/base\//, may: NONE, packages: /^node:/ },
+  { name: "proto/parse", files: /^proto\/parse\//, may: /^proto\/base\//, packages: NONE, forbidden: PURE },
   {
     name: "proto/model",
     files: /^proto\/model\//,
@@ -213,14 +214,14 @@ const LAYERS: readonly Layer[] = [
   {
     name: "deploy/docker",
     files: /^deploy\/docker\//,
-    may: /^proto\/(gen|model|base)\//,
+    may: /^proto\/(gen|model|base|parse)\//,
     packages: NONE,
     forbidden: PURE,
   },
   {
     name: "deploy/compose",
     files: /^deploy\/compose\//,
-    may: /^proto\/(gen|model|base)\//,
+    may: /^proto\/(gen|model|base|parse)\//,
     packages: /^(yaml|node:path|node:net)$/,
     forbidden: PURE,
   },

@@ -8,6 +8,7 @@ import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
 import { removeTree } from "../../native/index.ts";
 import type { Clock } from "../../proto/base/clock.ts";
+import { HOST_ARCHITECTURE } from "../../proto/base/host-architecture.ts";
 import type { Logger } from "../../proto/base/log.ts";
 import type { Random } from "../../proto/base/random.ts";
 import type { InventoryImage, InventoryTag } from "../../proto/gen/blobs.ts";
@@ -78,8 +79,6 @@ export interface ResolvedImage {
 
 const NEVER: AbortSignal = new AbortController().signal;
 
-const ARCHITECTURES: Readonly<Record<string, string>> = { x64: "amd64", arm: "arm", arm64: "arm64", ia32: "386" };
-
 export class ImageStore implements ImageCalls {
   readonly building: BuildStore;
   readonly #options: ImageStoreOptions;
@@ -92,7 +91,7 @@ export class ImageStore implements ImageCalls {
 
   constructor(options: ImageStoreOptions) {
     this.#options = options;
-    const architecture = options.architecture ?? ARCHITECTURES[process.arch] ?? process.arch;
+    const architecture = options.architecture ?? HOST_ARCHITECTURE;
     this.#machine = { os: "linux", architecture, variant: "", isExact: false };
     this.#parts = new ImageParts(options);
     const {

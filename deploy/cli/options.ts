@@ -4,6 +4,7 @@ import { type Command, Option } from "commander";
 import { SwarmError } from "../../proto/base/errors.ts";
 import type { Filter } from "../../proto/gen/control.ts";
 import { requestFilters } from "../../proto/model/filters.ts";
+import { parseEnvFile } from "../../proto/parse/env-file.ts";
 import { readLines } from "./text.ts";
 import { UsageError } from "./usage.ts";
 
@@ -84,18 +85,14 @@ export function envOf(
 
 /** The variables of --env-file: one KEY=VALUE a line, # begins a comment line. */
 export function envFile(path: string, shell: Readonly<Record<string, string | undefined>>): readonly string[] {
-  return readLines(path, "--env-file").flatMap((written, index) => {
-    const line = written.trimStart();
-    if (line === "" || line.startsWith("#")) return [];
-    const key = line.split("=", 1)[0] ?? "";
-    if (key === "" || /\s/.test(key)) {
-      throw new SwarmError(
-        "InvalidArgument",
-        `poorly formatted environment: line ${index + 1} of ${path}: variable '${key}' is empty or contains whitespaces`,
-      );
-    }
-    return envOf([line], shell);
-  });
+  const invalidName = (line: number, name: string): Error =>
+    new SwarmError(
+      "InvalidArgument",
+      `poorly formatted environment: line ${line} of ${path}: variable '${name}' is empty or contains whitespaces`,
+    );
+  return parseEnvFile(readLines(path, "--env-file"), invalidName).flatMap(([name, value]) =>
+    value === undefined ? envOf([name], shell) : [`${name}=${value}`],
+  );
 }
 
 /** Of --env-file and --env together; of two with one name the later counts. */

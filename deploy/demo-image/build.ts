@@ -8,6 +8,7 @@ import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { SwarmError } from "../../proto/base/errors.ts";
+import { HOST_ARCHITECTURE } from "../../proto/base/host-architecture.ts";
 import { debianTerms, printTerms } from "./debian-terms.ts";
 import { type TarMember, writeTar } from "./tar-writer.ts";
 
@@ -25,7 +26,6 @@ const VERSIONS = ["1", "2"];
 const BUILT_HTTPD = fileURLToPath(new URL("../../native/build/httpd", import.meta.url));
 /** 2026-01-01T00:00:00Z: every time in the image, so that the same parts give the same bytes. */
 const BUILT_AT_S = 1_767_225_600;
-const ARCHITECTURES: Readonly<Record<string, string>> = { x64: "amd64", arm64: "arm64" };
 
 /** Writes `<outDir>/demo-image.tar` with tsswarm/demo:1 and tsswarm/demo:2 and answers its path. */
 export function buildDemoImage(options: DemoImageOptions): Promise<string> {
@@ -100,7 +100,7 @@ function archive(layers: readonly Buffer[]): Buffer {
 function configuration(version: string, digests: readonly string[]): object {
   const created = new Date(BUILT_AT_S * 1000).toISOString();
   return {
-    architecture: ARCHITECTURES[process.arch] ?? process.arch,
+    architecture: HOST_ARCHITECTURE,
     os: "linux",
     created,
     config: {

@@ -3,6 +3,7 @@
 
 import { release } from "node:os";
 import { SwarmError } from "../../proto/base/errors.ts";
+import { HOST_ARCHITECTURE } from "../../proto/base/host-architecture.ts";
 import { ControlService } from "../../proto/gen/control.ts";
 import { type LocalService, type RestoreHeader, type RestoreUpload, VersionResponse } from "../../proto/gen/local.ts";
 import type { CallContext } from "../../proto/rpc/caller.ts";
@@ -86,6 +87,6 @@ function versionResponse(): VersionResponse {
     version: VERSION,
     nodeVersion: process.versions.node,
     kernelVersion: release(),
-    platform: { os: process.platform, architecture: process.arch === "x64" ? "amd64" : process.arch },
+    platform: { os: process.platform, architecture: HOST_ARCHITECTURE },
   });
 }

@@ -2,11 +2,10 @@
 
 import { lstatSync, readFileSync, readdirSync } from "node:fs";
 import { join } from "node:path";
+import { HOST_ARCHITECTURE } from "../../proto/base/host-architecture.ts";
 import { VERSION } from "../version.ts";
 import { TERMS_NAME } from "./licenses.ts";
 import { layTree, writeFile } from "./tree.ts";
-
-const ARCHITECTURES: Readonly<Partial<Record<NodeJS.Architecture, string>>> = { x64: "amd64" };
 
 const PLACES = {
   programs: "/usr/lib/tsswarm",
@@ -25,7 +24,7 @@ export function layDebian(root: string): { readonly name: string } {
   const programs = join(root, PLACES.programs);
   const terms = ["LICENSE", TERMS_NAME].map((name) => readFileSync(join(programs, name), "utf8"));
   writeFile(join(root, "usr/share/doc/tsswarm/copyright"), terms.join("\n"));
-  const architecture = ARCHITECTURES[process.arch] ?? process.arch;
+  const architecture = HOST_ARCHITECTURE;
   writeFile(join(root, "DEBIAN/control"), control(architecture, kibibytes(root)));
   const scripts = join(import.meta.dirname, "debian");
   for (const name of readdirSync(scripts))

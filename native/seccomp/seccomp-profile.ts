@@ -6,14 +6,13 @@ import { SwarmError, errorText } from "../../proto/base/errors.ts";
 import type { SeccompAction, SeccompArg, SpecSeccomp } from "../container/runtime-spec.ts";
 import { ACTIONS } from "./seccomp-actions.ts";
 import { syscallTables } from "./seccomp-syscalls.ts";
+import { HOST_ARCHITECTURE } from "../../proto/base/host-architecture.ts";
 
 type Fields = Readonly<Record<string, unknown>>;
 
 const OPERATORS = (["EQ", "NE", "LT", "LE", "GT", "GE", "MASKED_EQ"] as const).map(
   (name) => `SCMP_CMP_${name}` as const,
 );
-/** As profiles call this machine. */
-const MACHINE = process.arch === "x64" ? "amd64" : process.arch;
 
 /** The rules that hold for a process with these capabilities here. Throws InvalidArgument. */
 export function readSeccompProfile(
@@ -67,7 +66,7 @@ function conditions(value: unknown, capabilities: readonly string[]): readonly b
   const { minKernel } = filter;
   return [
     ...texts(filter, "caps").map((name) => capabilities.includes(name)),
-    ...(arches.length > 0 ? [arches.includes(MACHINE)] : []),
+    ...(arches.length > 0 ? [arches.includes(HOST_ARCHITECTURE)] : []),
     ...(typeof minKernel === "string" ? [versionOf(release()) >= versionOf(minKernel)] : []),
   ];
 }

@@ -43,29 +43,33 @@ function scaled(
   return `${Number(rest.toPrecision(digits))}${units[unit] ?? ""}`;
 }
 
-const DURATION_UNITS_NS: Readonly<Record<string, number>> = {
-  ns: 1,
-  us: 1e3,
-  µs: 1e3,
-  ms: 1e6,
-  s: 1e9,
-  m: 60e9,
-  h: 3600e9,
-};
-const DURATION_PART = /(\d+(?:\.\d*)?|\.\d+)(ns|us|\u00B5s|ms|s|m|h)/g;
-const DURATION = /^(?:(?:\d+(?:\.\d*)?|\.\d+)(?:ns|us|\u00B5s|ms|s|m|h))+$/;
+const UNIT_NS = { ns: 1, us: 1e3, µs: 1e3, μs: 1e3, ms: 1e6, s: 1e9, m: 60e9, h: 3_600e9, d: 86_400e9, w: 604_800e9 };
+const DURATION_PART = /(\d+\.?\d*|\.\d+)([nu\u00B5\u03BCm]?s|[mhdw])/g;
 const DURATION_FORMS = "numbers with units h, m, s or ms, such as 10s, 1m30s or 500ms";
+
+/**
+ * Parses a Go duration into nanoseconds, or returns undefined. Compose files may also use a sign, days and weeks, and
+ * must fit in an int64.
+ */
+export function durationNs(text: string, dialect: "flag" | "compose"): number | undefined {
+  if (dialect === "flag" && /[-+dw\u03BC]/.test(text)) return undefined;
+  const size = text.replace(/^[-+]/, "");
+  if (size === "0") return 0;
+  if (size === "" || size.length > 60 || size.replace(DURATION_PART, "") !== "") return undefined;
+  let ns = 0;
+  for (const [, amount, unit] of size.matchAll(DURATION_PART))
+    ns += Math.round(Number(amount) * UNIT_NS[unit as keyof typeof UNIT_NS]);
+  if (dialect === "compose" && ns >= 2 ** 63) return undefined;
+  return text.startsWith("-") ? -ns : ns;
+}
 
 /**
  * Milliseconds of "10s", "1m30s", "1.5h", "500ms" or "0". A duration that is not zero and shorter than a millisecond is
  * refused; longer ones are rounded to whole milliseconds. Throws InvalidArgument.
  */
 export function parseDuration(text: string): number {
-  if (text === "0") return 0;
-  if (text.length > 60 || !DURATION.test(text)) throw invalid(text, "duration", DURATION_FORMS);
-  let ns = 0;
-  for (const [, amount, unit] of text.matchAll(DURATION_PART))
-    ns += Number(amount) * (DURATION_UNITS_NS[unit ?? ""] ?? 0);
+  const ns = durationNs(text, "flag");
+  if (ns === undefined) throw invalid(text, "duration", DURATION_FORMS);
   const ms = Math.round(ns / 1e6);
   if (ns > 0 && ns < 1e6) throw invalid(text, "duration", "0 or at least 1ms");
   if (!Number.isSafeInteger(ms)) throw invalid(text, "duration", DURATION_FORMS);

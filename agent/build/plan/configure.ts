@@ -3,6 +3,7 @@
 import { posix } from "node:path";
 import { invalid } from "../../../proto/base/errors.ts";
 import { signalNumber } from "../../../proto/base/signals.ts";
+import { expandPortRange } from "../../../proto/parse/port-range.ts";
 import type { ImageRunConfig } from "../../image/image-config.ts";
 import type { Command, Instruction, InstructionOf } from "../dockerfile/types.ts";
 import type { Settings } from "./types.ts";
@@ -106,11 +107,10 @@ function variablesOf({ Env }: ImageRunConfig): ReadonlyMap<string, string> {
 function portsOf(word: string, { budget }: Words): readonly string[] {
   const [range = "", protocol = ""] = word.slice(word.lastIndexOf(":") + 1).split("/");
   if (!/^(?:tcp|udp|sctp|)$/i.test(protocol)) throw invalid(`invalid proto: ${protocol}`);
-  const [, from, to = from] = /^(\d{1,5})(?:-(\d{1,5}))?$/.exec(range) ?? [];
-  const length = Number(to) - Number(from) + 1;
-  if (!(length > 0 && Number(to) <= 65_535)) throw invalid(`invalid containerPort: ${range}`);
-  budget.spend(length * ENTRY_COST);
-  return Array.from({ length }, (_, index) => `${Number(from) + index}/${protocol.toLowerCase() || "tcp"}`);
+  const ports = expandPortRange(range);
+  if (ports.length === 0) throw invalid(`invalid containerPort: ${range}`);
+  budget.spend(ports.length * ENTRY_COST);
+  return ports.map((port) => `${port}/${protocol.toLowerCase() || "tcp"}`);
 }
 
 function withKeys(before: ImageRunConfig["Volumes"], names: readonly string[]): Readonly<Record<string, object>> {

@@ -7,6 +7,7 @@ import { parseBytes, parseCpus, parseDuration } from "../../../proto/base/units.
 import { ContainerSpec, RestartPolicy_Condition, ServiceSpec, TaskSpec } from "../../../proto/gen/specs.ts";
 import { type WholeServiceSpec, type WholeTaskSpec, wholeServiceSpec } from "../../../proto/model/objects.ts";
 import { withMemoryLimit } from "../../../proto/model/swap.ts";
+import { splitWords } from "../../../proto/parse/words.ts";
 import { addSwitch, wholeNumber } from "../options.ts";
 import { CONTAINER_FLAGS, addContainerFlags, withoutHealth } from "./flags-container.ts";
 import { FAILURE_FLAGS } from "./flags-failure.ts";
@@ -218,26 +219,4 @@ export function applyFlags(spec: WholeServiceSpec, given: Given): WholeServiceSp
 function nameOf(flag: string): string {
   const long = /--([a-z-]+)/.exec(flag)?.[1] ?? "";
   return long.replace(/-([a-z])/g, (_, letter: string) => letter.toUpperCase());
-}
-
-/** A command line's words: blanks part them, quotes and backslashes keep blanks. Throws InvalidArgument for an open quote. */
-export function splitWords(text: string): readonly string[] {
-  const words: string[] = [];
-  const pattern = /\s*((?:"(?:\\.|[^"\\])*"|'[^']*'|\\.|[^\s"'\\])+)/y;
-  let position = 0;
-  while (text.slice(position).trim() !== "") {
-    pattern.lastIndex = position;
-    const match = pattern.exec(text);
-    if (match?.[1] === undefined)
-      throw new SwarmError("InvalidArgument", `invalid command "${text}": a quote is not closed`);
-    words.push(unquote(match[1]));
-    position = pattern.lastIndex;
-  }
-  return words;
-}
-
-function unquote(word: string): string {
-  return word.replace(/"((?:\\.|[^"\\])*)"|'([^']*)'|\\(.)/g, (_, double?: string, single?: string, escaped?: string) =>
-    double !== undefined ? double.replace(/\\(["\\$`])/g, "$1") : (single ?? escaped ?? ""),
-  );
 }

@@ -4,6 +4,7 @@ import { SwarmError } from "../../../proto/base/errors.ts";
 import { PortConfig, PortConfig_Protocol, PortConfig_PublishMode } from "../../../proto/gen/specs.ts";
 import { protocolName } from "../../../proto/model/port.ts";
 import { csvFields } from "../../../proto/base/csv.ts";
+import { expandPortRange } from "../../../proto/parse/port-range.ts";
 
 /**
  * One flag can name ranges, so there may be several ports: `8000-8003:80-83` in pairs, `8000-8003:80` all to the same. Throws
@@ -57,14 +58,14 @@ function longForm(text: string): PortConfig {
 function shortForm(text: string): readonly PortConfig[] {
   if (/^(\[.*\]|[\d.]+):\d*:/.test(text))
     throw refused(text, "it names an address to listen on; ports are published on all addresses of a node");
-  const match = /^(?:(\d*)(?:-(\d+))?:)?(\d+)(?:-(\d+))?(?:\/(\w+))?$/.exec(text);
+  const match = /^(?:(\d*(?:-\d+)?):)?(\d+(?:-\d+)?)(?:\/(\w+))?$/.exec(text);
   if (match === null)
     throw refused(text, "it must be PUBLISHED:TARGET[/PROTOCOL] or target=PORT,published=PORT,mode=host");
-  const [, publishedFrom, publishedTo, targetFrom = "", targetTo, protocolText = "tcp"] = match;
+  const [, publishedText = "", targetText = "", protocolText = "tcp"] = match;
   const protocol = protocolOf(protocolText, text);
-  const targets = portRange(targetFrom, targetTo, text);
-  const isAnyPort = publishedFrom === undefined || Number(publishedFrom) === 0;
-  const published = isAnyPort ? targets.map(() => 0) : portRange(publishedFrom, publishedTo, text);
+  const targets = portRange(targetText, text);
+  const isAnyPort = /^0*(-|$)/.test(publishedText);
+  const published = isAnyPort ? targets.map(() => 0) : portRange(publishedText, text);
   if (targets.length > 1 && published.length !== targets.length)
     throw refused(text, "the two ranges must be of the same length");
   return published.map((publishedPort, index) =>
@@ -77,11 +78,11 @@ function shortForm(text: string): readonly PortConfig[] {
   );
 }
 
-function portRange(from: string, to: string | undefined, text: string): readonly number[] {
-  const first = portNumber(from, text);
-  const last = portNumber(to ?? from, text);
-  if (last < first) throw refused(text, `the range ${from}-${last} ends before it begins`);
-  return Array.from({ length: last - first + 1 }, (_, offset) => first + offset);
+function portRange(range: string, text: string): readonly number[] {
+  const ports = expandPortRange(range);
+  if ((ports[0] ?? 0) > 0) return ports;
+  for (const port of range.split("-")) portNumber(port, text);
+  throw refused(text, `the range ${range} ends before it begins`);
 }
 
 function protocolOf(value: string, text: string): PortConfig_Protocol {

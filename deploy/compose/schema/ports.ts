@@ -2,6 +2,7 @@
 // Whether a port can be published is not asked here.
 
 import { isIP } from "node:net";
+import { expandPortRange } from "../../../proto/parse/port-range.ts";
 import { sortedBy } from "../place.ts";
 import type { Port } from "../types.ts";
 import { type Field, composeOnly, fields, list, needCompose, placed, wrong } from "./field.ts";
@@ -40,8 +41,8 @@ function shortPorts(field: Field): readonly Port[] {
   if (inner === undefined) throw bad("write [PUBLISHED:]TARGET[/PROTOCOL], such as 8080:80 or 53:53/udp");
   const address = bracketed.replace(/^\[(.*)\]$/, "$1");
   if (address !== "" && isIP(address) === 0) throw bad(`${address} is no IP address`);
-  const targets = range(inner);
-  const outers = outer === "" ? targets.map(() => 0) : range(outer);
+  const targets = expandPortRange(inner);
+  const outers = outer === "" ? targets.map(() => 0) : expandPortRange(outer);
   if (targets.length === 0 || outers.length === 0) throw bad("ports go up to 65535, and a range from low to high");
   if (targets.length > 1 && targets.length !== outers.length) throw bad("the two ranges must be of the same length");
   field.reading.spend(field.node.at, outers.length * 2);
@@ -66,11 +67,4 @@ function shortPorts(field: Field): readonly Port[] {
 
 export function namesAddress({ host_ip: address = "" }: Port): boolean {
   return !["", "0.0.0.0", "::"].includes(address);
-}
-
-/** Empty for what is no range of ports. */
-function range(written: string): readonly number[] {
-  const [, from, to = from] = /^(\d+)(?:-(\d+))?$/.exec(written) ?? [];
-  if (from === undefined || Number(to) > 65_535) return [];
-  return Array.from({ length: Number(to) - Number(from) + 1 }, (_, offset) => Number(from) + offset);
 }

@@ -2,9 +2,9 @@
 // Ports and mounts have files of their own.
 
 import { resolve } from "node:path";
+import { splitWords } from "../../../proto/parse/words.ts";
 import { type Named, sortedBy, within } from "../place.ts";
 import { absolutePath } from "../reading.ts";
-import { commandWords } from "../text/words.ts";
 import type { Attachment, Dependency, EnvFile, FileUse, Ulimit } from "../types.ts";
 import {
   type Field,
@@ -38,7 +38,7 @@ export function command(field: Field): readonly string[] | null {
   const line = text(field);
   if (line.includes("\u00A0"))
     field.reading.warnings.add(field.node.at, "the command has a no-break space, which parts no words");
-  return within(field.node.at, pathOf(field), () => commandWords(line, field.reading.dialect));
+  return within(field.node.at, pathOf(field), () => splitWords(line, field.reading.dialect));
 }
 
 export function healthTest(field: Field): readonly string[] {

@@ -1,10 +1,10 @@
 // Readers of single values and of simple collections. Variables are filled in here, as a text is read, so keys never have any.
 // What only today's Compose takes ("3" for a number, true for a label) is marked so.
 
-import { parseBytes } from "../../../proto/base/units.ts";
+import { durationNs, parseBytes } from "../../../proto/base/units.ts";
 import { type Named, ORIGIN, mapNamed, own, within } from "../place.ts";
 import { CHARACTERS_PER_VALUE } from "../reading.ts";
-import { durationNs, printNs } from "../text/duration.ts";
+import { printNs } from "../text/duration.ts";
 import { interpolate } from "../text/interpolate.ts";
 import { type Field, type Reader, extension, list, named, needCompose, oneOrList, pathOf, wrong } from "./field.ts";
 
@@ -91,7 +91,7 @@ export function fileMode(field: Field): number {
 
 export function duration(field: Field): string {
   const value = field.node.kind === "number" ? "" : text(field);
-  const ns = durationNs(value);
+  const ns = durationNs(value, "compose");
   if (ns === undefined) throw wrong(field, "Does not match format 'duration': write it as 10s, 1m30s or 500ms");
   if (/[dw]/.test(value)) needCompose(field);
   return printNs(ns);

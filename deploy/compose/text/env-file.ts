@@ -1,6 +1,7 @@
 // Files of variables, in their two syntaxes: Docker's, where all after the = is the value, and that of .env files, with quotes, comments
 // and variables. Messages name the line and never a value.
 
+import { parseEnvFile } from "../../../proto/parse/env-file.ts";
 import { type Place, own, refusal, within } from "../place.ts";
 import { CHARACTERS_PER_VALUE, type Reading } from "../reading.ts";
 import { interpolate } from "./interpolate.ts";
@@ -21,12 +22,8 @@ const ESCAPES: Readonly<Record<string, string>> = { n: "\n", r: "\r", t: "\t", '
 /** A name alone takes its value from `env`, or is left out. */
 export function rawEntries({ file, text }: EnvFile, { env }: Surroundings): Entries {
   const entries = new Map<string, string>();
-  for (const [index, written] of text.split("\n").entries()) {
-    const line = written.trimStart();
-    if (line === "" || line.startsWith("#")) continue;
-    const [name = ""] = line.split("=", 1);
-    if (name === "" || /[ \t]/.test(name)) throw noVariable({ file, line: index + 1 });
-    const value = name === line ? own(env, name) : line.slice(name.length + 1);
+  for (const [name, written] of parseEnvFile(text.split("\n"), (line) => noVariable({ file, line }))) {
+    const value = written ?? own(env, name);
     if (value !== undefined) entries.set(name, value);
   }
   return entries;

@@ -4,6 +4,7 @@ import { SwarmError } from "../../../proto/base/errors.ts";
 import { parseAddress } from "../../../proto/base/ip.ts";
 import { type NetworkPlace, PublishedPort } from "../../../proto/gen/containers.ts";
 import { type ContainerSpec, PortConfig_Protocol, PortConfig_PublishMode } from "../../../proto/gen/specs.ts";
+import { parsePortRange } from "../../../proto/parse/port-range.ts";
 import type { Fields } from "../fields.ts";
 
 /** In place of an address in ExtraHosts: the machine's, as containers reach it. */
@@ -46,9 +47,9 @@ export function readPorts(host: Fields): PublishedPort[] {
       if (hostIp !== "" && parseAddress(hostIp) === undefined)
         throw binding.invalid("HostIp", `"${hostIp}" is no address`);
       const text = binding.string("HostPort");
-      const [first = 0, last = first] = text.split("-").map(Number);
-      if (!/^(\d+(-\d+)?)?$/.test(text) || first > last || last > 65_535)
-        throw binding.invalid("HostPort", `invalid port specification: "${text}"`);
+      const range = parsePortRange(text || "0");
+      if (range === undefined) throw binding.invalid("HostPort", `invalid port specification: "${text}"`);
+      const { first, last } = range;
       return { ...publishedAt(key, first), hostIp, lastPort: last > first ? last : undefined };
     }),
   );

@@ -12,13 +12,13 @@ import {
   type ContainerEngine,
   type ContextSource,
   ImageStore,
-  architecture,
   openBuilder,
 } from "../../../agent/index.ts";
 import { DEFAULT_PATH } from "../../../agent/container/spec-process.ts";
 import { writeTar } from "../../../deploy/demo-image/tar-writer.ts";
 import { openCgroups } from "../../../native/index.ts";
 import { systemClock as clock } from "../../../proto/base/clock.ts";
+import { HOST_ARCHITECTURE } from "../../../proto/base/host-architecture.ts";
 import { silentLogger as logger } from "../../../proto/base/log.ts";
 import { systemRandom as random } from "../../../proto/base/random.ts";
 import type { TarMember } from "../../../proto/base/tar-blocks.ts";
@@ -81,7 +81,7 @@ export async function openBuildNode(name: string, cacheBytes?: number): Promise<
     ...{ ...common, records, images, engine, cacheBytes, runDir: join(dir, "run") },
     registries: testClient().client,
     loginsFor: () => Promise.resolve([]),
-    machine: { os: "linux", architecture: architecture(), variant: "" },
+    machine: { os: "linux", architecture: HOST_ARCHITECTURE, variant: "" },
   });
   const builder = await builds.builder();
   const close = async (): Promise<void> => {

@@ -6,9 +6,10 @@ import { test } from "node:test";
 import { fc } from "../../support/fast-check.ts";
 import { printProject } from "../../../deploy/compose/print.ts";
 import { SERVICE_KEYS } from "../../../deploy/compose/schema/service.ts";
-import { durationNs, printNs } from "../../../deploy/compose/text/duration.ts";
-import { commandWords } from "../../../deploy/compose/text/words.ts";
+import { printNs } from "../../../deploy/compose/text/duration.ts";
 import { isSwarmError } from "../../../proto/base/errors.ts";
+import { durationNs } from "../../../proto/base/units.ts";
+import { splitWords } from "../../../proto/parse/words.ts";
 import { projectOf, shop, specOf, web } from "./support/project.ts";
 import { PLACE } from "./support/suite.ts";
 
@@ -41,14 +42,14 @@ test("a variable's value reaches the container as it is, also by way of stack co
 
 test("quoted words are split into those words", () => {
   const property = fc.property(fc.array(tricky), fc.constantFrom("stack", "compose"), (words, dialect) => {
-    assert.deepEqual(commandWords(words.map((word) => `'${word.replaceAll("'", `'\\''`)}'`).join(" "), dialect), words);
+    assert.deepEqual(splitWords(words.map((word) => `'${word.replaceAll("'", `'\\''`)}'`).join(" "), dialect), words);
   });
   fc.assert(property, RUNS);
 });
 
 test("a printed duration is the same duration", () => {
   fc.assert(
-    fc.property(fc.nat({ max: 1e14 }), (ns) => durationNs(printNs(ns)) === ns),
+    fc.property(fc.nat({ max: 1e14 }), (ns) => durationNs(printNs(ns), "compose") === ns),
     RUNS,
   );
 });

@@ -3,7 +3,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createSpec } from "../../../deploy/cli/service/create.ts";
-import { splitWords } from "../../../deploy/cli/service/flags.ts";
 import { missingRemovals } from "../../../deploy/cli/service/list-flags.ts";
 import { parseMount } from "../../../deploy/cli/service/parse-mount.ts";
 import { parsePublish } from "../../../deploy/cli/service/parse-port.ts";
@@ -19,6 +18,7 @@ import {
 } from "../../../proto/gen/specs.ts";
 import { wholeServiceSpec } from "../../../proto/model/objects.ts";
 import { replicasOf } from "../../../proto/model/service-mode.ts";
+import { splitWords } from "../../../proto/parse/words.ts";
 
 function spec(given: Record<string, unknown>, args: readonly string[] = []): ReturnType<typeof wholeServiceSpec> {
   return wholeServiceSpec(

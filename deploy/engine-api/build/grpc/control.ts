@@ -1,10 +1,9 @@
 // POST /grpc: BuildKit's control service, as buildx's docker driver and `tsswarm build` call it.
 
-import { architecture } from "../../../../agent/index.ts";
+import { HOST_ARCHITECTURE } from "../../../../proto/base/host-architecture.ts";
 import { CONTROL } from "../../../../proto/buildkit/methods.ts";
 import { serveGrpc, streaming, unary } from "../../../../proto/buildkit/server.ts";
 import type { Workers } from "../../../../proto/gen/buildkit.ts";
-import { architectureOf } from "../../../../proto/model/architecture.ts";
 import { VERSION } from "../../../version.ts";
 import { http2 } from "../../http/answer.ts";
 import type { Backend, Route } from "../../route.ts";
@@ -29,6 +28,6 @@ export const control: Route = (request, backend) =>
 
 async function listWorkers({ machine }: Backend): Promise<Workers> {
   const labels = { "org.mobyproject.buildkit.worker.moby.host-gateway-ip": await machine.localNetworks.hostGateway() };
-  const platforms = [{ os: "linux", architecture: architectureOf(architecture()) }];
+  const platforms = [{ os: "linux", architecture: HOST_ARCHITECTURE }];
   return { workers: [{ id: "tsswarm", labels, platforms, version }] };
 }
