@@ -33,6 +33,7 @@ export { Direct } from "./network/direct/direct.ts";
 export { Macvlans } from "./network/device/macvlan.ts";
 export { Mesh } from "./network/mesh/mesh.ts";
 export { NodeNetwork } from "./network/bridge/node-network.ts";
+export type { Endpoint } from "./network/machine/types.ts";
 export type { MachineNetwork } from "./network/machine/network.ts";
 export { Overlay } from "./network/overlay/overlay.ts";
 export { VirtualAddresses } from "./network/vip/vip.ts";

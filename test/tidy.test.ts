@@ -324,6 +324,20 @@ test("pure layers hold no clock, no randomness and no waiting", () => {
   assert.deepEqual(found, []);
 });
 
+test("only the CLI's client reaches the daemon", () => {
+  const client = /^deploy\/cli\/(client\/|connection\.ts$|engine\/(client|open|hijacked)\.ts$)/;
+  const transport =
+    /^(node:(https?|http2|tls)|proto\/rpc\/(call|channel)\.ts|proto\/base\/socket-links\.ts|deploy\/cli\/(connection|client\/transports|engine\/(client|open|hijacked))\.ts)$/;
+  const found = problems(({ imports, path, text }) => {
+    if (!path.startsWith("deploy/cli/") || client.test(path)) return [];
+    const routes = text.match(/["`](GET|HEAD|POST|PUT|DELETE) [/$][^"`]*/g) ?? [];
+    return [...imports.filter((each) => transport.test(each)), ...routes].map(
+      (use) => `uses ${use}; add a method to deploy/cli/client, which chooses the transport`,
+    );
+  });
+  assert.deepEqual(found, []);
+});
+
 test("no file is longer than 500 lines", () => {
   const long = [...sources, ...readSources(/\.[ch]$/)].filter((file) => file.lines > 500);
   assert.deepEqual(

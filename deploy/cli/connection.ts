@@ -7,7 +7,7 @@ import { LocalService } from "../../proto/gen/local.ts";
 import { createClient } from "../../proto/rpc/call.ts";
 import { unixChannel } from "../../proto/rpc/channel.ts";
 import type { Client } from "../../proto/rpc/methods.ts";
-import { cannotConnect } from "./context.ts";
+import { cannotConnect } from "./client/errors.ts";
 
 export interface Connection {
   readonly local: Client<typeof LocalService>;

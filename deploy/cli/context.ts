@@ -2,20 +2,11 @@
 // themselves, so that they can be run in a test.
 
 import type { Readable, Writable } from "node:stream";
-import { SwarmError, errorText, isSwarmError } from "../../proto/base/errors.ts";
+import { errorText, isSwarmError } from "../../proto/base/errors.ts";
 import { plainText } from "../../proto/base/plain-text.ts";
-import type { ControlService } from "../../proto/gen/control.ts";
-import type { LocalService } from "../../proto/gen/local.ts";
-import type { Client } from "../../proto/rpc/methods.ts";
-import type { EngineClient } from "./engine/client.ts";
+import type { DaemonClient } from "./client/client.ts";
 
-export interface Context {
-  /** This node's daemon; loads the RPC library on first use. */
-  local(): Promise<Client<typeof LocalService>>;
-  /** The cluster's API, through the same socket. */
-  control(): Promise<Client<typeof ControlService>>;
-  /** Docker's HTTP API of the same daemon. */
-  engine(): Promise<EngineClient>;
+export interface Context extends DaemonClient {
   readonly signal: AbortSignal;
   /** From now on signals go to `hear`, and no longer end the command. */
   takeSignals(hear: (name: string) => void): void;
@@ -27,29 +18,6 @@ export interface Context {
   now(): number;
   /** Sets the exit status without ending the command. */
   exit(code: number): void;
-}
-
-export const SOCKET_DEFAULT = "/run/tsswarm/tsswarmd.sock";
-
-/**
- * Path of the daemon's socket: -H, then TSSWARM_HOST, then the default. A "unix://" before it is allowed; other ways to a daemon are
- * refused with InvalidArgument.
- */
-export function socketPath(options: { readonly host: string | undefined; readonly env: Context["env"] }): string {
-  const host = options.host ?? options.env["TSSWARM_HOST"] ?? SOCKET_DEFAULT;
-  const scheme = /^([a-z]+):\/\//.exec(host)?.[1] ?? "unix";
-  if (scheme !== "unix")
-    throw new SwarmError(
-      "InvalidArgument",
-      `a daemon is reached by its socket on the same machine, not by ${scheme}:// (${host}): use unix:///PATH, or run the command there (ssh HOST tsswarm ...)`,
-    );
-  return host.replace(/^unix:\/\//, "");
-}
-
-export function cannotConnect(path: string, cause: unknown): SwarmError {
-  const isDenied = errorText(cause).includes("EACCES");
-  const advice = isDenied ? "permission denied: run it as root" : "Is the tsswarm daemon (tsswarmd) running?";
-  return new SwarmError("Unavailable", `Cannot connect to the tsswarm daemon at unix://${path}. ${advice}`, { cause });
 }
 
 /** Settles when the reader is ready for more. */

@@ -1,10 +1,9 @@
 // The command `tsswarm`. It loads only the noun that it is asked for, so that it answers at once; no code of the daemon is ever loaded.
 
 import { CommanderError } from "commander";
-import { childOf } from "../../proto/base/abort.ts";
 import { SwarmError, errorText, isSwarmError } from "../../proto/base/errors.ts";
-import type { Connection } from "./connection.ts";
-import { type Context, failureText, socketPath } from "./context.ts";
+import { openClient } from "./client/open.ts";
+import { type Context, failureText } from "./context.ts";
 import { readCommandLine, readFlags } from "./command-line.ts";
 import { helpText, terminalWidth } from "./help.ts";
 import { NOUNS, createProgram } from "./program.ts";
@@ -20,17 +19,9 @@ function openContext(
   host: string | undefined,
   signal: AbortSignal,
 ): { readonly context: Context; readonly close: () => void } {
-  let connection: Promise<Connection> | undefined;
-  const connect = (): Promise<Connection> =>
-    (connection ??= import("./connection.ts").then((module) =>
-      module.openConnection(socketPath({ host, env: process.env }), process.env["SUDO_USER"]),
-    ));
-  const calls = childOf(signal);
+  const { client, close } = openClient({ host, env: process.env }, signal);
   const context: Context = {
-    local: async () => (await connect()).local,
-    control: async () => (await connect()).control,
-    engine: async () =>
-      (await import("./engine/open.ts")).openEngine(socketPath({ host, env: process.env }), calls.signal),
+    ...client,
     signal,
     takeSignals: (hear) => {
       for (const name of PASSED_ON) process.on(name, () => hear(name)).removeListener(name, stop);
@@ -46,15 +37,6 @@ function openContext(
     exit: (code) => {
       process.exitCode = code;
     },
-  };
-  const close = (): void => {
-    // Calls that nobody waits for any more would keep the command alive.
-    calls.abort(new SwarmError("Cancelled", "the command has ended"));
-    // What failed to open was told by who asked for it.
-    void connection?.then(
-      (open) => open.close(),
-      () => undefined,
-    );
   };
   return { context, close };
 }

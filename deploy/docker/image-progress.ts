@@ -2,6 +2,7 @@
 
 import { printDecimalBytes } from "../../proto/base/units.ts";
 import type { ImageProgress } from "../../proto/gen/local.ts";
+import type { ProgressMessage } from "./responses.ts";
 import { type Json, compact } from "./json.ts";
 
 const BAR_LENGTH = 50;
@@ -16,7 +17,7 @@ export function progressText(
 }
 
 /** The messages of one step of a pull, a push or an import. Programs read what was pushed from `aux`. */
-export function progressJson(step: ImageProgress): readonly Json[] {
+export function progressJson(step: ImageProgress): readonly (ProgressMessage & Readonly<Record<string, Json>>)[] {
   const { doneBytes, layer, status, totalBytes } = step;
   if (layer !== "") {
     const progress = progressText(step, { withBar: true });

@@ -11,6 +11,8 @@ import type { Handlers } from "../../proto/rpc/methods.ts";
 import type { Access } from "../../proto/rpc/serve.ts";
 import { VERSION } from "../version.ts";
 import type { SwarmNode } from "./node.ts";
+import type { NetworkServiceDeps } from "./services/network-lookup.ts";
+import { createClusterNetwork, removeClusterNetwork } from "./services/networks.ts";
 
 type Handler = (input: never, context: CallContext) => unknown;
 
@@ -30,6 +32,15 @@ export function controlDoor(node: SwarmNode): Handlers<typeof ControlService> {
     },
   ]);
   return Object.fromEntries(entries) as Handlers<typeof ControlService>;
+}
+
+/** Control as the local socket serves it: network changes go through the network service, as those of Docker's API do. */
+export function withNetworkService(deps: NetworkServiceDeps): Handlers<typeof ControlService> {
+  return {
+    ...deps.control,
+    createNetwork: (request, context) => createClusterNetwork(deps, request, context),
+    removeNetwork: (request, context) => removeClusterNetwork(deps, request, context),
+  };
 }
 
 export function localDoor(node: SwarmNode): Handlers<typeof LocalService> {

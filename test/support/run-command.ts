@@ -1,6 +1,7 @@
 // One line of the command against a daemon that is made up: what it prints and how it ends.
 
 import { PassThrough, Readable } from "node:stream";
+import { createDaemonClient } from "../../deploy/cli/client/client.ts";
 import { readCommandLine } from "../../deploy/cli/command-line.ts";
 import { type Context, failureText } from "../../deploy/cli/context.ts";
 import { EngineClient } from "../../deploy/cli/engine/client.ts";
@@ -37,14 +38,19 @@ export async function runCommand(words: readonly string[], stage: Stage = {}): P
   const [stdout, stderr] = [new PassThrough({ highWaterMark: 2 ** 30 }), new PassThrough()];
   let code = 0;
   const api = stage.engine && (await serveScript(stage.engine));
-  const context: Context = {
+  const { signal } = new AbortController();
+  const client = createDaemonClient({
     local: () => Promise.resolve((stage.local ?? {}) as Client<typeof LocalService>),
     control: () =>
       stage.control === undefined
         ? Promise.reject(new Error("nothing is asked of a manager"))
         : Promise.resolve(stage.control as Client<typeof ControlService>),
-    engine: () => Promise.resolve(new EngineClient(api?.path ?? "/dev/null", context.signal)),
-    signal: new AbortController().signal,
+    http: () => Promise.resolve(new EngineClient(api?.path ?? "/dev/null", signal)),
+    signal,
+  });
+  const context: Context = {
+    ...client,
+    signal,
     takeSignals: () => undefined,
     stdin: stage.stdin ?? Readable.from([stage.input ?? ""]),
     stdout: stage.stdout ?? stdout,

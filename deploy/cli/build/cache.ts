@@ -2,18 +2,11 @@
 
 import { humanDuration, printDecimalBytes } from "../../../proto/base/units.ts";
 import { parseUntil } from "../../../proto/model/prune-filters.ts";
+import type { BuildCacheRecord } from "../../docker/responses.ts";
 import { type Context, print } from "../context.ts";
-import { filtersQuery } from "../engine/query.ts";
 import { ellipsis } from "../format/ellipsis.ts";
 import type { Columns, Row } from "../format/list.ts";
 import { filtersOf } from "../options.ts";
-
-/** As Docker's API has it. */
-export type CacheRecord = Readonly<
-  Record<"ID" | "Type" | "Description" | "CreatedAt" | "LastUsedAt", string> &
-    Record<"InUse" | "Shared", boolean> &
-    Record<"Size" | "UsageCount", number>
->;
 
 export interface CachePruning {
   readonly all?: boolean;
@@ -33,13 +26,11 @@ export const CACHE_COLUMNS: Columns = [
 ];
 const DESCRIPTION_MAX = 60;
 
-export async function cacheRecords(context: Context): Promise<readonly CacheRecord[]> {
-  const engine = await context.engine();
-  const query = { type: "build-cache" };
-  return (await engine.call<{ BuildCache: readonly CacheRecord[] }>("GET /system/df", { query })).BuildCache;
+export async function cacheRecords(context: Context): Promise<readonly BuildCacheRecord[]> {
+  return (await context.builds()).cacheRecords();
 }
 
-export function cacheRow(record: CacheRecord, nowMs: number): Row {
+export function cacheRow(record: BuildCacheRecord, nowMs: number): Row {
   const since = (time: string): string => `${humanDuration(nowMs - Date.parse(time))} ago`;
   return {
     ID: `${record.ID.slice(0, 12)}${record.InUse ? "*" : ""}`,
@@ -57,17 +48,13 @@ export function cacheRow(record: CacheRecord, nowMs: number): Row {
 /** Prints what went. */
 export async function pruneCache(
   context: Context,
-  { all, filter, keepStorage }: CachePruning,
+  { all = false, filter, keepStorage }: CachePruning,
 ): Promise<{ readonly ids: ReadonlySet<string>; readonly sizeBytes: number }> {
+  const filters = filtersOf(filter);
   // A daemon of 0.2.0 would accept several times, and prune up to the latest.
-  for (const { key, values } of filtersOf(filter))
+  for (const { key, values } of filters)
     if (key === "until" || key === "unused-for") parseUntil(values, { key, nowMs: context.now() });
-  const engine = await context.engine();
-  const query = { all, filters: filtersQuery(filter), "keep-storage": keepStorage };
-  const pruned = await engine.call<{ CachesDeleted: readonly string[] | null; SpaceReclaimed: number }>(
-    "POST /build/prune",
-    { query },
-  );
+  const pruned = await (await context.builds()).pruneCache({ all, filters, keepBytes: keepStorage });
   const ids = pruned.CachesDeleted ?? [];
   if (ids.length > 0) print(context, `Deleted build cache objects:\n${ids.join("\n")}\n\n`);
   return { ids: new Set(ids), sizeBytes: pruned.SpaceReclaimed };

@@ -43,20 +43,12 @@ export async function solve(
     ...outputHandlers(context, output),
     ...(await sshHandlers(context, job.ssh ?? [], held)),
   ];
-  const engine = await context.engine();
+  const builds = await context.builds();
   const id = newId(systemRandom);
-  const session = await engine.hijack(
-    "POST /session",
-    {},
-    {
-      Upgrade: "h2c",
-      "X-Docker-Expose-Session-Uuid": id,
-      "X-Docker-Expose-Session-Sharedkey": sources.sharedKey,
-    },
-  );
+  const session = await builds.openSession({ id, sharedKey: sources.sharedKey });
   held.defer(() => session.destroy());
   void serveGrpc(session, handlers);
-  const client = new GrpcClient(await engine.hijack("POST /grpc", {}, { Upgrade: "h2c" }));
+  const client = new GrpcClient(await builds.openControl());
   held.defer(() => client.close());
   const options = { ...request.options, ...sources.options };
   return await follow(

@@ -6,7 +6,6 @@ import { FileKind } from "../../../proto/gen/files.ts";
 import { STACK_LABEL } from "../../../proto/model/stack.ts";
 import { taskName } from "../../../proto/model/task-name.ts";
 import { gather } from "../../../proto/rpc/pages.ts";
-import type { Listed } from "../container/ps.ts";
 import type { Context } from "../context.ts";
 
 /** Somebody waits with a finger on the key. */
@@ -26,7 +25,7 @@ function fileNames(kind: FileKind): Ask {
 
 const KINDS: Readonly<Record<string, Ask>> = {
   container: async (context, signal) => {
-    const listing = (await context.engine()).call<readonly Listed[]>("GET /containers/json", { query: { all: true } });
+    const listing = (await context.containers()).list({ all: true });
     return (await abortable(listing, signal)).map(({ Names }) => Names[0]?.slice(1));
   },
   service: async (context, signal) => {
@@ -47,7 +46,7 @@ const KINDS: Readonly<Record<string, Ask>> = {
     return nodes.map(({ description }) => description?.hostname);
   },
   network: async (context, signal) => {
-    const listing = (await context.engine()).call<readonly { readonly Name: string }[]>("GET /networks");
+    const listing = (await context.networks()).list([], { clusterView: false });
     return (await abortable(listing, signal)).map(({ Name }) => Name);
   },
   secret: fileNames(FileKind.SECRET),

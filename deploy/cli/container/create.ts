@@ -38,11 +38,11 @@ export async function createContainer(context: Context, wanted: Wanted): Promise
 
 async function create(context: Context, wanted: Wanted): Promise<string> {
   const { flags, image } = wanted;
-  const call = { query: { name: flags.name, platform: flags.platform }, body: createRequest(context, wanted) };
-  const engine = (await context.engine()).patient();
+  const body = createRequest(context, wanted);
+  const containers = (await context.containers()).patient();
   context.signal.throwIfAborted();
-  const ask = (): Promise<{ Id: string; Warnings: readonly string[] | null }> =>
-    engine.call("POST /containers/create", call);
+  const ask = (): ReturnType<typeof containers.create> =>
+    containers.create(body, { name: flags.name, platform: flags.platform });
   if (flags.pull === "always") await pull(context, wanted);
   const { Id, Warnings } = await ask().catch(async (error: unknown) => {
     if (flags.pull !== "missing" || !isSwarmError(error, "NotFound") || !/no such image/i.test(error.message))

@@ -3,17 +3,18 @@
 import { type Command, Option } from "commander";
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import type { Json } from "../../docker/json.ts";
+import type { ObjectKind } from "../client/system.ts";
 import type { Context } from "../context.ts";
 import { inspectObjects } from "../inspect.ts";
 import { FORMAT_HELP } from "../options.ts";
 
-const OF_MACHINE = ["container", "image", "network", "volume"];
-const OF_CLUSTER = ["service", "task", "node", "secret", "config"];
+const OF_MACHINE: readonly ObjectKind[] = ["container", "image", "network", "volume"];
+const OF_CLUSTER: readonly ObjectKind[] = ["service", "task", "node", "secret", "config"];
 
 interface InspectFlags {
   readonly format?: string;
   readonly size?: boolean;
-  readonly type?: string;
+  readonly type?: ObjectKind;
 }
 
 export function addContainerInspect(command: Command, context: Context): void {
@@ -44,14 +45,11 @@ function inspect(context: Context, refs: readonly string[], flags: InspectFlags)
 
 type Described = Readonly<Record<string, Json>>;
 
-async function find(context: Context, ref: string, { size, type }: InspectFlags): Promise<Described> {
-  const engine = await context.engine();
-  const name = ref.replace(/^\//, "").split("/").map(encodeURIComponent).join("/");
-  if (name === "") throw new SwarmError("InvalidArgument", "invalid name or ID: value is empty");
+async function find(context: Context, ref: string, { size = false, type }: InspectFlags): Promise<Described> {
+  const system = await context.system();
   for await (const kind of type === undefined ? kindsHere(context) : [type]) {
-    const end = kind === "container" || kind === "image" ? "/json" : "";
     try {
-      return await engine.call<Described>(`GET /${kind}s/${name}${end}`, { query: { size, insertDefaults: true } });
+      return await system.inspect(kind, ref, { size });
     } catch (error) {
       // What no image can be called may be the name of something else.
       const isAbsent = isSwarmError(error, "NotFound") || (kind === "image" && isSwarmError(error, "InvalidArgument"));
@@ -61,9 +59,9 @@ async function find(context: Context, ref: string, { size, type }: InspectFlags)
   throw new SwarmError("NotFound", `No such object: ${ref}`);
 }
 
-async function* kindsHere(context: Context): AsyncGenerator<string> {
+async function* kindsHere(context: Context): AsyncGenerator<ObjectKind> {
   yield* OF_MACHINE;
-  if ((await (await context.engine()).header("HEAD /_ping", { name: "swarm" })) === "active/manager") yield* OF_CLUSTER;
+  if (await (await context.system()).isManager()) yield* OF_CLUSTER;
 }
 
 /** Docker's templates know `.Id` as `.ID` too; JSON does not show it. */

@@ -4,7 +4,6 @@ import type { Command } from "commander";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { saveArchive } from "../archive-file.ts";
 import { type Context, print } from "../context.ts";
-import { containerPath } from "../engine/query.ts";
 import { addSwitch, collect } from "../options.ts";
 
 interface CommitFlags {
@@ -26,9 +25,8 @@ export function addCommit(command: Command, context: Context): void {
         if (name?.includes("@") === true)
           throw new SwarmError("InvalidArgument", "refusing to create a tag with a digest reference");
         const [, repo = name, tag] = /^(.*):([^/]*)$/.exec(name ?? "") ?? [];
-        const query = { container, repo, tag, author, changes: change, comment: message, pause: String(pause) };
-        const { Id } = await (await context.engine()).call<{ Id: string }>("POST /commit", { query });
-        print(context, Id);
+        const options = { repo, tag, author, changes: change, comment: message, pause };
+        print(context, await (await context.containers()).commit(container, options));
       },
     );
 }
@@ -43,5 +41,5 @@ export function addExport(command: Command, context: Context): void {
 }
 
 async function* exported(context: Context, ref: string): AsyncGenerator<Uint8Array> {
-  yield* await (await context.engine()).stream(`GET ${containerPath(ref)}/export`);
+  yield* await (await context.containers()).export(ref);
 }

@@ -3,11 +3,9 @@
 import { type Command, Option } from "commander";
 import { isSwarmError, invalid } from "../../../proto/base/errors.ts";
 import { Slots } from "../../../proto/base/slots.ts";
+import type { StateChange, StopOptions } from "../client/containers.ts";
 import { type Context, print, warn } from "../context.ts";
-import type { Call } from "../engine/client.ts";
-import { containerPath } from "../engine/query.ts";
 import { forEachRef } from "../refs.ts";
-import { exitStatusOf } from "./attach.ts";
 import { addFieldFlags, fieldsOf, integer } from "./flags/field.ts";
 import { LIMIT_FLAGS } from "./flags/limits.ts";
 
@@ -27,27 +25,25 @@ async function sideBySide(
   await forEachRef(context, refs, async () => void context.stdout.write((await outcomes.shift()) ?? ""));
 }
 
-export async function tellEach(
+/** Prints the name of each container that was changed. Starts and restarts run in order, because one container may depend on another. */
+export async function changeEach(
   context: Context,
   refs: readonly string[],
-  order: Call & { readonly verb: string; readonly inTurn?: boolean },
+  { change, ...options }: StopOptions & { readonly change: StateChange },
 ): Promise<void> {
-  const engine = await context.engine();
-  const tell = async (ref: string): Promise<string> => {
-    const answer = await engine.call<{ Warnings: readonly string[] | null } | undefined>(
-      `POST ${containerPath(ref)}/${order.verb}`,
-      order,
-    );
-    for (const warning of answer?.Warnings ?? []) warn(context, `WARNING: ${warning}`);
+  const containers = await context.containers();
+  const act = async (ref: string): Promise<string> => {
+    await containers.changeState(ref, change, options);
     return `${ref}\n`;
   };
-  if (order.inTurn === true) await forEachRef(context, refs, async (ref) => print(context, await tell(ref)));
-  else await sideBySide(context, refs, tell);
+  if (change === "start" || change === "restart")
+    await forEachRef(context, refs, async (ref) => print(context, await act(ref)));
+  else await sideBySide(context, refs, act);
 }
 
 /** `stop` and `restart`. */
 export function addStop(command: Command, context: Context): void {
-  const verb = command.name();
+  const change = command.name() === "restart" ? "restart" : "stop";
   command
     .argument("<container...>")
     .option("-s, --signal <string>", "Signal to send to the container")
@@ -55,7 +51,7 @@ export function addStop(command: Command, context: Context): void {
     .addOption(new Option("--time <int>").argParser(integer(-1)).hideHelp())
     .action(
       (refs: readonly string[], { signal, time, timeout }: { signal?: string; time?: number; timeout?: number }) =>
-        tellEach(context, refs, { verb, query: { signal, t: timeout ?? time }, inTurn: verb === "restart" }),
+        changeEach(context, refs, { change, signal, timeoutSeconds: timeout ?? time }),
     );
 }
 
@@ -63,22 +59,31 @@ export function addKill(command: Command, context: Context): void {
   command
     .argument("<container...>")
     .option("-s, --signal <string>", "Signal to send to the container")
-    .action((refs: readonly string[], query: { signal?: string }) => tellEach(context, refs, { verb: "kill", query }));
+    .action((refs: readonly string[], { signal }: { signal?: string }) =>
+      changeEach(context, refs, { change: "kill", signal }),
+    );
 }
 
 /** `pause` and `unpause`. */
 export function addPause(command: Command, context: Context): void {
   command
     .argument("<container...>")
-    .action((refs: readonly string[]) => tellEach(context, refs, { verb: command.name() }));
+    .action((refs: readonly string[]) =>
+      changeEach(context, refs, { change: command.name() === "pause" ? "pause" : "unpause" }),
+    );
 }
 
 export function addUpdate(command: Command, context: Context): void {
   addFieldFlags(command, LIMIT_FLAGS)
     .argument("<container...>")
-    .action((refs: readonly string[], flags: object) => {
+    .action(async (refs: readonly string[], flags: object) => {
       if (Object.keys(flags).length === 0) throw invalid("you must provide one or more flags when using this command");
-      return tellEach(context, refs, { verb: "update", body: fieldsOf(LIMIT_FLAGS, flags) });
+      const body = fieldsOf(LIMIT_FLAGS, flags);
+      const containers = await context.containers();
+      await sideBySide(context, refs, async (ref) => {
+        for (const warning of await containers.update(ref, body)) warn(context, `WARNING: ${warning}`);
+        return `${ref}\n`;
+      });
     });
 }
 
@@ -88,10 +93,10 @@ export function addRm(command: Command, context: Context): void {
     .option("-f, --force", "Kill a container that runs, and pass over one that is not there")
     .option("-v, --volumes", "Remove its anonymous volumes too")
     .action(async (refs: readonly string[], { force, volumes }: { force?: boolean; volumes?: boolean }) => {
-      const engine = await context.engine();
+      const containers = await context.containers();
       await sideBySide(context, refs, async (ref) => {
         try {
-          await engine.call(`DELETE ${containerPath(ref)}`, { query: { force, v: volumes } });
+          await containers.remove(ref, { force, volumes });
           return `${ref}\n`;
         } catch (error) {
           if (force === true && isSwarmError(error, "NotFound")) return "";
@@ -105,18 +110,12 @@ export function addRename(command: Command, context: Context): void {
   command
     .argument("<container>")
     .argument("<NEW_NAME>")
-    .action(async (ref: string, name: string) =>
-      (await context.engine()).call(`POST ${containerPath(ref)}/rename`, { query: { name } }),
-    );
+    .action(async (ref: string, name: string) => (await context.containers()).rename(ref, name));
 }
 
 export function addWait(command: Command, context: Context): void {
   command.argument("<container...>").action(async (refs: readonly string[]) => {
-    const engine = await context.engine();
-    await sideBySide(
-      context,
-      refs,
-      async (ref) => `${await exitStatusOf(await engine.stream(`POST ${containerPath(ref)}/wait`))}\n`,
-    );
+    const containers = await context.containers();
+    await sideBySide(context, refs, async (ref) => `${await (await containers.wait(ref)).exitCode()}\n`);
   });
 }

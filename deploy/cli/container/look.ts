@@ -4,9 +4,8 @@ import type { Command } from "commander";
 import { plainLine } from "../../../proto/base/plain-text.ts";
 import { type Context, print } from "../context.ts";
 import { showOutput } from "../engine/output.ts";
-import { type Period, containerPath, periodQuery } from "../engine/query.ts";
+import { type Period, periodQuery } from "../engine/query.ts";
 import { readableBy } from "../options.ts";
-import { detailsOf } from "./details.ts";
 import { integer } from "./flags/field.ts";
 
 export function addLogs(command: Command, context: Context): void {
@@ -24,9 +23,10 @@ export function addLogs(command: Command, context: Context): void {
     .option("-t, --timestamps", "Show timestamps")
     .option("--until <string>", "Show logs before a time or so long ago")
     .action(async (ref: string, flags: Period) => {
-      const query = { ...flags, ...periodQuery(flags, context.now()), stdout: true, stderr: true };
-      const { Config, Id } = await detailsOf(context, ref);
-      const logs = await (await context.engine()).stream(`GET ${containerPath(Id)}/logs`, { query });
+      const query = { ...flags, ...periodQuery(flags, context.now()) };
+      const containers = await context.containers();
+      const { Config, Id } = await containers.inspect(ref);
+      const logs = await containers.logs(Id, query);
       await showOutput(context, logs, { tty: Config.Tty });
     });
 }
@@ -36,7 +36,6 @@ export function addDiff(command: Command, context: Context): void {
 }
 
 export async function showChangedFiles(context: Context, ref: string): Promise<void> {
-  const engine = await context.engine();
-  const changes = await engine.call<{ Kind: number; Path: string }[] | null>(`GET ${containerPath(ref)}/changes`);
-  for (const { Kind, Path } of changes ?? []) print(context, `${"CAD".charAt(Kind)} ${plainLine(Path)}`);
+  const changes = await (await context.containers()).changes(ref);
+  for (const { Kind, Path } of changes) print(context, `${"CAD".charAt(Kind)} ${plainLine(Path)}`);
 }

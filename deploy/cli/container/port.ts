@@ -2,22 +2,15 @@
 
 import type { Command } from "commander";
 import { SwarmError } from "../../../proto/base/errors.ts";
+import type { ListedPort } from "../../docker/responses.ts";
 import { type Context, print } from "../context.ts";
-import { detailsOf } from "./details.ts";
-
-export interface ListedPort {
-  readonly IP?: string;
-  readonly PrivatePort: number;
-  readonly PublicPort?: number;
-  readonly Type: string;
-}
 
 export function addPort(command: Command, context: Context): void {
   command
     .argument("<container>")
     .argument("[PRIVATE_PORT[/PROTO]]")
     .action(async (ref: string, asked: string | undefined) => {
-      const { NetworkSettings } = await detailsOf(context, ref);
+      const { NetworkSettings } = await (await context.containers()).inspect(ref);
       const lines = Object.entries(NetworkSettings.Ports ?? {})
         .filter(([port]) => asked === undefined || port === asked || port === `${asked}/tcp`)
         .sort(([a], [b]) => Number.parseInt(a, 10) - Number.parseInt(b, 10))

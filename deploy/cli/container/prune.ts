@@ -4,8 +4,7 @@ import type { Command } from "commander";
 import { printDecimalBytes } from "../../../proto/base/units.ts";
 import { confirmed } from "../confirm.ts";
 import { type Context, print } from "../context.ts";
-import { filtersQuery } from "../engine/query.ts";
-import { collectFilter } from "../options.ts";
+import { collectFilter, filtersOf } from "../options.ts";
 
 export function addPrune(command: Command, context: Context): void {
   command
@@ -19,12 +18,7 @@ export function addPrune(command: Command, context: Context): void {
 
 /** Names each, and answers how many bytes came free. */
 export async function pruneContainers(context: Context, filter: readonly string[] | undefined): Promise<number> {
-  const engine = await context.engine();
-  const query = { filters: filtersQuery(filter) };
-  const pruned = await engine.call<{ ContainersDeleted: string[] | null; SpaceReclaimed: number }>(
-    "POST /containers/prune",
-    { query },
-  );
+  const pruned = await (await context.containers()).prune(filtersOf(filter));
   const ids = pruned.ContainersDeleted ?? [];
   if (ids.length > 0) print(context, `Deleted Containers:\n${ids.join("\n")}\n\n`);
   return pruned.SpaceReclaimed;

@@ -2,30 +2,14 @@
 
 import type { Command } from "commander";
 import { humanDuration, printDecimalBytes } from "../../../proto/base/units.ts";
+import type { ContainerSummary } from "../../docker/responses.ts";
 import type { Context } from "../context.ts";
-import { filtersQuery } from "../engine/query.ts";
 import { ellipsis } from "../format/ellipsis.ts";
 import { labelTexts } from "../format/labels.ts";
 import { type Columns, type ListOptions, type Row, formatList } from "../format/list.ts";
-import { FORMAT_HELP, collectFilter } from "../options.ts";
+import { FORMAT_HELP, collectFilter, filtersOf } from "../options.ts";
 import { integer } from "./flags/field.ts";
-import { type ListedPort, portsText } from "./port.ts";
-
-export interface Listed {
-  readonly Id: string;
-  readonly Names: readonly string[];
-  readonly Image: string;
-  readonly Command: string;
-  readonly Created: number;
-  readonly State: string;
-  readonly Status: string;
-  readonly Ports: readonly ListedPort[];
-  readonly Labels: Readonly<Record<string, string>>;
-  readonly Mounts: readonly { readonly Name?: string; readonly Source: string; readonly Driver?: string }[];
-  readonly NetworkSettings: { readonly Networks: object };
-  readonly SizeRw?: number;
-  readonly SizeRootFs?: number;
-}
+import { portsText } from "./port.ts";
 
 interface PsFlags extends ListOptions {
   readonly all?: boolean;
@@ -59,15 +43,19 @@ export function addPs(command: Command, context: Context): void {
     .action(async (flags: PsFlags) => {
       const size = flags.size ?? flags.format?.includes(".Size");
       const limit = flags.last ?? (flags.latest === true ? 1 : undefined);
-      const query = { all: flags.all, limit, size, filters: filtersQuery(flags.filter) };
-      const listed = await (await context.engine()).call<readonly Listed[]>("GET /containers/json", { query });
+      const listed = await (
+        await context.containers()
+      ).list({ all: flags.all, limit, size, filters: filtersOf(flags.filter) });
       const rows = listed.map((container) => rowOf(container, { nowMs: context.now(), trunc: flags.trunc }));
       const columns: Columns = size === true ? [...COLUMNS, ["SIZE", "Size"]] : COLUMNS;
       context.stdout.write(formatList({ rows, columns, id: "ID", labels: listed.map(({ Labels }) => Labels) }, flags));
     });
 }
 
-function rowOf(container: Listed, { nowMs, trunc }: { readonly nowMs: number; readonly trunc: boolean }): Row {
+function rowOf(
+  container: ContainerSummary,
+  { nowMs, trunc }: { readonly nowMs: number; readonly trunc: boolean },
+): Row {
   const { Created, Id, Image, Mounts, SizeRootFs = 0, SizeRw = 0 } = container;
   const cut = (text: string, width: number): string => (trunc ? ellipsis(text, width) : text);
   return {

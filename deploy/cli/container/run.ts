@@ -3,13 +3,11 @@
 import type { Command } from "commander";
 import { SwarmError, errorText, isSwarmError } from "../../../proto/base/errors.ts";
 import { type Context, failureText, print, warn } from "../context.ts";
-import { containerPath } from "../engine/query.ts";
 import { checkTerminal } from "../terminal.ts";
 import { type AttachFlags, addAttachFlags, addDetachKeys, attachmentTo, attend } from "./attach.ts";
 import { createContainer } from "./create.ts";
-import { detailsOf } from "./details.ts";
 import { type CreateFlags, type Wanted, addCreateFlags, streamsOf } from "./flags/request.ts";
-import { tellEach } from "./lifecycle.ts";
+import { changeEach } from "./lifecycle.ts";
 
 export function addRun(command: Command, context: Context): void {
   addAttachFlags(addCreateFlags(command))
@@ -31,11 +29,13 @@ async function run(context: Context, wanted: Wanted & { readonly flags: AttachFl
   const streams = streamsOf(flags);
   const id = await createContainer(context, wanted);
   if (!streams.stdout && !streams.stderr) print(context, id);
-  const [engine, path] = [(await context.engine()).patient(), containerPath(id)];
+  const containers = (await context.containers()).patient();
   // It may not have started, or be over already.
   const undo = (): Promise<void> =>
-    engine.call(flags.rm === true ? `DELETE ${path}?force=1` : `POST ${path}/kill`).catch(() => undefined);
-  if (flags.detach === true) await engine.call(`POST ${path}/start`);
+    (flags.rm === true ? containers.remove(id, { force: true }) : containers.changeState(id, "kill")).catch(
+      () => undefined,
+    );
+  if (flags.detach === true) await containers.changeState(id, "start");
   else
     await attend(context, {
       ...flags,
@@ -62,10 +62,10 @@ export function addStart(command: Command, context: Context): void {
     .option("-i, --interactive", "Attach container's STDIN")
     .action(async (refs: readonly string[], flags: AttachFlags & { attach?: boolean; interactive?: boolean }) => {
       const stdin = flags.interactive === true;
-      if (flags.attach !== true && !stdin) return tellEach(context, refs, { verb: "start", inTurn: true });
+      if (flags.attach !== true && !stdin) return changeEach(context, refs, { change: "start" });
       if (refs.length > 1)
         throw new SwarmError("InvalidArgument", "you cannot start and attach multiple containers at once");
-      const details = await detailsOf(context, refs[0] ?? "");
+      const details = await (await context.containers()).inspect(refs[0] ?? "");
       return attend(context, { ...flags, ...attachmentTo(details, { stdin }), starts: true });
     });
 }

@@ -1,27 +1,24 @@
 // Joins this command's streams and terminal to a container or an exec, until its output ends or the person detaches.
 
 import { DetachKeys } from "../../docker/detach-keys.ts";
+import type { Hijacked, TerminalSize } from "../client/containers.ts";
 import type { Context } from "../context.ts";
-import type { Hijacked } from "../engine/hijacked.ts";
 import { showOutput } from "../engine/output.ts";
 import { makeRaw, releaseInput, terminalSize } from "../terminal.ts";
 
 export interface Session {
   readonly connection: Hijacked;
-  /** Of the container or the exec. */
-  readonly path: `/${string}`;
+  readonly resize: (size: TerminalSize) => Promise<void>;
   readonly tty: boolean;
   readonly stdin: boolean;
   readonly detachKeys: string | undefined;
 }
 
 export async function hold(context: Context, session: Session): Promise<"ended" | "detached"> {
-  const { connection, path, stdin, tty } = session;
-  const engine = await context.engine();
+  const { connection, stdin, tty } = session;
   const resize = (): void => {
-    const { columns, rows } = terminalSize(context);
     // A program that has just ended has no size.
-    engine.call(`POST ${path}/resize`, { query: { h: rows, w: columns } }).catch(() => undefined);
+    session.resize(terminalSize(context)).catch(() => undefined);
   };
   if (tty && context.stdout.isTTY === true) {
     context.stdout.on("resize", resize);

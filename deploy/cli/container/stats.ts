@@ -4,31 +4,12 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { Command } from "commander";
 import { isSwarmError } from "../../../proto/base/errors.ts";
 import { printBytes, printDecimalBytes } from "../../../proto/base/units.ts";
+import type { ContainerStats } from "../../docker/responses.ts";
 import { type Context, writeAll } from "../context.ts";
-import { containerPath } from "../engine/query.ts";
 import { type Columns, type Row, formatList } from "../format/list.ts";
 import { percent } from "../format/percent.ts";
 import { FORMAT_HELP } from "../options.ts";
 import { CLEAR_SCREEN } from "../screen.ts";
-import { detailsOf } from "./details.ts";
-import type { Listed } from "./ps.ts";
-
-interface Sample {
-  readonly id: string;
-  readonly name: string;
-  readonly read: string;
-  readonly cpu_stats: { readonly cpu_usage: { readonly total_usage: number } };
-  readonly memory_stats: {
-    readonly usage?: number;
-    readonly limit?: number;
-    readonly stats?: Readonly<Record<string, number>>;
-  };
-  readonly networks?: Readonly<Record<string, { readonly rx_bytes: number; readonly tx_bytes: number }>>;
-  readonly blkio_stats: {
-    readonly io_service_bytes_recursive: readonly { readonly op: string; readonly value: number }[] | null;
-  };
-  readonly pids_stats: { readonly current?: number };
-}
 
 interface StatsFlags {
   readonly all?: boolean;
@@ -57,7 +38,7 @@ export function addStats(command: Command, context: Context): void {
     .option("--no-stream", "Print one table and end")
     .option("--no-trunc", "Do not truncate output")
     .action(async (refs: readonly string[], flags: StatsFlags) => {
-      for (const ref of refs) await detailsOf(context, ref);
+      for (const ref of refs) await (await context.containers()).inspect(ref);
       const clear = flags.stream && context.stdout.isTTY === true ? CLEAR_SCREEN : "";
       let before = await sampled(context, refs, flags);
       do {
@@ -76,17 +57,13 @@ async function sampled(
   context: Context,
   refs: readonly string[],
   { all }: StatsFlags,
-): Promise<ReadonlyMap<string, Sample>> {
-  const engine = await context.engine();
-  const listed =
-    refs.length > 0 ? [] : await engine.call<readonly Listed[]>("GET /containers/json", { query: { all } });
-  const samples = new Map<string, Sample>();
+): Promise<ReadonlyMap<string, ContainerStats>> {
+  const containers = await context.containers();
+  const listed = refs.length > 0 ? [] : await containers.list({ all });
+  const samples = new Map<string, ContainerStats>();
   for (const ref of [...refs, ...listed.map(({ Id }) => Id.slice(0, 12))]) {
     try {
-      samples.set(
-        ref,
-        await engine.call(`GET ${containerPath(ref)}/stats`, { query: { stream: 0, "one-shot": true } }),
-      );
+      samples.set(ref, await containers.stats(ref));
     } catch (error) {
       if (!isSwarmError(error, "NotFound")) throw error;
     }
@@ -94,7 +71,7 @@ async function sampled(
   return samples;
 }
 
-function rowOf({ sample, before }: Readonly<Record<"sample" | "before", Sample>>, { trunc }: StatsFlags): Row {
+function rowOf({ sample, before }: Readonly<Record<"sample" | "before", ContainerStats>>, { trunc }: StatsFlags): Row {
   const { usage = 0, limit = 0, stats = {} } = sample.memory_stats;
   // Cached files that the kernel can take back at once do not count.
   const memory = Math.max(0, usage - (stats["total_inactive_file"] ?? stats["inactive_file"] ?? 0));

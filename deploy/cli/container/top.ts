@@ -3,7 +3,6 @@
 import type { Command } from "commander";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import type { Context } from "../context.ts";
-import { containerPath } from "../engine/query.ts";
 import { table } from "../format/table.ts";
 import { parseSort } from "../stats/sort.ts";
 import type { TopFlags } from "../stats/top.ts";
@@ -25,11 +24,7 @@ export function addTop(command: Command, context: Context): void {
           "InvalidArgument",
           "--sort orders nodes and services: options of ps go after the container",
         );
-      const engine = await context.engine();
-      const query = { ps_args: words.join(" ") };
-      const top = await engine.call<{ Titles: string[]; Processes: string[][] }>(`GET ${containerPath(ref)}/top`, {
-        query,
-      });
+      const top = await (await context.containers()).top(ref, words.join(" "));
       context.stdout.write(table([top.Titles, ...top.Processes]));
     });
 }

@@ -2,16 +2,20 @@
 
 import { type ClientRequest, type IncomingMessage, request } from "node:http";
 import type { Socket } from "node:net";
-import { text } from "node:stream/consumers";
+import { json, text } from "node:stream/consumers";
 import { pipeline } from "node:stream/promises";
 import { aborted } from "../../../proto/base/abort.ts";
 import { type ErrorCode, SwarmError, errorText, isSwarmError } from "../../../proto/base/errors.ts";
-import { cannotConnect } from "../context.ts";
+import type { JsonObject } from "../../docker/container/host-config.ts";
+import type { Responses } from "../../docker/responses.ts";
+import { cannotConnect, daemonError } from "../client/errors.ts";
 
-/** "GET /containers/json" */
+/** A route as the daemon declares it, such as "GET /containers/{ref}/json". */
 export type Route = `${"GET" | "HEAD" | "POST" | "PUT" | "DELETE"} /${string}`;
 
 export interface Call {
+  /** Replaces `{ref}` in the route. */
+  readonly ref?: string;
   /** What is undefined or false is left out; a list repeats its key. */
   readonly query?: Readonly<Record<string, string | number | boolean | readonly string[] | undefined>>;
   /** Sent as JSON. */
@@ -40,32 +44,50 @@ export class EngineClient {
     return new EngineClient(this.#socketPath, late.signal);
   }
 
-  /** The answer's JSON; undefined where it has none. */
-  async call<T = undefined>(route: Route, call: Call = {}): Promise<T> {
-    const answer = await text(await this.stream(route, call));
-    return (answer === "" ? undefined : JSON.parse(answer)) as T;
+  /** Returns the response's JSON. */
+  async call<Key extends keyof Responses>(route: Key, call: Call = {}): Promise<Responses[Key]> {
+    return (await json(await this.stream(route, call))) as Responses[Key];
+  }
+
+  /** For responses that are only displayed, so that no field is relied on. */
+  async object(route: Route, call: Call): Promise<JsonObject> {
+    return (await json(await this.stream(route, call))) as JsonObject;
+  }
+
+  /** Waits for the response and discards its body. */
+  async send(route: Route, call: Call = {}): Promise<void> {
+    await text(await this.stream(route, call));
+  }
+
+  /** For responses with one JSON value per line. Resolves when the headers have arrived. */
+  async lines<Key extends keyof Responses>(route: Key, call: Call): Promise<AsyncIterable<Responses[Key]>> {
+    return jsonLines<Responses[Key]>(await this.stream(route, call));
   }
 
   /** Settles when the headers are there. */
   async stream(route: Route, call: Call = {}): Promise<AsyncIterable<Buffer>> {
-    return this.#piecesOf(await this.#answerTo(this.#send(route, call, {})));
+    return this.#piecesOf(await this.#answerTo(this.#request(route, call, {})));
   }
 
   async header(route: Route, call: Call & { readonly name: string }): Promise<string> {
-    const answer = await this.#answerTo(this.#send(route, call, {}));
+    const answer = await this.#answerTo(this.#request(route, call, {}));
     return String(answer.resume().headers[call.name] ?? "");
   }
 
   /** The connection itself, for bytes both ways. */
   async hijack(route: Route, call: Call, headers: Readonly<Record<string, string>> = {}): Promise<Socket> {
-    const sent = this.#send(route, call, { Connection: "Upgrade", Upgrade: "tcp", ...headers });
+    const sent = this.#request(route, call, { Connection: "Upgrade", Upgrade: "tcp", ...headers });
     const { socket } = await this.#answerTo(sent);
     this.#signal.addEventListener("abort", () => socket.destroy(), { once: true });
     return socket;
   }
 
-  #send(route: Route, { query = {}, body, archive }: Call, headers: Readonly<Record<string, string>>): ClientRequest {
-    const [method, path = ""] = route.split(" ");
+  #request(
+    route: Route,
+    { ref = "", query = {}, body, archive }: Call,
+    headers: Readonly<Record<string, string>>,
+  ): ClientRequest {
+    const [method, path = ""] = route.replace("{ref}", encodeURIComponent(ref)).split(" ");
     const search = new URLSearchParams();
     for (const [key, value] of Object.entries(query))
       for (const each of value === undefined || value === false ? [] : [value].flat()) search.append(key, String(each));
@@ -99,7 +121,7 @@ export class EngineClient {
     if (status < 400) return answer;
     const said = await text(this.#piecesOf(answer));
     const message = said.startsWith("{") ? (JSON.parse(said) as { message: string }).message : answer.statusMessage;
-    throw new SwarmError(CODES[status] ?? "FailedPrecondition", message ?? "", { details: { from: "daemon" } });
+    throw daemonError(CODES[status] ?? "FailedPrecondition", message ?? "");
   }
 
   async *#piecesOf(answer: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
@@ -117,5 +139,15 @@ export class EngineClient {
     return new SwarmError("Unavailable", `the connection to the daemon was lost: ${errorText(error)}`, {
       cause: error,
     });
+  }
+}
+
+async function* jsonLines<T>(pieces: AsyncIterable<Buffer>): AsyncGenerator<T> {
+  const decoder = new TextDecoder();
+  let partial = "";
+  for await (const piece of pieces) {
+    const lines = (partial + decoder.decode(piece, { stream: true })).split("\n");
+    partial = lines.pop() ?? "";
+    for (const line of lines) yield JSON.parse(line) as T;
   }
 }

@@ -3,7 +3,7 @@
 import { accessSync } from "node:fs";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { apiSocketOf } from "../../../proto/base/socket-links.ts";
-import { cannotConnect } from "../context.ts";
+import { cannotConnect } from "../client/errors.ts";
 import { EngineClient } from "./client.ts";
 
 /** Throws Unavailable. */

@@ -1,23 +1,6 @@
-// What people type, as paths and queries of Docker's API have it.
+// Converts the --since and --until flags to the timestamps that the client takes.
 
-import { SwarmError } from "../../../proto/base/errors.ts";
 import { parseMoment } from "../../../proto/base/moment.ts";
-import { valuesOf } from "../../../proto/model/filters.ts";
-import { filtersOf } from "../options.ts";
-
-/** Throws InvalidArgument for an empty name, which is what an unset variable of a script gives. */
-export function containerPath(ref: string): `/containers/${string}` {
-  const name = ref.trim().replace(/^\//, "");
-  if (name === "") throw new SwarmError("InvalidArgument", "invalid container name or ID: value is empty");
-  return `/containers/${encodeURIComponent(name)}`;
-}
-
-export function filtersQuery(given: readonly string[] | undefined): string | undefined {
-  const filters = filtersOf(given);
-  return filters.length === 0
-    ? undefined
-    : JSON.stringify(Object.fromEntries(filters.map(({ key }) => [key, valuesOf(filters, key)])));
-}
 
 export interface Period {
   readonly since?: string;

@@ -3,7 +3,6 @@
 import type { Command } from "commander";
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import { addDetachKeys } from "../container/attach.ts";
-import { detailsOf } from "../container/details.ts";
 import type { Context } from "../context.ts";
 import { collect } from "../options.ts";
 import { checkTerminal } from "../terminal.ts";
@@ -42,7 +41,10 @@ async function meantBy(
   ref: string,
 ): Promise<{ readonly id: string; readonly exec: typeof execInTask }> {
   // A daemon of the first release knows no containers, and one that is away is missed again below.
-  const found = await detailsOf(context, ref).catch(() => undefined);
+  const found = await context
+    .containers()
+    .then((containers) => containers.inspect(ref))
+    .catch(() => undefined);
   const container = found && { id: found.Id, exec: execInContainer };
   if (container !== undefined && (found?.Name === `/${ref}` || ref.length >= SHORT_ID)) return container;
   try {

@@ -1,10 +1,8 @@
-// A command in a container of this machine, through Docker's API.
+// A command in a container of this machine.
 
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { hold } from "../container/session.ts";
 import type { Context } from "../context.ts";
-import { hijacked } from "../engine/hijacked.ts";
-import { containerPath } from "../engine/query.ts";
 import { variablesOf } from "../options.ts";
 import { consoleSize } from "../terminal.ts";
 import type { ExecRequest } from "./request.ts";
@@ -25,13 +23,19 @@ export async function execInContainer(context: Context, { argv, flags, id }: Exe
     AttachStdout: !detach,
     AttachStderr: !detach,
   };
-  const engine = await context.engine();
-  const { Id } = await engine.call<{ Id: string }>(`POST ${containerPath(id)}/exec`, { body });
-  const path = `/exec/${Id}` as const;
-  if (detach) return engine.call(`POST ${path}/start`, { body: start });
-  const connection = hijacked(await engine.hijack(`POST ${path}/start`, { body: start }));
-  if ((await hold(context, { connection, path, tty, stdin, detachKeys })) === "detached") return;
-  const { ExitCode } = await engine.call<{ ExitCode: number | null }>(`GET ${path}/json`);
-  if (ExitCode === null) throw new SwarmError("Unavailable", "the connection was lost before the command ended");
-  context.exit(ExitCode);
+  const containers = await context.containers();
+  const execId = await containers.createExec(id, body);
+  if (detach) return containers.startDetachedExec(execId, start);
+  const connection = await containers.startExec(execId, start);
+  const outcome = await hold(context, {
+    connection,
+    resize: (size) => containers.resizeExec(execId, size),
+    tty,
+    stdin,
+    detachKeys,
+  });
+  if (outcome === "detached") return;
+  const exitCode = await containers.execExitCode(execId);
+  if (exitCode === null) throw new SwarmError("Unavailable", "the connection was lost before the command ended");
+  context.exit(exitCode);
 }

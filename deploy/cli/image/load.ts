@@ -3,14 +3,12 @@
 import { createReadStream } from "node:fs";
 import { stat } from "node:fs/promises";
 import { basename } from "node:path";
-import { text } from "node:stream/consumers";
 import type { Command } from "commander";
 import { SwarmError, errorText } from "../../../proto/base/errors.ts";
 import { ImageProgress, type ImageUpload } from "../../../proto/gen/local.ts";
 import { CHUNK_BYTES, imageUpload } from "../../../proto/rpc/image-upload.ts";
 import { DEMO_IMAGE } from "../../demo-image/shipped.ts";
 import { type Context, print } from "../context.ts";
-import type { Call } from "../engine/client.ts";
 import { addAbsentFlags, collect } from "../options.ts";
 import { LayerScreen } from "./layer-screen.ts";
 import { ONE_PLATFORM } from "./platform.ts";
@@ -52,21 +50,12 @@ export function addImport(command: Command, context: Context): void {
     .argument("[name]", "REPOSITORY[:TAG]", "")
     .action(async (file: string, reference: string, options: { change?: readonly string[]; message: string }) => {
       const header = { reference, changes: options.change ?? [], message: options.message };
-      if (/^https?:\/\//.test(file))
-        return importUrl(context, { fromSrc: file, repo: reference, changes: header.changes, message: header.message });
+      if (/^https?:\/\//.test(file)) return print(context, await (await context.system()).importImage(file, header));
       const local = await context.local();
       const upload = await uploadOf(context, { file: file === "-" ? undefined : file, header });
       return showProgress(new LayerScreen(context), local.importImage(upload, { signal }), false);
     });
   addAbsentFlags(command, { "--platform <string>": "an imported image is for this machine's" });
-}
-
-/** The daemon fetches it, with its proxies. */
-async function importUrl(context: Context, query: NonNullable<Call["query"]>): Promise<void> {
-  const answer = await text(await (await context.engine()).stream("POST /images/create", { query }));
-  const { error, status } = JSON.parse(answer.trim().split("\n").at(-1) ?? "") as { error?: string; status: string };
-  if (error !== undefined) throw new SwarmError("FailedPrecondition", error, { details: { from: "daemon" } });
-  print(context, status);
 }
 
 /** Its file is looked at first: what is wrong with that is no error of the daemon. */

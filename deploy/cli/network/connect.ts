@@ -3,10 +3,8 @@
 
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import type { Context } from "../context.ts";
-import { containerPath } from "../engine/query.ts";
 import { labelsOf } from "../options.ts";
 import { updateService } from "../service/update.ts";
-import { engineIfAny, isOnManager, networkPath } from "./machine.ts";
 
 export interface ConnectOptions {
   readonly alias?: readonly string[];
@@ -27,8 +25,7 @@ interface Pair {
 export async function connect(context: Context, { network, target }: Pair, options: ConnectOptions): Promise<void> {
   const { alias = [], detach, driverOpt, gwPriority, ip = [], ip6 = [], link } = options;
   if (!(await isService(context, target))) {
-    const body = { Container: target, EndpointConfig: endpointJson(options) };
-    await (await context.engine()).call(`POST ${networkPath(network)}/connect`, { body });
+    await (await context.networks()).connect(network, target, endpointJson(options));
     return;
   }
   if ((link ?? driverOpt ?? gwPriority) !== undefined)
@@ -50,7 +47,7 @@ export async function disconnect(
   { detach }: ConnectOptions,
 ): Promise<void> {
   if (await isService(context, target)) await updateService(context, target, { networkRm: [network], detach });
-  else await (await context.engine()).call(`POST ${networkPath(network)}/disconnect`, { body: { Container: target } });
+  else await (await context.networks()).disconnect(network, target);
 }
 
 function endpointJson({ alias, driverOpt, gwPriority = "0", ip = [], ip6 = [], link }: ConnectOptions): object {
@@ -69,11 +66,16 @@ function endpointJson({ alias, driverOpt, gwPriority = "0", ip = [], ip6 = [], l
 
 /** A container called "db" comes before a service whose id begins so. */
 async function isService(context: Context, ref: string): Promise<boolean> {
-  if (!(await isOnManager(context))) return false;
+  if (!(await (await context.system()).isManager())) return false;
   const found = await (await context.control()).getService({ ref }, { signal: context.signal }).catch(absent);
   if (found?.spec?.name === ref) return true;
-  const engine = await engineIfAny(context);
-  const container = await engine?.call<{ readonly Name: string }>(`GET ${containerPath(ref)}/json`).catch(absent);
+  const container = await context
+    .containers()
+    .then((containers) => containers.inspect(ref))
+    .catch((error: unknown) =>
+      // A 0.1.0 daemon has no standalone containers.
+      isSwarmError(error, "Unavailable") ? undefined : absent(error),
+    );
   if (found === undefined && container === undefined)
     throw new SwarmError("NotFound", `service ${ref} not found: name a service, or a container of this machine`);
   return found !== undefined && container?.Name !== `/${ref}`;

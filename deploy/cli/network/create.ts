@@ -5,7 +5,6 @@ import { covers, parseCidr, parseIpRange } from "../../../proto/base/ip.ts";
 import { type IpamConfig, NetworkSpec } from "../../../proto/gen/specs.ts";
 import { type Context, print, warn } from "../context.ts";
 import { labelsOf } from "../options.ts";
-import { isOnManager } from "./machine.ts";
 
 export interface CreateOptions {
   readonly driver?: string;
@@ -45,43 +44,11 @@ export function networkSpec(name: string, options: CreateOptions): NetworkSpec {
 
 export async function createNetwork(context: Context, name: string, options: CreateOptions): Promise<void> {
   const spec = networkSpec(name, options);
-  if (options.scope === "local" || !(await isOnManager(context))) {
-    const body = requestJson(spec, options);
-    print(
-      context,
-      (await (await context.engine()).call<{ readonly Id: string }>("POST /networks/create", { body })).Id,
-    );
-    return;
-  }
-  if (options.auxAddress !== undefined)
-    throw new SwarmError(
-      "InvalidArgument",
-      "--aux-address is for --scope local: keep such addresses out of --ip-range",
-    );
-  const control = await context.control();
-  const { network, warnings } = await control.createNetwork({ spec }, { signal: context.signal });
+  const { id, warnings } = await (
+    await context.networks()
+  ).create(spec, { auxiliary: labelsOf(options.auxAddress), scope: options.scope });
   for (const warning of warnings) warn(context, warning);
-  print(context, network?.id ?? "");
-}
-
-function requestJson(spec: NetworkSpec, { auxAddress, scope }: CreateOptions): object {
-  const subnets = spec.ipam.map(({ gateway, ipRange, subnet }) => ({
-    Subnet: subnet,
-    IPRange: ipRange,
-    Gateway: gateway,
-  }));
-  return {
-    Name: spec.name,
-    Driver: spec.driver,
-    Scope: scope,
-    Internal: spec.internal,
-    Attachable: spec.attachable,
-    Ingress: spec.ingress,
-    EnableIPv6: spec.ipv6,
-    Options: spec.options,
-    Labels: spec.labels,
-    IPAM: { Config: [...subnets, { AuxiliaryAddresses: labelsOf(auxAddress) }] },
-  };
+  print(context, id);
 }
 
 /** Ranges and gateways go to the subnet that they are in. */

@@ -1,14 +1,11 @@
 // `tsswarm network ls`.
 
-import { PREDEFINED_NETWORKS } from "../../../proto/model/network-driver.ts";
-import { wholeNetwork } from "../../../proto/model/objects.ts";
-import { gather } from "../../../proto/rpc/pages.ts";
-import { type ListedNetwork, networkFactsJson } from "../../docker/network.ts";
+import type { ListedNetwork } from "../../docker/network.ts";
+import { listClusterNetworks } from "../client/networks.ts";
 import type { Context } from "../context.ts";
 import { labelTexts } from "../format/labels.ts";
 import { type Columns, type Row, formatList } from "../format/list.ts";
 import { filtersOf } from "../options.ts";
-import { engineIfAny, isOnManager, listed } from "./machine.ts";
 
 const COLUMNS: Columns = [
   ["NETWORK ID", "ID"],
@@ -30,26 +27,15 @@ export async function listNetworks(
     readonly trunc?: boolean;
   },
 ): Promise<void> {
-  const { filter } = options;
-  const networks = await ((await isOnManager(context))
-    ? ofManager(context, options)
-    : listed(await context.engine(), filter));
+  const filters = filtersOf(options.filter);
+  // Local networks have no history.
+  const networks = await (options.at === undefined
+    ? (await context.networks()).list(filters, { clusterView: true })
+    : listClusterNetworks(context, filters));
   const rows = networks
     .toSorted((a, b) => Number(a.Name > b.Name) - Number(a.Name < b.Name))
     .map((each) => networkRow(each, options.trunc !== false));
   context.stdout.write(formatList({ rows, columns: COLUMNS, id: "ID" }, options));
-}
-
-/** The cluster's, and those that people made on this machine, of which there is no history. */
-async function ofManager(
-  context: Context,
-  { at, filter }: Parameters<typeof listNetworks>[1],
-): Promise<readonly ListedNetwork[]> {
-  const control = await context.control();
-  const { networks } = await gather(control.listNetworks({ filters: filtersOf(filter) }, { signal: context.signal }));
-  const known = at === undefined ? await listed(await engineIfAny(context), filter) : [];
-  const own = known.filter(({ Name, Scope }) => Scope === "local" && !PREDEFINED_NETWORKS.includes(Name));
-  return [...networks.map((network) => networkFactsJson(wholeNetwork(network))), ...own];
 }
 
 function networkRow(network: ListedNetwork, cut: boolean): Row {

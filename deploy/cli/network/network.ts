@@ -11,12 +11,9 @@ import { type CreateOptions, createNetwork } from "./create.ts";
 import { type DoctorFlags, examineNetworks } from "./doctor.ts";
 import { type InspectOptions, inspectNetworks } from "./inspect.ts";
 import { listNetworks } from "./ls.ts";
-import { clusterRefs, networkPath } from "./machine.ts";
 import { pruneNetworks } from "./prune.ts";
 
 export function addNetwork(command: Command, context: Context): void {
-  const { signal } = context;
-
   command
     .command("create")
     .description("Create a network")
@@ -71,11 +68,10 @@ export function addNetwork(command: Command, context: Context): void {
     .argument("<network...>")
     .option("-f, --force", "Do not error if the network does not exist")
     .action(async (refs: readonly string[], options: { force?: boolean }) => {
-      const isOfCluster = await clusterRefs(context);
+      const networks = await context.networks();
       await forEachRef(context, refs, async (ref) => {
         try {
-          if (isOfCluster(ref)) await (await context.control()).removeNetwork({ ref }, { signal });
-          else await (await context.engine()).call(`DELETE ${networkPath(ref)}`);
+          await networks.remove(ref);
         } catch (error) {
           if (options.force === true && isSwarmError(error, "NotFound")) return;
           throw error;

@@ -4,7 +4,8 @@ import type { Command } from "commander";
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import { humanDuration, printDecimalBytes } from "../../../proto/base/units.ts";
 import type { ContainerUsage, ImageUsage, VolumeUsage } from "../../../proto/gen/local.ts";
-import { CACHE_COLUMNS, type CacheRecord, cacheRecords, cacheRow } from "../build/cache.ts";
+import type { BuildCacheRecord } from "../../docker/responses.ts";
+import { CACHE_COLUMNS, cacheRecords, cacheRow } from "../build/cache.ts";
 import type { Context } from "../context.ts";
 import { ellipsis } from "../format/ellipsis.ts";
 import { type Columns, type Row, formatList } from "../format/list.ts";
@@ -15,7 +16,7 @@ interface Usage {
   readonly images: readonly ImageUsage[];
   readonly containers: readonly ContainerUsage[];
   readonly volumes: readonly VolumeUsage[];
-  readonly cache: readonly CacheRecord[];
+  readonly cache: readonly BuildCacheRecord[];
   readonly imagesBytes: number;
   readonly imagesReclaimableBytes: number;
 }

@@ -1,21 +1,14 @@
 // `tsswarm events`: what happens, a line each, as the daemon tells it.
 
 import type { Command } from "commander";
-import { SwarmError } from "../../../proto/base/errors.ts";
 import { MOMENT_EXAMPLES, printMoment } from "../../../proto/base/moment.ts";
 import { plainLine } from "../../../proto/base/plain-text.ts";
 import { compileTemplate } from "../../../proto/base/template.ts";
+import type { EventMessage } from "../../docker/responses.ts";
 import { type Context, warn, writeAll } from "../context.ts";
-import { type Period, filtersQuery, periodQuery } from "../engine/query.ts";
+import { type Period, periodQuery } from "../engine/query.ts";
 import { labelTexts } from "../format/labels.ts";
-import { collectFilter } from "../options.ts";
-
-interface Event {
-  readonly Type: string;
-  readonly Action: string;
-  readonly Actor: { readonly ID: string; readonly Attributes: Readonly<Record<string, string>> | null };
-  readonly timeNano: number;
-}
+import { collectFilter, filtersOf } from "../options.ts";
 
 /** Docker's templates know these fields by other names than its JSON. */
 const GO_NAMES = { ID: "id", Status: "status", From: "from", Scope: "scope", Time: "time", TimeNano: "timeNano" };
@@ -33,23 +26,15 @@ export function addEvents(command: Command, context: Context): void {
     .option("--until <string>", "End at a time; with 'now', show the past alone")
     .action(async (flags: Period & { filter?: readonly string[]; format?: string }) => {
       const show = formOf(flags.format);
-      const query = { ...periodQuery(flags, context.now()), filters: filtersQuery(flags.filter), extended: true };
-      const decoder = new TextDecoder();
-      let begun = "";
-      for await (const piece of await (await context.engine()).stream("GET /events", { query })) {
-        const lines = (begun + decoder.decode(piece, { stream: true })).split("\n");
-        begun = lines.pop() ?? "";
-        for (const line of lines) {
-          const told = JSON.parse(line) as Event | { readonly Warning: string } | { readonly Error: string };
-          if ("Error" in told) throw new SwarmError("Unavailable", told.Error, { details: { from: "daemon" } });
-          if ("Warning" in told) warn(context, `WARNING: ${plainLine(told.Warning)}`);
-          else await writeAll(context.stdout, `${show(told)}\n`);
-        }
+      const period = periodQuery(flags, context.now());
+      for await (const message of (await context.system()).events(period, filtersOf(flags.filter))) {
+        if ("Warning" in message) warn(context, `WARNING: ${plainLine(message.Warning)}`);
+        else await writeAll(context.stdout, `${show(message)}\n`);
       }
     });
 }
 
-function formOf(format: string | undefined): (event: Event) => string {
+function formOf(format: string | undefined): (event: EventMessage) => string {
   if (format === undefined) return lineOf;
   const template = compileTemplate(format === "json" ? "{{json .}}" : format);
   return (event) => {
@@ -59,7 +44,7 @@ function formOf(format: string | undefined): (event: Event) => string {
   };
 }
 
-function lineOf({ Action, Actor, Type, timeNano }: Event): string {
+function lineOf({ Action, Actor, Type, timeNano }: EventMessage): string {
   const atUs = Math.round(timeNano / 1_000);
   const fraction = `.${String(atUs % 1_000_000).padStart(6, "0")}000`;
   const time = printMoment(Math.floor(atUs / 1_000_000) * 1_000).replace(/(?<=T\d\d:\d\d:\d\d)/, fraction);

@@ -4,6 +4,7 @@ import type { Command } from "commander";
 import { printBytes, printCpus } from "../../../proto/base/units.ts";
 import { type InfoResponse, InfoResponse_LocalNodeState } from "../../../proto/gen/local.ts";
 import type { ClusterSpec } from "../../../proto/gen/specs.ts";
+import { LOCAL_NODE_STATES, hostInfoJson, membershipJson } from "../../docker/info.ts";
 import { type Context, print, warn } from "../context.ts";
 import { type Section, pretty } from "../format/pretty.ts";
 import { compileTemplate } from "../../../proto/base/template.ts";
@@ -11,62 +12,69 @@ import { redisJson, redisSection } from "./redis.ts";
 import { reachJson, reachSection } from "../past/reach.ts";
 import { clusterSettings, settingsJson, settingsSections } from "./settings.ts";
 
-const STATE: Readonly<Record<InfoResponse_LocalNodeState, string>> = {
-  [InfoResponse_LocalNodeState.INACTIVE]: "inactive",
-  [InfoResponse_LocalNodeState.PENDING]: "pending",
-  [InfoResponse_LocalNodeState.ACTIVE]: "active",
-  [InfoResponse_LocalNodeState.ERROR]: "error",
-};
-
 export function addInfo(command: Command, context: Context): void {
   command
     .option("-f, --format <string>", "Format output using a Go template, or 'json'")
     .action(async (options: { format?: string }) => {
-      const info = await (await context.local()).info({}, { signal: context.signal });
+      const { format } = options;
+      const [local, system] = [await context.local(), await context.system()];
+      const [info, docker] = await Promise.all([
+        local.info({}, { signal: context.signal }),
+        format === undefined ? {} : system.dockerInfo(),
+      ]);
       const settings = info.isManager ? await clusterSettings(context) : undefined;
-      if (options.format === undefined) print(context, pretty(sections(info, settings)));
-      else if (options.format === "json") print(context, JSON.stringify(infoJson(info, settings)));
-      else print(context, compileTemplate(options.format)(infoJson(info, settings)));
+      const json = (): object => infoJson(info, docker, settings);
+      if (format === undefined) print(context, pretty(sections(info, settings)));
+      else print(context, format === "json" ? JSON.stringify(json()) : compileTemplate(format)(json()));
       if (info.error !== "") warn(context, `ERROR: ${info.error}`);
     });
 }
 
-/** The fields of `docker info` that we have, by docker's names. */
-function infoJson(info: InfoResponse, settings: ClusterSpec | undefined): Record<string, unknown> {
-  return {
-    Name: info.description?.hostname ?? "",
-    ServerVersion: info.version,
-    ContainersRunning: info.containersRunning,
-    Images: info.images,
-    CgroupVersion: info.cgroupVersion,
-    KernelVersion: info.description?.kernelVersion ?? "",
-    OSType: info.description?.platform?.os ?? "",
-    Architecture: info.description?.platform?.architecture ?? "",
-    NCPU: (info.description?.resources?.nanoCpus ?? 0) / 1e9,
-    MemTotal: info.description?.resources?.memoryBytes ?? 0,
-    RootDir: info.stateDir,
-    Swarm: {
-      NodeID: info.nodeId,
-      NodeAddr: info.nodeAddr,
-      LocalNodeState: STATE[info.state],
-      ControlAvailable: info.isManager,
-      Error: info.error,
-      RemoteManagers: info.managers.map((Addr) => ({ Addr })),
-      Nodes: info.nodeCount,
-      Managers: info.managerCount,
-      Raft: info.managerList.map((manager) => ({
-        NodeID: manager.nodeId,
-        Addr: manager.addr,
-        Leader: manager.leader,
-        Reachability: manager.reachable ? "reachable" : "unreachable",
-        Voter: !manager.learner,
-        Version: manager.version,
-      })),
-      ...(info.redis === undefined ? {} : { Redis: redisJson(info.redis) }),
-      ...(info.history && { History: reachJson(info.history) }),
-      Cluster: { ID: info.clusterId, ...(settings === undefined ? {} : { Spec: settingsJson(settings) }) },
+/** The daemon's Docker info, with tsswarm's own keys. Where both have a key, scripts rely on the value that this command has always printed. */
+function infoJson(info: InfoResponse, docker: object, settings: ClusterSpec | undefined): object {
+  return merged(
+    { ...hostInfoJson(info), ContainersRunning: info.containersRunning, ...docker },
+    {
+      ServerVersion: info.version,
+      CgroupVersion: info.cgroupVersion,
+      Architecture: info.description?.platform?.architecture ?? "",
+      RootDir: info.stateDir,
+      Swarm: {
+        ...membershipJson(info),
+        RemoteManagers: info.managers.map((Addr) => ({
+          NodeID: info.managerList.find(({ addr }) => addr === Addr)?.nodeId ?? "",
+          Addr,
+        })),
+        Nodes: info.nodeCount,
+        Managers: info.managerCount,
+        Raft: info.managerList.map((manager) => ({
+          NodeID: manager.nodeId,
+          Addr: manager.addr,
+          Leader: manager.leader,
+          Reachability: manager.reachable ? "reachable" : "unreachable",
+          Voter: !manager.learner,
+          Version: manager.version,
+        })),
+        ...(info.redis === undefined ? {} : { Redis: redisJson(info.redis) }),
+        ...(info.history && { History: reachJson(info.history) }),
+        Cluster: { ID: info.clusterId, ...(settings === undefined ? {} : { Spec: settingsJson(settings) }) },
+      },
     },
-  };
+  );
+}
+
+/** Merges objects key by key. Any other value of `over` replaces that of `base`. */
+function merged(base: object, over: object): object {
+  const result: Record<string, unknown> = { ...base };
+  for (const [key, value] of Object.entries(over)) {
+    const old = result[key];
+    result[key] = isObject(old) && isObject(value) ? merged(old, value) : value;
+  }
+  return result;
+}
+
+function isObject(value: unknown): value is object {
+  return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
 function sections(info: InfoResponse, settings: ClusterSpec | undefined): readonly Section[] {
@@ -75,7 +83,7 @@ function sections(info: InfoResponse, settings: ClusterSpec | undefined): readon
     info.state === InfoResponse_LocalNodeState.INACTIVE
       ? [["Swarm", "inactive"]]
       : [
-          ["Swarm", STATE[info.state]],
+          ["Swarm", LOCAL_NODE_STATES[info.state]],
           [
             "Cluster",
             [

@@ -11,10 +11,12 @@ import { IGNORED_LISTS, IGNORED_NUMBERS, RUNTIME } from "./unsupported.ts";
 
 export type JsonObject = Readonly<Record<string, Json>>;
 
+type Binding = Readonly<Record<"HostIp" | "HostPort", string>>;
+
 const SHM_BYTES = 64 * 1024 * 1024;
 
 /** As Go writes a list that was never filled. */
-export function listOrNull(list: readonly Json[]): Json {
+export function listOrNull<T extends Json>(list: readonly T[]): readonly T[] | null {
   return list.length === 0 ? null : list;
 }
 
@@ -23,15 +25,18 @@ export function portKey({ port = PortConfig.create() }: PublishedPort): string {
   return `${port.targetPort}/${protocolName(port.protocol)}`;
 }
 
-export function bindingsJson(ports: readonly PublishedPort[]): JsonObject {
-  const binding = ({ hostIp, port, lastPort }: PublishedPort): Json => ({
+export function bindingsJson(ports: readonly PublishedPort[]): Readonly<Record<string, readonly Binding[]>> {
+  const binding = ({ hostIp, port, lastPort }: PublishedPort): Binding => ({
     HostIp: hostIp,
     HostPort: [port?.publishedPort, lastPort].filter(Boolean).join("-"),
   });
   return Object.fromEntries([...Map.groupBy(ports, portKey)].map(([key, same]) => [key, same.map(binding)]));
 }
 
-export function hostConfigJson(config: Creation["config"], asked: Asked): JsonObject {
+export function hostConfigJson(
+  config: Creation["config"],
+  asked: Asked,
+): JsonObject & { readonly AutoRemove: boolean } {
   const { container, options } = config;
   return {
     Binds: listOrNull(asked.binds),

@@ -11,9 +11,9 @@ import { discarded } from "../../docker/container/unsupported.ts";
 import type { Fields } from "../../docker/fields.ts";
 import type { Machine } from "../../node/machine.ts";
 import { json } from "../http/answer.ts";
-import type { Route } from "../route.ts";
+import type { CheckedRoute } from "../route.ts";
 
-export const create: Route = async (request, { machine }) => {
+export const create: CheckedRoute<"POST /containers/create"> = async (request, { machine }) => {
   const { query, signal } = request;
   const body = await request.json();
   const creation = readCreation(body);

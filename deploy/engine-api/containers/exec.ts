@@ -4,11 +4,11 @@ import { SwarmError } from "../../../proto/base/errors.ts";
 import { readConsoleSize, readEnv, readWords, readWorkingDir } from "../../docker/container/read-process.ts";
 import { DetachKeys } from "../../docker/detach-keys.ts";
 import { empty, framed, json, outputType } from "../http/answer.ts";
-import type { Route, Routes } from "../route.ts";
+import type { CheckedRoute, Route, Routes } from "../route.ts";
 import { terminalSize } from "./attach.ts";
 import { Conversation } from "./conversation.ts";
 
-const create: Route = async (request, { machine }) => {
+const create: CheckedRoute<"POST /containers/{ref}/exec"> = async (request, { machine }) => {
   const body = await request.json();
   const config = {
     args: readWords(body, "Cmd"),
@@ -50,7 +50,7 @@ const start: Route = async (request, { machine }) => {
   return { kind: "hijack", headers: outputType(request, isRaw), talk: (input) => framed(live.talk(input), isRaw) };
 };
 
-const inspect: Route = ({ ref }, { machine }) => {
+const inspect: CheckedRoute<"GET /exec/{ref}/json"> = ({ ref }, { machine }) => {
   const exec = machine.engine.findExec(ref);
   const { args, detachKeys, privileged, stderr, stdin, stdout, tty, user } = exec.config;
   const { exitCode, isRunning, pid } = exec.view();

@@ -8,16 +8,17 @@ import { type Asked, askedOf } from "../../docker/container/asked.ts";
 import { type JsonObject, hostConfigJson, listOrNull } from "../../docker/container/host-config.ts";
 import { cleanTarget } from "../../docker/container/read-mounts.ts";
 import { healthcheckJson } from "../../docker/health.ts";
+import type { ContainerDetails, ContainerSummary } from "../../docker/responses.ts";
 import { type Json, compact, isoTime } from "../../docker/json.ts";
 import type { Machine } from "../../node/machine.ts";
 import { json } from "../http/answer.ts";
-import type { Route } from "../route.ts";
+import type { CheckedRoute } from "../route.ts";
 import { exposedOf, networkModeOf, networkSettingsJson } from "./network-json.ts";
 import { stateJson } from "./state-json.ts";
 
 export const STORAGE_DRIVER = "overlay2";
 
-export const inspect: Route = async ({ query, ref, signal }, { machine }) => {
+export const inspect: CheckedRoute<"GET /containers/{ref}/json"> = async ({ query, ref, signal }, { machine }) => {
   const view = machine.engine.find(ref).view();
   const { container, options } = view.config;
   const asked = askedOf(view.config);
@@ -63,7 +64,7 @@ function filesJson({ dir, id, logPath, state }: ContainerView): JsonObject {
   };
 }
 
-export function configJson(view: ContainerView, asked: Asked): Json {
+export function configJson(view: ContainerView, asked: Asked): JsonObject & ContainerDetails["Config"] {
   const { container, options } = view.config;
   const setOf = (keys: readonly string[]): Json => Object.fromEntries(keys.map((key) => [key, {}]));
   const volumes = [...Object.keys(view.imageConfig.Volumes ?? {}), ...asked.volumes];
@@ -98,7 +99,10 @@ export function configJson(view: ContainerView, asked: Asked): Json {
 }
 
 /** Those of HostConfig.Tmpfs are not among them. */
-export function mountsJson({ mounts }: ContainerView, asked: Asked): Json {
+export function mountsJson(
+  { mounts }: ContainerView,
+  asked: Asked,
+): readonly (JsonObject & ContainerSummary["Mounts"][number])[] {
   const binds = asked.binds.map((text) => text.split(":"));
   const modes = new Map(binds.map(([source = "", target = source, mode = ""]) => [cleanTarget(target), mode]));
   const hidden = new Set(Object.keys(asked.tmpfs).map(cleanTarget));

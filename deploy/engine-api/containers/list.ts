@@ -6,8 +6,9 @@ import { compileFilters } from "../../../proto/model/filters.ts";
 import { byUntil, labelFilters } from "../../../proto/model/prune-filters.ts";
 import { askedOf } from "../../docker/container/asked.ts";
 import { type JsonObject, listOrNull } from "../../docker/container/host-config.ts";
+import type { ContainerSummary } from "../../docker/responses.ts";
 import { JSON_TYPE, json } from "../http/answer.ts";
-import type { Backend, Route } from "../route.ts";
+import type { Backend, CheckedRoute, Route } from "../route.ts";
 import { filtered } from "./filters.ts";
 import { mountsJson, sizesOf } from "./inspect.ts";
 import { networkModeOf, networksJson, portsJson } from "./network-json.ts";
@@ -39,8 +40,8 @@ export async function sizedSummaries(
   views: readonly ContainerView[],
   backend: Backend,
   signal: AbortSignal,
-): Promise<JsonObject[]> {
-  const summaries: JsonObject[] = [];
+): Promise<ContainerSummary[]> {
+  const summaries: ContainerSummary[] = [];
   for (const view of views) {
     const sizes = await sizesOf(view, backend.machine, signal);
     summaries.push({ ...summaryJson(view), ...sizes, Status: statusText(view.state, backend.clock.now()) });
@@ -49,7 +50,9 @@ export async function sizedSummaries(
 }
 
 /** Without Status, which changes with the time. */
-function summaryJson(view: ContainerView): JsonObject {
+function summaryJson(
+  view: ContainerView,
+): Omit<ContainerSummary, "Status"> & { readonly ImageID: string; readonly HostConfig: JsonObject } {
   const { args, command, image, labels } = view.config.container;
   const asked = askedOf(view.config);
   return {
@@ -69,7 +72,7 @@ function summaryJson(view: ContainerView): JsonObject {
 }
 
 /** Containers of tasks are the cluster's to remove. */
-export const prune: Route = async ({ query, signal }, { clock, machine }) => {
+export const prune: CheckedRoute<"POST /containers/prune"> = async ({ query, signal }, { clock, machine }) => {
   const holds = compileFilters<ContainerView>(query.filters(), {
     ...labelFilters(({ config }) => config.container.labels),
     until: byUntil(({ createdAtMs }) => createdAtMs, clock.now()),

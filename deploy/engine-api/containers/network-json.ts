@@ -4,6 +4,7 @@ import type { ContainerEndpoint, ContainerView } from "../../../agent/index.ts";
 import type { Asked } from "../../docker/container/asked.ts";
 import { type JsonObject, bindingsJson, listOrNull, portKey } from "../../docker/container/host-config.ts";
 import { exposedPorts } from "../../docker/container/read-network.ts";
+import type { ContainerDetails, ListedPort } from "../../docker/responses.ts";
 import { type Json, compact } from "../../docker/json.ts";
 
 /** "80/tcp" each. */
@@ -25,15 +26,18 @@ function unpublished(view: ContainerView, asked: Asked): string[] {
 }
 
 /** As lists have them. */
-export function portsJson(view: ContainerView, asked: Asked): Json {
-  const inner = (key: string): JsonObject => ({ PrivatePort: parseInt(key), Type: key.slice(key.indexOf("/") + 1) });
+export function portsJson(view: ContainerView, asked: Asked): readonly ListedPort[] {
+  const inner = (key: string): ListedPort => ({ PrivatePort: parseInt(key), Type: key.slice(key.indexOf("/") + 1) });
   return [
     ...view.ports.map((one) => ({ IP: one.hostIp, ...inner(portKey(one)), PublicPort: one.port?.publishedPort ?? 0 })),
     ...unpublished(view, asked).map(inner),
   ];
 }
 
-export function networkSettingsJson(view: ContainerView, asked: Asked): Json {
+export function networkSettingsJson(
+  view: ContainerView,
+  asked: Asked,
+): JsonObject & ContainerDetails["NetworkSettings"] {
   const { pid } = view.state;
   const bridge = view.networks.find(({ name }) => name === "bridge");
   return {
@@ -51,7 +55,7 @@ export function networkSettingsJson(view: ContainerView, asked: Asked): Json {
   };
 }
 
-export function networksJson({ networks }: ContainerView): Json {
+export function networksJson({ networks }: ContainerView): JsonObject {
   const one = (network: ContainerEndpoint): Json => {
     const { address, addressV6, aliases, driverOptions, gatewayPriority, links } = network.place;
     return {

@@ -9,9 +9,10 @@ import { withLimits } from "../../docker/container/read-limits.ts";
 import { graceMsOf } from "../../docker/container/read-process.ts";
 import { checkUnsupported, discarded } from "../../docker/container/unsupported.ts";
 import { Fields } from "../../docker/fields.ts";
+import type { Responses } from "../../docker/responses.ts";
 import { empty, json, jsonStream } from "../http/answer.ts";
 import type { Query } from "../http/query.ts";
-import type { Route, Routes } from "../route.ts";
+import type { CheckedRoute, Route, Routes } from "../route.ts";
 import { attach, terminalSize } from "./attach.ts";
 import { create } from "./create.ts";
 import { EXEC_ROUTES } from "./exec.ts";
@@ -47,11 +48,11 @@ function remove(container: EngineContainer, query: Query): Promise<void> {
 }
 
 /** Clients start the container only when they have this answer's header. */
-const wait: Route = ({ query, ref, signal, version }, { machine }) => {
+const wait: CheckedRoute<"POST /containers/{ref}/wait"> = ({ query, ref, signal, version }, { machine }) => {
   const condition = Fields.of({ condition: query.string("condition") }).choice("condition", CONDITIONS);
   const container = machine.engine.find(ref);
   // The body begins in the turn in which the header is written, so no end is missed.
-  async function* result(): AsyncGenerator {
+  async function* result(): AsyncGenerator<Responses["POST /containers/{ref}/wait"]> {
     const { exitCode, error } = await container.wait(condition, signal);
     // Why it could not be started is the answer to the start: the docker command would print it twice.
     const isTold = container.view().state.startedAtMs === 0 && error === container.view().state.error;
@@ -61,7 +62,7 @@ const wait: Route = ({ query, ref, signal, version }, { machine }) => {
   return jsonStream(result());
 };
 
-const update: Route = async (request, { machine }) => {
+const update: CheckedRoute<"POST /containers/{ref}/update"> = async (request, { machine }) => {
   const body = await request.json();
   const fixed = ["Devices", "Ulimits"].filter((key) => body.objects(key).length > 0);
   const warnings = [...checkUnsupported(body), ...fixed.map((key) => discarded(`an update of ${key}`))];

@@ -2,6 +2,8 @@
 
 import type { ContainerState, HealthView } from "../../../agent/index.ts";
 import { humanDuration } from "../../../proto/base/units.ts";
+import type { JsonObject } from "../../docker/container/host-config.ts";
+import type { ContainerDetails } from "../../docker/responses.ts";
 import { type Json, isoTime } from "../../docker/json.ts";
 
 const NEVER = "0001-01-01T00:00:00Z";
@@ -11,7 +13,7 @@ export function isRunning({ status }: ContainerState): boolean {
   return status === "running" || status === "paused" || status === "restarting";
 }
 
-export function stateJson(state: ContainerState): Json {
+export function stateJson(state: ContainerState): JsonObject & ContainerDetails["State"] {
   return {
     Status: state.status,
     Running: isRunning(state),

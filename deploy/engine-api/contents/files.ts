@@ -2,6 +2,7 @@
 
 import { constants } from "node:fs";
 import type { FileChange, PathFacts } from "../../../native/index.ts";
+import type { ChangedPath, PathStat } from "../../docker/responses.ts";
 import { type Headers, JSON_TYPE, begun, empty, stream } from "../http/answer.ts";
 import type { Routes } from "../route.ts";
 
@@ -42,7 +43,7 @@ function statHeader({ linkTarget, mode, modifiedAtMs, name, sizeBytes }: PathFac
   // Setuid and setgid are bits 23 and 22 there, sticky is 20.
   const goMode =
     (KIND_BITS[mode & constants.S_IFMT] ?? 0) + ((mode & 0o6000) << 12) + ((mode & 0o1000) << 11) + (mode & 0o777);
-  const stat = { name, size: sizeBytes, mode: goMode, mtime: new Date(modifiedAtMs), linkTarget };
+  const stat: PathStat = { name, size: sizeBytes, mode: goMode, mtime: new Date(modifiedAtMs).toJSON(), linkTarget };
   return { "X-Docker-Container-Path-Stat": Buffer.from(JSON.stringify(stat)).toString("base64") };
 }
 
@@ -52,7 +53,12 @@ const CHANGE_KINDS = { changed: 0, added: 1, deleted: 2 };
 async function* changesJson(changes: AsyncIterable<readonly FileChange[]>): AsyncGenerator<string> {
   let before = "[";
   for await (const some of changes) {
-    yield before + some.map(({ kind, path }) => JSON.stringify({ Path: path, Kind: CHANGE_KINDS[kind] })).join(",");
+    yield (
+      before +
+      some
+        .map(({ kind, path }) => JSON.stringify({ Path: path, Kind: CHANGE_KINDS[kind] } satisfies ChangedPath))
+        .join(",")
+    );
     before = ",";
   }
   yield before === "[" ? "null\n" : "]\n";

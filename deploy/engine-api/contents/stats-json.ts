@@ -1,6 +1,10 @@
 // What a container uses, as Docker's JSON has it.
 
 import type { ContainerView, StatsSample } from "../../../agent/index.ts";
+import type { ContainerStats } from "../../docker/responses.ts";
+
+/** Docker's stats have more fields than the CLI reads. */
+type WithMore<T> = T & Readonly<Record<string, unknown>>;
 
 type Sample = StatsSample | undefined;
 
@@ -11,7 +15,7 @@ const UNCOUNTED = ["io_queue", "io_service_time", "io_wait_time", "io_merged", "
 export function statsJson(
   { id, name }: ContainerView,
   { before, now }: { readonly now: Sample; readonly before: Sample },
-): object {
+): WithMore<ContainerStats> {
   return {
     name: `/${name}`,
     id,
@@ -32,7 +36,7 @@ function timeJson(sample: Sample): string {
   return sample === undefined ? "0001-01-01T00:00:00Z" : new Date(sample.atMs).toISOString();
 }
 
-function cpuJson(sample: Sample): object {
+function cpuJson(sample: Sample): WithMore<{ readonly cpu_usage: WithMore<ContainerStats["cpu_stats"]["cpu_usage"]> }> {
   const {
     totalNs = 0,
     perCpuNs = [],
@@ -55,7 +59,7 @@ function cpuJson(sample: Sample): object {
   };
 }
 
-function memoryJson({ machine, memory }: StatsSample): object {
+function memoryJson({ machine, memory }: StatsSample): WithMore<ContainerStats["memory_stats"]> {
   return {
     usage: memory.usedBytes,
     max_usage: memory.peakBytes || undefined,
@@ -65,8 +69,10 @@ function memoryJson({ machine, memory }: StatsSample): object {
   };
 }
 
-function disksJson(disks: StatsSample["disks"]): object {
-  const entries = (keys: Readonly<Record<"read" | "write", keyof (typeof disks)[number]>>): readonly object[] =>
+function disksJson(disks: StatsSample["disks"]): WithMore<ContainerStats["blkio_stats"]> {
+  const entries = (
+    keys: Readonly<Record<"read" | "write", keyof (typeof disks)[number]>>,
+  ): ContainerStats["blkio_stats"]["io_service_bytes_recursive"] =>
     disks.flatMap((disk) =>
       Object.entries(keys).map(([op, key]) => ({ major: disk.major, minor: disk.minor, op, value: disk[key] })),
     );
@@ -77,10 +83,20 @@ function disksJson(disks: StatsSample["disks"]): object {
   };
 }
 
-function networksJson({ interfaces }: StatsSample): object {
-  const named = (prefix: string, traffic: object): object =>
-    Object.fromEntries(Object.entries(traffic).map(([key, value]) => [`${prefix}_${key}`, value]));
+function networksJson({ interfaces }: StatsSample): ContainerStats["networks"] {
   return Object.fromEntries(
-    interfaces.map(({ name, received, sent }) => [name, { ...named("rx", received), ...named("tx", sent) }]),
+    interfaces.map(({ name, received, sent }) => [
+      name,
+      {
+        rx_bytes: received.bytes,
+        rx_packets: received.packets,
+        rx_errors: received.errors,
+        rx_dropped: received.dropped,
+        tx_bytes: sent.bytes,
+        tx_packets: sent.packets,
+        tx_errors: sent.errors,
+        tx_dropped: sent.dropped,
+      },
+    ]),
   );
 }

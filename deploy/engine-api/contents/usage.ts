@@ -3,6 +3,7 @@
 import { type EngineContainer, type StatsSample, processTable, sampleStats } from "../../../agent/index.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
+import type { ContainerStats } from "../../docker/responses.ts";
 import { json, jsonStream } from "../http/answer.ts";
 import type { Routes } from "../route.ts";
 import { statsJson } from "./stats-json.ts";
@@ -30,7 +31,11 @@ export const USAGE_ROUTES: Routes = {
 
 const EVERY_MS = 1000;
 
-async function* untilRemoved(container: EngineContainer, clock: Clock, signal: AbortSignal): AsyncGenerator<object> {
+async function* untilRemoved(
+  container: EngineContainer,
+  clock: Clock,
+  signal: AbortSignal,
+): AsyncGenerator<ContainerStats> {
   const state = { isOver: false };
   const end = (): void => {
     state.isOver = true;

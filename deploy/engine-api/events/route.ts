@@ -5,6 +5,7 @@ import type { EngineEvent } from "../../../agent/index.ts";
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import type { Filter } from "../../../proto/gen/control.ts";
 import { compileFilters } from "../../../proto/model/filters.ts";
+import type { EventMessage, Responses } from "../../docker/responses.ts";
 import { JSON_TYPE, stream } from "../http/answer.ts";
 import type { Route } from "../route.ts";
 import { EVENT_FILTERS } from "./filters.ts";
@@ -35,7 +36,7 @@ export const events: Route = ({ query, signal }, { clock, machine, manager }) =>
     };
     for await (const told of happenings(sources, { sinceMs, untilMs, withPast }, signal)) {
       if ("warning" in told) {
-        if (isExtended) yield `${JSON.stringify({ Warning: told.warning })}\n`;
+        if (isExtended) yield noticeLine({ Warning: told.warning });
       } else if (isInPeriod(told) && holds(told) && (isExtended || !misleadsTools(told))) yield eventLine(told);
     }
   }
@@ -53,7 +54,7 @@ async function* withError(lines: AsyncIterable<string>): AsyncGenerator<string> 
     yield* lines;
   } catch (error) {
     if (!isSwarmError(error)) throw error;
-    yield `${JSON.stringify({ Error: error.message })}\n`;
+    yield noticeLine({ Error: error.message });
   }
 }
 
@@ -64,6 +65,10 @@ function misleadsTools(event: EngineEvent): boolean {
   return type === "service" && (action === "removing" || action === "destroy");
 }
 
+function noticeLine(notice: Exclude<Responses["GET /events"], EventMessage>): string {
+  return `${JSON.stringify(notice)}\n`;
+}
+
 function eventLine({ type, action, id, attributes, scope = "local", atUs }: EngineEvent): string {
   const text = JSON.stringify({
     ...(type === "container" || type === "image" ? { status: action, id, from: attributes["image"] } : {}),
@@ -72,7 +77,7 @@ function eventLine({ type, action, id, attributes, scope = "local", atUs }: Engi
     Actor: { ID: id, Attributes: attributes },
     scope,
     time: Math.floor(atUs / 1_000_000),
-  });
+  } satisfies Omit<EventMessage, "timeNano"> & { readonly scope: string; readonly time: number });
   // Nanoseconds have more digits than a number holds.
   return `${text.slice(0, -1)},"timeNano":${atUs}000}\n`;
 }

@@ -4,6 +4,7 @@
 import type { Socket } from "node:net";
 import { AssertionError } from "../../../proto/base/assert.ts";
 import { errorText } from "../../../proto/base/errors.ts";
+import type { ProgressMessage } from "../../docker/responses.ts";
 import { HttpError } from "./errors.ts";
 import type { ApiRequest } from "./request.ts";
 
@@ -35,8 +36,14 @@ export type HttpAnswer =
 /** Clients compare it as it is: no charset. */
 export const JSON_TYPE: Headers = { "Content-Type": "application/json" };
 
-export function json(value: unknown, status = 200): WholeAnswer {
-  return { kind: "whole", status, headers: JSON_TYPE, body: `${JSON.stringify(value)}\n` };
+declare const BODY: unique symbol;
+
+/** An answer whose JSON has the type `T`. The property exists only for the type checker. */
+export type JsonAnswer<T, Kind extends Answer = Answer> = Kind & { readonly [BODY]: T };
+
+export function json<T>(value: T, status = 200): JsonAnswer<T, WholeAnswer> {
+  const answer: WholeAnswer = { kind: "whole", status, headers: JSON_TYPE, body: `${JSON.stringify(value)}\n` };
+  return answer as JsonAnswer<T, WholeAnswer>;
 }
 
 export function empty(status = 204, headers: Headers = {}): Answer {
@@ -53,8 +60,8 @@ export function http2(request: ApiRequest, serve: Http2Answer["serve"]): Answer 
 }
 
 /** One value a line: events, stats. */
-export function jsonStream(values: AsyncIterable<unknown>): Answer {
-  return stream(lines(values, "\n"), JSON_TYPE);
+export function jsonStream<T>(values: AsyncIterable<T>): JsonAnswer<T> {
+  return stream(lines(values, "\n"), JSON_TYPE) as JsonAnswer<T>;
 }
 
 /** Of pull, push and load: a failure is the last message. */
@@ -64,7 +71,8 @@ export function progressStream(messages: AsyncIterable<unknown>): Answer {
       yield* messages;
     } catch (error) {
       if (error instanceof AssertionError) throw error;
-      yield { errorDetail: { message: errorText(error) }, error: errorText(error) };
+      const failure: ProgressMessage = { error: errorText(error) };
+      yield { errorDetail: { message: failure.error }, ...failure };
     }
   }
   return stream(lines(withFailure(), "\r\n"), JSON_TYPE);

@@ -9,6 +9,7 @@ import { imageUpload } from "../../../proto/rpc/image-upload.ts";
 import { registryOf } from "../../credentials/registry-name.ts";
 import { progressJson } from "../../docker/image-progress.ts";
 import { SEARCH_FILTERS, searchedHost } from "../../docker/image-requests.ts";
+import type { ProgressMessage } from "../../docker/responses.ts";
 import { type Answer, begun, json, progressStream } from "../http/answer.ts";
 import { HttpError } from "../http/errors.ts";
 import type { ApiRequest } from "../http/request.ts";
@@ -41,7 +42,7 @@ export const REGISTRY_ROUTES: Routes = {
   "GET /distribution/{ref}/json": withStatuses(REGISTRY_FAILED, describe),
 };
 
-async function* messages(steps: AsyncIterable<ImageProgress>): AsyncGenerator {
+async function* messages(steps: AsyncIterable<ImageProgress>): AsyncGenerator<ProgressMessage> {
   for await (const step of steps) yield* progressJson(step);
 }
 

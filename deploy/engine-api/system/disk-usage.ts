@@ -8,11 +8,11 @@ import { volumeJson } from "../../docker/volume.ts";
 import type { Machine } from "../../node/machine.ts";
 import { sizedSummaries } from "../containers/list.ts";
 import { json } from "../http/answer.ts";
-import type { Route } from "../route.ts";
+import type { CheckedRoute } from "../route.ts";
 
 const KINDS = ["container", "image", "volume", "build-cache"];
 
-export const diskUsage: Route = async ({ query, signal, version }, backend) => {
+export const diskUsage: CheckedRoute<"GET /system/df"> = async ({ query, signal, version }, backend) => {
   const { machine } = backend;
   const asked = query.strings("type");
   const unknown = asked.find((kind) => !KINDS.includes(kind));

@@ -8,12 +8,13 @@ import type { InfoResponse } from "../../../proto/gen/local.ts";
 import { LOG_DRIVERS } from "../../../proto/model/log-driver.ts";
 import { type JsonObject, listOrNull } from "../../docker/container/host-config.ts";
 import { RUNTIME } from "../../docker/container/unsupported.ts";
+import { hostInfoJson } from "../../docker/info.ts";
 import { isoTime } from "../../docker/json.ts";
 import { genericJson } from "../../docker/spec.ts";
 
 import { STORAGE_DRIVER } from "../containers/inspect.ts";
 import { json } from "../http/answer.ts";
-import type { Route } from "../route.ts";
+import type { CheckedRoute } from "../route.ts";
 import { swarmInfo } from "./swarm-info.ts";
 import { ENGINE_VERSION } from "./version.ts";
 
@@ -32,7 +33,6 @@ const BUILT_IN = {
   },
   LoggingDriver: "json-file",
   CgroupDriver: "cgroupfs",
-  OSType: "linux",
   IndexServerAddress: "https://index.docker.io/v1/",
   ExperimentalBuild: false,
   Runtimes: { [RUNTIME]: { path: "tsswarm-shim" } },
@@ -49,18 +49,18 @@ const BUILT_IN = {
   NGoroutines: 0,
 };
 
-export const info: Route = async (request, backend) => {
+export const info: CheckedRoute<"GET /info"> = async (request, backend) => {
   const { clock, local, machine, options } = backend;
   const node = await local.info({}, request);
   const states = machine.engine.list().map((container) => container.view().state.status);
   const { running = [], paused = [] } = Object.groupBy(states, (status) => status);
   return json({
+    ...hostInfoJson(node),
     ...(await machineJson(node)),
     Containers: states.length,
     ContainersRunning: running.length,
     ContainersPaused: paused.length,
     ContainersStopped: states.length - running.length - paused.length,
-    Images: node.images,
     ...BUILT_IN,
     ...(await limitsJson(node)),
     ...registriesJson(machine.registries.options),
@@ -76,20 +76,15 @@ export const info: Route = async (request, backend) => {
 };
 
 async function machineJson({ description, stateDir }: InfoResponse): Promise<JsonObject> {
-  const { hostname = "", kernelVersion = "", resources } = description ?? {};
+  const { hostname = "" } = description ?? {};
   const release = await textOf("/etc/os-release");
   const released = (key: string): string => new RegExp(`^${key}="?([^"\n]*)`, "m").exec(release)?.[1] ?? "";
   const digest = createHash("sha256").update([await textOf("/etc/machine-id"), hostname, stateDir].join("\n"));
   return {
     ID: digest.digest("hex").replace(/^(.{8})(.{4})(.{4})(.{4})(.{12}).*/, "$1-$2-$3-$4-$5"),
-    Name: hostname,
-    KernelVersion: kernelVersion,
     OperatingSystem: released("PRETTY_NAME") || "Linux",
     OSVersion: released("VERSION_ID"),
     Architecture: architecture(),
-    NCPU: Math.ceil((resources?.nanoCpus ?? 0) / 1e9),
-    MemTotal: resources?.memoryBytes ?? 0,
-    DockerRootDir: stateDir,
     IPv4Forwarding: (await textOf("/proc/sys/net/ipv4/ip_forward")).trim() === "1",
     NFd: (await readdir("/proc/self/fd")).length,
   };

@@ -2,30 +2,21 @@
 
 import { withDeadline } from "../../../proto/base/abort.ts";
 import { isSwarmError } from "../../../proto/base/errors.ts";
-import { type InfoResponse, InfoResponse_LocalNodeState } from "../../../proto/gen/local.ts";
+import type { InfoResponse } from "../../../proto/gen/local.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
 import { listOrNull } from "../../docker/container/host-config.ts";
+import { membershipJson } from "../../docker/info.ts";
 import type { Json } from "../../docker/json.ts";
 import type { Backend } from "../route.ts";
 import { clusterJson } from "../swarm/cluster-json.ts";
 
-const STATES: Readonly<Record<InfoResponse_LocalNodeState, string>> = {
-  [InfoResponse_LocalNodeState.INACTIVE]: "inactive",
-  [InfoResponse_LocalNodeState.PENDING]: "pending",
-  [InfoResponse_LocalNodeState.ACTIVE]: "active",
-  [InfoResponse_LocalNodeState.ERROR]: "error",
-};
 const CLUSTER_MS = 5_000;
 
 export async function swarmInfo(node: InfoResponse, { clock, control }: Backend, context: CallContext): Promise<Json> {
   // A worker knows its managers by address alone.
   const managers = node.isManager ? node.managerList : node.managers.map((addr) => ({ nodeId: "", addr }));
   const own = {
-    NodeID: node.nodeId,
-    NodeAddr: node.nodeAddr,
-    LocalNodeState: STATES[node.state],
-    ControlAvailable: node.isManager,
-    Error: node.error,
+    ...membershipJson(node),
     RemoteManagers: listOrNull(managers.map(({ nodeId, addr }) => ({ NodeID: nodeId, Addr: addr }))),
   };
   if (node.nodeCount === 0) return own;

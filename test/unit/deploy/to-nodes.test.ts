@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { PassThrough, Readable } from "node:stream";
 import { test } from "node:test";
+import { createDaemonClient } from "../../../deploy/cli/client/client.ts";
 import type { Context } from "../../../deploy/cli/context.ts";
 import { pushToNodes } from "../../../deploy/cli/image/to-nodes.ts";
 import { type ControlService, SendImageMessage } from "../../../proto/gen/control.ts";
@@ -33,9 +34,12 @@ async function push(options: {
     },
   };
   const context: Context = {
-    local: () => Promise.resolve(local as unknown as Client<typeof LocalService>),
-    control: () => Promise.resolve(control as unknown as Client<typeof ControlService>),
-    engine: () => Promise.reject(new Error("nothing is asked of Docker's API")),
+    ...createDaemonClient({
+      local: () => Promise.resolve(local as unknown as Client<typeof LocalService>),
+      control: () => Promise.resolve(control as unknown as Client<typeof ControlService>),
+      http: () => Promise.reject(new Error("nothing is asked of Docker's API")),
+      signal: new AbortController().signal,
+    }),
     takeSignals: () => undefined,
     signal: new AbortController().signal,
     stdin: Readable.from([""]),

@@ -9,6 +9,7 @@ import { after, test } from "node:test";
 import { Command } from "commander";
 import { createVolumeDoor } from "../../../agent/index.ts";
 import { LocalVolumes } from "../../../agent/volume/local.ts";
+import { createDaemonClient } from "../../../deploy/cli/client/client.ts";
 import type { Context } from "../../../deploy/cli/context.ts";
 import { addVolume } from "../../../deploy/cli/volume/volume.ts";
 import { silentLogger } from "../../../proto/base/log.ts";
@@ -43,9 +44,12 @@ async function run(words: readonly string[], input = ""): Promise<Said> {
   const [stdout, stderr] = [new PassThrough(), new PassThrough()];
   let code = 0;
   const context: Context = {
-    local: () => Promise.resolve(Object.fromEntries(calls) as Client<typeof LocalService>),
-    control: () => Promise.reject(new Error("volumes are the node's own")),
-    engine: () => Promise.reject(new Error("nothing is asked of Docker's API")),
+    ...createDaemonClient({
+      local: () => Promise.resolve(Object.fromEntries(calls) as Client<typeof LocalService>),
+      control: () => Promise.reject(new Error("volumes are the node's own")),
+      http: () => Promise.reject(new Error("nothing is asked of Docker's API")),
+      signal: new AbortController().signal,
+    }),
     takeSignals: () => undefined,
     signal,
     stdin: Readable.from([input]),

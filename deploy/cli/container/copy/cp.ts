@@ -6,8 +6,6 @@ import type { Command } from "commander";
 import { SwarmError, isSwarmError, invalid } from "../../../../proto/base/errors.ts";
 import { printDecimalBytes } from "../../../../proto/base/units.ts";
 import { type Context, warn, writeAll } from "../../context.ts";
-import { containerPath } from "../../engine/query.ts";
-import { detailsOf } from "../details.ts";
 import { pack } from "./pack.ts";
 import { type Side, namesFolder, targetOf } from "./target.ts";
 
@@ -42,7 +40,7 @@ export function addCp(command: Command, context: Context): void {
       const [, container, inside = ""] = source ?? target ?? [];
       if (container === undefined) throw invalid("must specify at least one container source");
       if ([from, to, inside].includes("")) throw invalid("source and destination cannot be empty");
-      await detailsOf(context, container);
+      await (await context.containers()).inspect(container);
       let sizeBytes = 0;
       const counted: Copy["counted"] = async function* (archive) {
         for await (const piece of archive) {
@@ -62,9 +60,8 @@ async function copyOut(context: Context, copy: Copy): Promise<void> {
   const from = await innerSide(context, copy, copy.followLink ?? namesFolder(inside));
   if (from.kind === "absent")
     throw new SwarmError("NotFound", `Could not find the file ${inside} in container ${container}`);
-  const engine = await context.engine();
-  const read = (path: string): Promise<AsyncIterable<Buffer>> =>
-    engine.stream(`GET ${containerPath(container)}/archive`, { query: { path } });
+  const containers = await context.containers();
+  const read = (path: string): Promise<AsyncIterable<Buffer>> => containers.readArchive(container, path);
   if (outside === "-") {
     for await (const piece of await read(copy.followLink === true ? from.path : inside))
       await writeAll(context.stdout, piece);
@@ -85,11 +82,9 @@ async function copyOut(context: Context, copy: Copy): Promise<void> {
 async function copyIn(context: Context, copy: Copy): Promise<void> {
   const { container, inside, outside } = copy;
   const to = await innerSide(context, copy, true);
-  const engine = await context.engine();
-  const put = (path: string, archive: AsyncIterable<Uint8Array>): Promise<void> => {
-    const query = { path, noOverwriteDirNonDir: true, copyUIDGID: copy.archive };
-    return engine.call(`PUT ${containerPath(container)}/archive`, { query, archive: copy.counted(archive) });
-  };
+  const containers = await context.containers();
+  const put = (path: string, archive: AsyncIterable<Uint8Array>): Promise<void> =>
+    containers.writeArchive(container, { path, archive: copy.counted(archive), keepOwners: copy.archive === true });
   if (outside === "-") {
     if (to.kind !== "folder") throw invalid(`destination "${container}:${inside}" must be a directory`);
     return put(to.path, context.stdin);
@@ -116,13 +111,8 @@ function outerSide(typed: string, follows: boolean): Side {
 
 async function innerSide(context: Context, copy: Copy, follows: boolean): Promise<Side> {
   const [typed, path] = [copy.inside, resolve("/", copy.inside)];
-  const call = { query: { path }, name: "x-docker-container-path-stat" };
   try {
-    const header = await (await context.engine()).header(`HEAD ${containerPath(copy.container)}/archive`, call);
-    const { mode, linkTarget } = JSON.parse(Buffer.from(header, "base64").toString()) as {
-      mode: number;
-      linkTarget: string;
-    };
+    const { mode, linkTarget } = await (await context.containers()).statPath(copy.container, path);
     if (!follows || linkTarget === "") return { typed, path, kind: mode >= FOLDER_BIT ? "folder" : "other" };
     return { ...(await innerSide(context, { ...copy, inside: resolve(dirname(path), linkTarget) }, false)), typed };
   } catch (error) {

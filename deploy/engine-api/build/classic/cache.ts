@@ -3,12 +3,13 @@
 import type { CacheRecord } from "../../../../agent/index.ts";
 import { compileFilters } from "../../../../proto/model/filters.ts";
 import { byUntil, labelFilters } from "../../../../proto/model/prune-filters.ts";
+import type { BuildCacheRecord } from "../../../docker/responses.ts";
 import { json } from "../../http/answer.ts";
-import type { Backend, Route } from "../../route.ts";
+import type { Backend, CheckedRoute } from "../../route.ts";
 import { readBytes } from "../asked.ts";
 import { CACHE_FILTERS, cacheRecords, pruneCache, sumBytes } from "../cache.ts";
 
-export const prune: Route = async ({ query }, backend) => {
+export const prune: CheckedRoute<"POST /build/prune"> = async ({ query }, backend) => {
   const until = byUntil<CacheRecord>(({ lastUsedAtMs }) => lastUsedAtMs, backend.clock.now());
   // `docker system prune` passes its filters on, and no record has labels.
   const labels = labelFilters(() => ({}));
@@ -27,7 +28,7 @@ export const prune: Route = async ({ query }, backend) => {
   });
 };
 
-export async function cacheUsage(backend: Backend): Promise<unknown[]> {
+export async function cacheUsage(backend: Backend): Promise<BuildCacheRecord[]> {
   return (await cacheRecords(backend)).map((record) => ({
     ID: record.id,
     Type: record.type,

@@ -1,0 +1,44 @@
+// Calls for image builds and the build cache.
+
+import type { Socket } from "node:net";
+import type { Filter } from "../../../proto/gen/control.ts";
+import type { BuildCacheRecord, Responses } from "../../docker/responses.ts";
+import type { EngineClient } from "../engine/client.ts";
+import { filtersQuery } from "./query.ts";
+
+export class BuildClient {
+  readonly #http: EngineClient;
+
+  constructor(http: EngineClient) {
+    this.#http = http;
+  }
+
+  /** Opens a connection that carries BuildKit's control API. */
+  openControl(): Promise<Socket> {
+    return this.#http.hijack("POST /grpc", {}, { Upgrade: "h2c" });
+  }
+
+  /** Opens a connection on which the daemon calls back for files, secrets and credentials. */
+  openSession({ id, sharedKey }: { readonly id: string; readonly sharedKey: string }): Promise<Socket> {
+    const headers = { "X-Docker-Expose-Session-Uuid": id, "X-Docker-Expose-Session-Sharedkey": sharedKey };
+    return this.#http.hijack("POST /session", {}, { Upgrade: "h2c", ...headers });
+  }
+
+  async cacheRecords(): Promise<readonly BuildCacheRecord[]> {
+    return (await this.#http.call("GET /system/df", { query: { type: "build-cache" } })).BuildCache ?? [];
+  }
+
+  pruneCache({
+    all,
+    filters,
+    keepBytes,
+  }: {
+    readonly all: boolean;
+    readonly filters: readonly Filter[];
+    readonly keepBytes: number | undefined;
+  }): Promise<Responses["POST /build/prune"]> {
+    return this.#http.call("POST /build/prune", {
+      query: { all, filters: filtersQuery(filters), "keep-storage": keepBytes },
+    });
+  }
+}

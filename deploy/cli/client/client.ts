@@ -1,0 +1,27 @@
+// The typed client of a daemon. Commands call its methods, and it alone decides whether a call uses gRPC or HTTP. Each part is loaded on
+// first use, so that a command pays only for what it calls.
+
+import type { BuildClient } from "./builds.ts";
+import type { ContainerClient } from "./containers.ts";
+import type { NetworkClient } from "./networks.ts";
+import type { SystemClient } from "./system.ts";
+import type { Transports } from "./transports.ts";
+
+export interface DaemonClient extends Pick<Transports, "local" | "control"> {
+  readonly containers: () => Promise<ContainerClient>;
+  readonly networks: () => Promise<NetworkClient>;
+  readonly builds: () => Promise<BuildClient>;
+  readonly system: () => Promise<SystemClient>;
+}
+
+export function createDaemonClient(transports: Transports): DaemonClient {
+  const { control, http, local } = transports;
+  return {
+    local,
+    control,
+    containers: async () => new (await import("./containers.ts")).ContainerClient(await http()),
+    networks: async () => new (await import("./networks.ts")).NetworkClient(transports),
+    builds: async () => new (await import("./builds.ts")).BuildClient(await http()),
+    system: async () => new (await import("./system.ts")).SystemClient(transports),
+  };
+}

@@ -1,0 +1,14 @@
+// Errors of the client, the same on both transports.
+
+import { type ErrorCode, SwarmError, errorText } from "../../../proto/base/errors.ts";
+
+/** An error that the daemon reported. The CLI prints it after "Error response from daemon: ". */
+export function daemonError(code: ErrorCode, message: string): SwarmError {
+  return new SwarmError(code, message, { details: { from: "daemon" } });
+}
+
+export function cannotConnect(path: string, cause: unknown): SwarmError {
+  const isDenied = errorText(cause).includes("EACCES");
+  const advice = isDenied ? "permission denied: run it as root" : "Is the tsswarm daemon (tsswarmd) running?";
+  return new SwarmError("Unavailable", `Cannot connect to the tsswarm daemon at unix://${path}. ${advice}`, { cause });
+}

@@ -1,0 +1,57 @@
+// Opens the client for the daemon that -H or TSSWARM_HOST names. Nothing connects until the first call.
+
+import { childOf } from "../../../proto/base/abort.ts";
+import { SwarmError } from "../../../proto/base/errors.ts";
+import type { Connection } from "../connection.ts";
+import { type DaemonClient, createDaemonClient } from "./client.ts";
+
+export interface Target {
+  /** The value of -H. */
+  readonly host: string | undefined;
+  readonly env: Readonly<Record<string, string | undefined>>;
+}
+
+const SOCKET_DEFAULT = "/run/tsswarm/tsswarmd.sock";
+
+/**
+ * Path of the daemon's socket: -H, then TSSWARM_HOST, then the default. A "unix://" before it is allowed; other ways to a daemon are
+ * refused with InvalidArgument.
+ */
+function socketPath(options: Target): string {
+  const host = options.host ?? options.env["TSSWARM_HOST"] ?? SOCKET_DEFAULT;
+  const scheme = /^([a-z]+):\/\//.exec(host)?.[1] ?? "unix";
+  if (scheme !== "unix")
+    throw new SwarmError(
+      "InvalidArgument",
+      `a daemon is reached by its socket on the same machine, not by ${scheme}:// (${host}): use unix:///PATH, or run the command there (ssh HOST tsswarm ...)`,
+    );
+  return host.replace(/^unix:\/\//, "");
+}
+
+export function openClient(
+  target: Target,
+  signal: AbortSignal,
+): { readonly client: DaemonClient; readonly close: () => void } {
+  let connection: Promise<Connection> | undefined;
+  const connect = (): Promise<Connection> =>
+    (connection ??= import("../connection.ts").then(({ openConnection }) =>
+      openConnection(socketPath(target), target.env["SUDO_USER"]),
+    ));
+  const calls = childOf(signal);
+  const client = createDaemonClient({
+    local: async () => (await connect()).local,
+    control: async () => (await connect()).control,
+    http: async () => (await import("../engine/open.ts")).openEngine(socketPath(target), calls.signal),
+    signal: calls.signal,
+  });
+  const close = (): void => {
+    // Abandoned calls would keep the process alive.
+    calls.abort(new SwarmError("Cancelled", "the command has ended"));
+    // A failure to connect was already reported to the caller.
+    void connection?.then(
+      (open) => open.close(),
+      () => undefined,
+    );
+  };
+  return { client, close };
+}

@@ -1,0 +1,73 @@
+// Calls about the daemon as a whole: Docker's info, events, objects of any kind, and imports that the daemon downloads.
+
+import { invalid } from "../../../proto/base/errors.ts";
+import type { Filter } from "../../../proto/gen/control.ts";
+import type { JsonObject } from "../../docker/container/host-config.ts";
+import type { EventMessage } from "../../docker/responses.ts";
+import { daemonError } from "./errors.ts";
+import { type TimeRange, filtersQuery } from "./query.ts";
+import { type Transports, httpIfServed, isManager } from "./transports.ts";
+
+export type ObjectKind =
+  | "container"
+  | "image"
+  | "network"
+  | "volume"
+  | "service"
+  | "task"
+  | "node"
+  | "secret"
+  | "config";
+
+export class SystemClient {
+  readonly #transports: Transports;
+
+  constructor(transports: Transports) {
+    this.#transports = transports;
+  }
+
+  /** The data of `docker info`. Empty for a 0.1.0 daemon. */
+  async dockerInfo(): Promise<JsonObject> {
+    return (await (await httpIfServed(this.#transports))?.call("GET /info")) ?? {};
+  }
+
+  isManager(): Promise<boolean> {
+    return isManager(this.#transports);
+  }
+
+  /** Returns an object in Docker's JSON. `size` applies to containers. */
+  async inspect(kind: ObjectKind, given: string, { size }: { readonly size: boolean }): Promise<JsonObject> {
+    const http = await this.#transports.http();
+    const ref = given.replace(/^\//, "");
+    if (ref === "") throw invalid("invalid name or ID: value is empty");
+    const end = kind === "container" || kind === "image" ? "/json" : "";
+    return http.object(`GET /${kind}s/{ref}${end}`, { ref, query: { size, insertDefaults: true } });
+  }
+
+  async *events(
+    range: TimeRange,
+    filters: readonly Filter[],
+  ): AsyncGenerator<EventMessage | { readonly Warning: string }> {
+    const query = { ...range, filters: filtersQuery(filters), extended: true };
+    for await (const message of await (await this.#transports.http()).lines("GET /events", { query })) {
+      if ("Error" in message) throw daemonError("Unavailable", message.Error);
+      yield message;
+    }
+  }
+
+  /** The daemon downloads the archive, with its own proxy settings. Returns the image's ID. */
+  async importImage(
+    url: string,
+    {
+      changes,
+      message,
+      reference,
+    }: { readonly reference: string; readonly changes: readonly string[]; readonly message: string },
+  ): Promise<string> {
+    const query = { fromSrc: url, repo: reference, changes, message };
+    const progress = await (await this.#transports.http()).lines("POST /images/create", { query });
+    const { error, status = "" } = (await Array.fromAsync(progress)).at(-1) ?? {};
+    if (error !== undefined) throw daemonError("FailedPrecondition", error);
+    return status;
+  }
+}
