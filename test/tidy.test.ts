@@ -252,7 +252,7 @@ const LAYERS: readonly Layer[] = [
   {
     name: "deploy/engine-api",
     files: /^deploy\/engine-api\//,
-    may: /^(proto\/|(agent|native)\/index\.ts$|deploy\/(version|docker\/|credentials\/|node\/(machine|options)\.ts$))/,
+    may: /^(proto\/|(agent|native)\/index\.ts$|deploy\/(version|docker\/|credentials\/|node\/(services\/|(machine|options)\.ts$)))/,
     packages: /^node:/,
     forbidden: [CLOCK, RANDOM],
   },
