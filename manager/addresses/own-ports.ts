@@ -1,4 +1,4 @@
-// The cluster's own ports, as the state says where its managers are.
+// The ports that the cluster reserves for itself, derived from the managers' addresses and the data path port.
 
 import { type OwnPort, ownPorts } from "../../proto/model/own-ports.ts";
 import type { ReadTx } from "../store/tx.ts";

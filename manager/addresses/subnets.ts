@@ -1,5 +1,5 @@
-// Which subnets, gateways and identifier a new network gets: from the cluster's pools where nobody names them, beside what other
-// networks and the nodes themselves have.
+// Allocates the subnets, gateways and VNI of a new network. Unspecified subnets come from the cluster's pools and avoid
+// other networks and the nodes' own routes.
 
 import { SwarmError } from "../../proto/base/errors.ts";
 import { type IpRange, networkOf, overlaps, parseCidr, printCidr } from "../../proto/base/ip.ts";
@@ -13,31 +13,33 @@ import { holdOf } from "../../proto/model/restore.ts";
 import type { ReadTx } from "../store/tx.ts";
 
 /**
- * Docker Swarm counts from 4,096 on, and the kernel has one device for each number and port: whoever moves over has both
- * on one machine. The ingress network has this one, all others those after it.
+ * The ingress network's VNI. Other networks get higher ones. Docker Swarm counts from 4,096, and the kernel allows one
+ * device per VNI and port, so a distant range lets both run on one host during a migration.
  */
 export const INGRESS_VNI = 0x800000;
 const VNI_MIN: number = INGRESS_VNI + 1;
 const VNI_MAX = 16_777_215;
-/** During a held restore, nodes may still use the identifiers of networks that were created after the backup. */
+/** During a held restore, nodes may still use the VNIs of networks created after the backup. */
 const RESTORE_VNI_GAP = 4_096;
-/** Where subnets of IPv6 come from: fd00:100::/32 has one of 64 bits for each network identifier, whatever it is. */
+/** The pool for IPv6 subnets: fd00:100::/32 has a /64 for every possible VNI. */
 const ULA = { address: 0xfd00_0100n << 96n, prefix: 64 } as const;
-/** Subnets of a pool that are tried. */
+/** Maximum subnets tried from a pool. */
 const TRIES_MAX = 65_536;
-/** Prefixes of a node's routes that say which way is out rather than what is there. */
+/** Routes with a shorter prefix than this are treated as default routes rather than local subnets. */
 const WIDE = { 32: 8, 128: 16 } as const;
 
-/** Somebody who has a subnet already. */
+/** A network or node that already uses a subnet. */
 export interface Holder {
   readonly range: IpRange;
-  /** "network web", "node m1". */
+  /** For example "network web" or "node m1". */
   readonly name: string;
 }
 
 export type Allotment = Pick<Network, "ipam" | "vni">;
 
-/** What networks have, and what nodes have routes to; what a node has of a network of the cluster is the network's. */
+/**
+ * Lists the subnets of networks and the routes of nodes. A node's route to a cluster network counts as the network's.
+ */
 export function holdersOf(view: Pick<ReadTx, "networks" | "nodes">): readonly Holder[] {
   const networks = networkHolders(view);
   const ours = new Set(networks.map(({ range }) => printCidr(range)));
@@ -50,13 +52,13 @@ export function holdersOf(view: Pick<ReadTx, "networks" | "nodes">): readonly Ho
   ];
 }
 
-/** What networks have. */
 export function networkHolders(view: Pick<ReadTx, "networks">): readonly Holder[] {
   return view.networks.all().flatMap((network) => holdings(network));
 }
 
 /**
- * Subnets and identifier of a new overlay. Throws InvalidArgument for a subnet that somebody has, ResourceExhausted where the pools have no room.
+ * Allocates subnets and a VNI. Throws InvalidArgument for an overlapping subnet and ResourceExhausted if the pools are
+ * full.
  */
 export function allot(
   view: Pick<ReadTx, "clusters" | "networks" | "nodes">,
@@ -65,7 +67,7 @@ export function allot(
 ): Allotment {
   const holders = holdersOf(view);
   const vni = freeVni(view.networks.all(), holdOf(view) === undefined ? 0 : RESTORE_VNI_GAP);
-  // The network that a device of the nodes is in is one that they have routes to.
+  // A macvlan network uses the nodes' own LAN, so it may overlap their routes.
   const others = spec.driver === MACVLAN_DRIVER ? networkHolders(view) : holders;
   for (const { subnet } of spec.ipam) checkFree(subnet, others);
   const has = (bits: 32 | 128): boolean => spec.ipam.some(({ subnet }) => parseCidr(subnet)?.bits === bits);
@@ -81,7 +83,7 @@ export function poolsOf(view: Pick<ReadTx, "clusters">): readonly AddressPool[] 
   return pools.length > 0 ? pools : DEFAULTS.addressPools;
 }
 
-/** The first of these that nobody has. */
+/** Returns the first candidate that overlaps no holder. */
 export function firstFree(candidates: Iterable<IpRange>, holders: readonly Holder[]): IpRange | undefined {
   for (const range of candidates) if (!holders.some((holder) => overlaps(holder.range, range))) return range;
   return undefined;
@@ -98,7 +100,7 @@ function holdings({ ipam, spec }: WholeNetwork): Holder[] {
   });
 }
 
-/** A default route holds nothing, nor does one that is made of a few very wide ones. */
+/** Ignores default routes, including those split into a few very wide ones. */
 function routes({ description }: WholeNode): Holder[] {
   return (description.dataPath?.subnets ?? []).flatMap((subnet) => {
     const range = parseCidr(subnet);
@@ -118,7 +120,7 @@ function checkFree(subnet: string, holders: readonly Holder[]): void {
   );
 }
 
-/** Beside all holders where that is possible, else beside the networks alone: the routes of one node do not use up everybody's pools. */
+/** Avoids all holders if possible, otherwise only networks, so that one node's routes cannot exhaust the pools. */
 function fromPools(pools: readonly AddressPool[], choices: readonly (readonly Holder[])[]): string {
   for (const holders of choices) {
     for (const { base, size } of pools) {
@@ -127,10 +129,10 @@ function fromPools(pools: readonly AddressPool[], choices: readonly (readonly Ho
       if (free !== undefined) return printCidr(free);
     }
   }
-  const names = pools.map(({ base, size }) => `${base} in parts of /${size}`).join(", ");
+  const names = pools.map(({ base, size }) => `${base} in /${size} subnets`).join(", ");
   throw new SwarmError(
     "ResourceExhausted",
-    `could not find an available, non-overlapping address pool: ${names} are all in use by networks; name a --subnet of your own`,
+    `could not find an available, non-overlapping address pool: ${names} are all in use by networks; specify a --subnet`,
   );
 }
 
@@ -141,17 +143,21 @@ function localSubnet(vni: number, holders: readonly Holder[]): string {
   };
   const free = firstFree(candidates(), holders);
   if (free === undefined)
-    throw new SwarmError("ResourceExhausted", "no subnet of fd00:100::/32 is free; name an IPv6 --subnet of your own");
+    throw new SwarmError("ResourceExhausted", "no subnet of fd00:100::/32 is free; specify an IPv6 --subnet");
   return printCidr(free);
 }
 
-/** After the greatest in use, so that one that was just given up rests; then the first that is free. */
+/**
+ * Takes the VNI after the highest in use, to avoid reusing one that was just released. At the end, takes the first free
+ * one.
+ */
 function freeVni(networks: readonly WholeNetwork[], gap: number): number {
   const used = new Set(networks.map(({ vni }) => vni));
   const next = Math.max(VNI_MIN - 1, ...used) + 1 + gap;
   if (next <= VNI_MAX) return next;
   let vni = VNI_MIN;
   while (used.has(vni)) vni += 1;
-  if (vni > VNI_MAX) throw new SwarmError("ResourceExhausted", `all ${VNI_MAX - VNI_MIN} network identifiers are used`);
+  if (vni > VNI_MAX)
+    throw new SwarmError("ResourceExhausted", `all ${VNI_MAX - VNI_MIN} VXLAN network identifiers are in use`);
   return vni;
 }

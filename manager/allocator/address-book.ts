@@ -1,5 +1,5 @@
-// Who has which address on which network, counted from the store: brought up to date once by whoever begins to lead, then by
-// what changes. Services hold their virtual addresses, nodes theirs on the ingress network, tasks theirs until they have ended.
+// Tracks the owner of each address on each network. A new leader builds it from the store and then applies changes.
+// Services hold their virtual IPs, nodes their ingress addresses, and tasks their addresses until they exit.
 
 import type { NetworkAttachment } from "../../proto/gen/objects.ts";
 import type { WholeAttachment, WholeNode, WholeService, WholeTask } from "../../proto/model/objects.ts";
@@ -9,7 +9,7 @@ import type { StoreEvent } from "../store/events.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { AddressSet } from "./address-set.ts";
 
-/** Objects that one `sync` looks at, where one that holds nothing counts for little. A millisecond or two. */
+/** Objects read per `sync`, about a millisecond or two. An object without addresses counts as a fraction. */
 const LOOKS_MAX = 500;
 const SKIP_LOOKS = 0.1;
 
@@ -19,19 +19,19 @@ interface Held {
   readonly networkId: string;
   readonly set: AddressSet;
   readonly offset: number;
-  /** Kept for the service's tasks, beside who has it. */
+  /** Reserved for the service's tasks, independently of the current owner. */
   readonly kept: boolean;
 }
 
 export class AddressBook {
-  /** By network: a set for each of its subnets. */
+  /** Keyed by network ID, with one set per subnet. */
   readonly #sets = new Map<string, readonly AddressSet[]>();
-  /** By the id of a task, a service or a node; those that hold nothing are not in it. */
+  /** Keyed by task, service or node ID. Objects without addresses are omitted. */
   readonly #held = new Map<string, readonly Held[]>();
-  /** Ids of tasks, services and nodes that changed. */
+  /** IDs of tasks, services and nodes that changed. */
   readonly #stale = new Set<string>();
   readonly #staleNetworks = new Set<string>();
-  /** Ends with what has not been looked at since the beginning; undefined: nothing has. */
+  /** The objects that the initial scan has not reached. Undefined before the scan starts. */
   #unread: Iterator<Holder> | undefined;
   readonly #released = new Set<string>();
   #ingressId = "";
@@ -45,7 +45,7 @@ export class AddressBook {
     }
   }
 
-  /** Takes in what changed. False when it stopped before the end: what is known is not all there is. */
+  /** Applies changes. Returns false if it stopped early and the book is still incomplete. */
   sync(tx: ReadTx): boolean {
     if (this.#unread === undefined) {
       for (const { id } of tx.networks.all()) this.#staleNetworks.add(id);
@@ -69,7 +69,7 @@ export class AddressBook {
     return true;
   }
 
-  /** One for each subnet of the network, the IPv4 one first; none where it has no addresses, or is not there. */
+  /** Returns one set per subnet, IPv4 first, or none if the network has no subnets or does not exist. */
   setsOf(networkId: string): readonly AddressSet[] {
     return this.#sets.get(networkId) ?? [];
   }
@@ -78,17 +78,17 @@ export class AddressBook {
     return this.#stale.size > 0;
   }
 
-  /** Counts a network that was just made. */
+  /** Records a network that was just created. */
   madeNetwork(tx: ReadTx, id: string): void {
     this.#readNetwork(tx, id);
   }
 
-  /** Counts an object as it was just written. */
+  /** Records an object that was just written. */
   wrote(tx: ReadTx, id: string): void {
     this.#read(tx, id);
   }
 
-  /** Networks on which addresses came free since this was last asked. */
+  /** Returns the networks on which addresses were released since the last call. */
   takeReleased(): readonly string[] {
     const released = [...this.#released];
     this.#released.clear();
@@ -159,7 +159,7 @@ export class AddressBook {
   }
 }
 
-/** The virtual addresses of a service that only a kept task still knows. */
+/** The virtual IPs of a service that is known only from a task kept by a restore. */
 function keptVirtual({ kept }: WholeTask): readonly NetworkAttachment[] {
   return (kept?.service?.virtualAddresses ?? []).map(({ networkId, address }) => ({ networkId, addresses: [address] }));
 }
@@ -168,7 +168,9 @@ function* chained<T>(lists: readonly (readonly T[])[]): Generator<T, void, undef
   for (const list of lists) yield* list;
 }
 
-/** Until its agent has said that it ended, or everybody has given the node up; one that no node was told of: until it is unwanted. */
+/**
+ * An assigned task holds its addresses until it exits or is orphaned. An unassigned one holds them while it should run.
+ */
 export function holdsAddresses({ desiredState, status }: WholeTask): boolean {
   if (isEnded(status.state)) return false;
   return status.state >= TaskState.ASSIGNED || wantsToRun(desiredState);

@@ -1,5 +1,5 @@
-// The addresses of one subnet: who has which, and which is next. Those that were given up longest ago are taken first, so that a
-// slot finds its own again and nobody soon gets what connections of another still lead to.
+// Allocates the addresses of one subnet in round-robin order. A released address is reused last, so that a slot can get
+// its old address back and stale connections do not reach another task.
 
 import { assert } from "../../proto/base/assert.ts";
 import { type Span, addressAt, offsetOf } from "../addresses/span.ts";
@@ -9,11 +9,14 @@ const FULL = 0xffff_ffff;
 
 export class AddressSet {
   readonly span: Span;
-  /** By offset. */
+  /** Keyed by offset. */
   readonly #owners = new Map<number, string>();
-  /** Offsets that are kept for the tasks of a service, and for which. */
+  /** Offsets reserved for the tasks of a service, with the service ID. */
   readonly #kept = new Map<number, string>();
-  /** A bit for each offset from `first` on that is not for everybody. Invariant: set exactly for those above, and the gateway. */
+  /**
+   * One bit per offset from `first`.
+   * Invariant: a bit is set exactly for owned and reserved offsets and the gateway.
+   */
   readonly #bits: Uint32Array;
   #next: number;
 
@@ -28,12 +31,12 @@ export class AddressSet {
     return this.#owners.size;
   }
 
-  /** Undefined: not one that may be handed out. */
+  /** Returns undefined if the address is not allocatable. */
   offsetOf(address: string): number | undefined {
     return offsetOf(this.span, address);
   }
 
-  /** In CIDR form. */
+  /** In CIDR notation. */
   addressAt(offset: number): string {
     return addressAt(this.span, offset);
   }
@@ -42,12 +45,12 @@ export class AddressSet {
     return this.#owners.get(offset);
   }
 
-  /** The service that the address is kept for. */
+  /** Returns the ID of the service that reserved the address. */
   keptFor(offset: number): string | undefined {
     return this.#kept.get(offset);
   }
 
-  /** The first who takes an address has it until it releases it. */
+  /** The first owner keeps an address until it releases it. */
   take(offset: number, owner: string): void {
     if (this.#owners.has(offset)) return;
     this.#owners.set(offset, owner);
@@ -73,7 +76,7 @@ export class AddressSet {
     this.#unmark(offset);
   }
 
-  /** A free address that is kept for nobody, after the one that was taken last; undefined: there is none. */
+  /** Returns the next free, unreserved offset after the last one taken, or undefined if there is none. */
   next(): number | undefined {
     return this.#search(this.#next, this.span.last) ?? this.#search(this.span.first, this.#next - 1);
   }
@@ -91,7 +94,7 @@ export class AddressSet {
 
   #mark(offset: number): void {
     const at = offset - this.span.first;
-    assert(at >= 0 && offset <= this.span.last, "an address in use is one of the subnet");
+    assert(at >= 0 && offset <= this.span.last, "an allocated address is within its subnet");
     this.#bits[at >>> 5] = ((this.#bits[at >>> 5] ?? 0) | (1 << (at % WORD))) >>> 0;
   }
 

@@ -1,5 +1,5 @@
-// Gives out what there is only one of in the cluster: virtual addresses and published ports of services, addresses of nodes and of
-// new tasks. A task gets all that it needs, and so becomes PENDING, or says in its status what it waits for.
+// Allocates cluster-wide resources: virtual IPs and published ports of services, and addresses of nodes and new tasks.
+// A task either gets everything it needs and becomes PENDING, or its status says what it is waiting for.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { Endpoint, NodeStatus_State } from "../../proto/gen/objects.ts";
@@ -19,11 +19,11 @@ import { PortBook } from "./ports.ts";
 import { liveTasks, portsOfNewTask, withChangedPorts } from "./task-ports.ts";
 import { Waiting } from "./waiting.ts";
 
-/** What a service waits for whose ports another has, and a task while there is no ingress network. */
+/** Wait keys: a published port that is in use, a missing ingress network, and a held restore. */
 const PORTS = "ports";
 const INGRESS = "ingress";
 const RESTORE = "restore";
-/** What comparing the ports of one task costs, beside a whole step. */
+/** The cost of comparing one task's ports, as a fraction of a step. */
 const TASK_LOOKS = 0.1;
 
 interface Run {
@@ -33,10 +33,10 @@ interface Run {
   readonly gate: RestoreGate | undefined;
 }
 
-/** What holds a service up, and with it its tasks. */
+/** What blocks a service, and therefore its tasks. */
 interface Trouble {
   readonly error: string;
-  /** Id of a network, a service or a task, or one of the words above. */
+  /** The ID of a network, service or task, or one of the wait keys above. */
   readonly waitsFor: string;
 }
 
@@ -47,7 +47,7 @@ export class AllocatePass implements Pass {
   readonly #newNetworkId: NewId;
   #addresses: AddressBook = new AddressBook();
   #ports: PortBook = new PortBook();
-  /** Ids of new tasks, services and nodes that may lack something. */
+  /** IDs of the objects that may need an allocation. */
   readonly #tasks = new Set<string>();
   readonly #services = new Set<string>();
   readonly #nodes = new Set<string>();
@@ -87,7 +87,7 @@ export class AllocatePass implements Pass {
     try {
       return this.#run(tx, { now, limit, gate: RestoreGate.of(tx) }) ?? this.#leftovers.nextDue();
     } catch (error) {
-      // What is dropped with this run is counted already.
+      // The books already include the writes that are discarded with this run.
       this.#addresses = new AddressBook();
       this.#ports = new PortBook();
       throw error;
@@ -105,7 +105,7 @@ export class AllocatePass implements Pass {
       visit(tx, this.#attachments, (id) => allocateAttachment(tx, this.#addresses, { id, limit: run.limit })),
     ];
     this.#wakeAll();
-    // A task of a service that was not looked at would be given what the service lacks.
+    // Tasks must wait for their service, or they would be allocated from its incomplete endpoint.
     if (!before.every(Boolean) || this.#services.size > 0) return run.now;
     const isDone = visit(tx, this.#tasks, (id) => this.#task(tx, id, run));
     return isDone && this.#services.size + this.#nodes.size === 0 ? null : run.now;
@@ -114,7 +114,7 @@ export class AllocatePass implements Pass {
   #node(tx: WriteTx, id: string, run: Run): StepResult {
     const node = tx.nodes.get(id);
     if (node === undefined) for (const each of tx.attachments.byNode(id)) this.#attachments.add(each.id);
-    // Who waits for an address of its slot that a task there has, waits no more.
+    // Tasks waiting for a static address held on this node can now take it.
     if (node?.status.state === NodeStatus_State.DOWN) for (const task of tx.tasks.byNode(id)) this.#wake(task.id);
     if (node === undefined || node.description.hostname === "") return 1;
     if (!this.#hasNetworks(tx)) {
@@ -171,14 +171,14 @@ export class AllocatePass implements Pass {
     return 1 + tasks.length * TASK_LOOKS;
   }
 
-  /** What the service is to have; of what it cannot have now, what it has stays. */
+  /** Computes the service's endpoint. Whatever cannot be allocated now keeps its current value. */
   #endpointOf(
     tx: ReadTx,
     { service, tasks }: { readonly service: WholeService; readonly tasks: readonly WholeTask[] },
     { gate, now }: Run,
   ): { readonly endpoint: Endpoint; readonly trouble: Trouble | undefined } {
     const before = service.endpoint ?? Endpoint.create();
-    // Nobody is sent to it any more, and others may have its ports; its addresses stay until it is gone.
+    // A removed service releases its ports at once, but keeps its addresses until it is deleted.
     if (service.pendingDelete) return { endpoint: { ...before, ports: [] }, trouble: undefined };
     if (gate?.awaitedNodes !== undefined)
       return { endpoint: before, trouble: { error: gate.awaitedNodes, waitsFor: RESTORE } };
@@ -229,12 +229,12 @@ export class AllocatePass implements Pass {
       tx.tasks.update(each);
       this.#addresses.wrote(tx, each.id);
     }
-    // One of its earlier ports may have gone to another service, or become a host port, while it waited.
+    // While the task waited, one of its earlier ports may have moved to another service or become a host port.
     if (ports.length > 0 && ports !== service.endpoint?.ports) this.#services.add(service.id);
     return 1;
   }
 
-  /** The task says what it waits for, until that comes. */
+  /** Records in the task's status what it is waiting for, and parks it. */
   #hold(tx: WriteTx, task: WholeTask, { error, limit, waitsFor }: Trouble & { readonly limit: number }): StepResult {
     if (task.status.error !== error) {
       const held = { ...task, status: { ...task.status, error } };
@@ -250,7 +250,7 @@ export class AllocatePass implements Pass {
     if (this.#ports.takeReleased()) this.#wake(PORTS);
   }
 
-  /** Who waited for it is looked at again: services before tasks, so that they find their services as they are then. */
+  /** Requeues the waiters. Services are processed before tasks, so that tasks see their service's new state. */
   #wake(thing: string): void {
     for (const id of this.#waiting.wake(thing)) {
       if (this.#troubles.has(id)) this.#services.add(id);

@@ -1,4 +1,4 @@
-// Which addresses a task, a service or a node is to have. Pure: it looks, and what it finds is taken when it is written.
+// Chooses addresses for a task, service or node. It only reads: an address is taken when the object is written.
 
 import { parseAddress, printAddress, printCidr } from "../../proto/base/ip.ts";
 import { type NetworkAttachment, NodeStatus_State, type Task } from "../../proto/gen/objects.ts";
@@ -12,18 +12,18 @@ import type { ReadTx } from "../store/tx.ts";
 import type { AddressBook } from "./address-book.ts";
 import type { AddressSet } from "./address-set.ts";
 
-/** Addresses, or why there are none, and the id of what has to change first: a network on which one must come free, or who has it. */
+/** The addresses, or an error with the ID of what must change first: a full network or the address's current owner. */
 export type Outcome<T> =
   | { readonly kind: "found"; readonly value: T }
   | { readonly kind: "waits"; readonly error: string; readonly waitsFor: string };
 
 export interface Attachments {
   readonly networks: readonly NetworkAttachment[];
-  /** Tasks of lost nodes whose places there it takes, as they are without them. */
+  /** Tasks on down nodes whose static addresses it takes over, with those attachments removed. */
   readonly without: readonly WholeTask[];
 }
 
-/** Where the task is to be: on the networks of its spec, and on the ingress network when its service publishes ports there. */
+/** Attaches the task to the networks of its spec, and to the ingress network if its service has ingress ports. */
 export function attachmentsFor(
   tx: ReadTx,
   book: AddressBook,
@@ -70,19 +70,19 @@ function withoutPlace(task: WholeTask, networkId: string): WholeTask {
   return { ...task, networks: task.networks.filter((each) => each.networkId !== networkId) };
 }
 
-/** Is it the wish, however it is written? */
+/** Matches the requested address in any notation. */
 function isAt(set: AddressSet, wish: string | undefined): (address: string) => boolean {
   const offset = wish === undefined ? undefined : set.offsetOf(wish);
   return (address) => offset !== undefined && set.offsetOf(address) === offset;
 }
 
-/** Is it told to stop, on a node that is down? What was given to its slot is then its successor's. */
+/** Whether the task should stop and its node is down. Its successor may then take the slot's static address. */
 function isGivenUp(tx: ReadTx, { desiredState, nodeId, status }: WholeTask): boolean {
   if (wantsToRun(desiredState) || isEnded(status.state)) return false;
   return tx.nodes.get(nodeId)?.status.state === NodeStatus_State.DOWN;
 }
 
-/** One for each subnet of each network with addresses, and those that it has already stay. */
+/** Returns one virtual IP per subnet of each network, keeping those that the service already has. */
 export function virtualAddressesFor(
   tx: ReadTx,
   book: AddressBook,
@@ -105,7 +105,7 @@ export function virtualAddressesFor(
   return { kind: "found", value: found };
 }
 
-/** On the ingress network; a node keeps what it has. */
+/** Returns the node's addresses on the ingress network, keeping those that it already has. */
 export function nodeAddressesFor(
   book: AddressBook,
   ingress: WholeNetwork,
@@ -122,7 +122,7 @@ export function nodeAddressesFor(
   return { kind: "found", value: found };
 }
 
-/** The addresses that a user gave to slots, in their order, each family for itself. */
+/** Returns the slot's static address. Each address family is assigned to slots in order. */
 function askedFor(set: AddressSet, asked: NetworkAttachmentConfig["addresses"], { slot }: Task): string | undefined {
   return asked.filter((address) => parseAddress(address)?.bits === set.span.subnet.bits)[slot - 1];
 }
@@ -134,7 +134,7 @@ function exactly(
     readonly address: string;
     readonly network: WholeNetwork;
     readonly task: WholeTask;
-    /** Id of a task that has it until this one does. */
+    /** The ID of a task from which the address may be taken over. */
     readonly besides: string | undefined;
   },
 ): Outcome<string> {
@@ -145,15 +145,15 @@ function exactly(
     error: `address ${address} of slot ${task.slot} on network ${network.spec.name} ${why}`,
     waitsFor,
   });
-  if (offset === undefined) return waits(`is not one that ${printCidr(set.span.subnet)} hands out`);
+  if (offset === undefined) return waits(`is not an assignable address of ${printCidr(set.span.subnet)}`);
   const owner = set.ownerOf(offset);
   if (owner !== undefined && owner !== besides) return waits(`is still in use by ${ownerName(tx, owner)}`, owner);
   const keeper = set.keptFor(offset);
-  if (keeper !== undefined && keeper !== task.serviceId) return waits(`is kept for ${ownerName(tx, keeper)}`);
+  if (keeper !== undefined && keeper !== task.serviceId) return waits(`is reserved for ${ownerName(tx, keeper)}`);
   return { kind: "found", value: set.addressAt(offset) };
 }
 
-/** The newest of the slot's last addresses that is free, else the next. */
+/** Prefers the most recent of the slot's previous addresses that is free, otherwise takes the next free one. */
 export function anyOf(set: AddressSet, network: WholeNetwork, last: readonly string[]): Outcome<string> {
   for (const address of last) {
     const offset = set.offsetOf(address);
@@ -172,7 +172,7 @@ function exhausted(set: AddressSet, network: WholeNetwork): Outcome<never> {
     error:
       `could not find an available IP on network ${network.spec.name}: the ${span.total} addresses of ` +
       `${printCidr(span.subnet)} (${printAddress(edge(set, span.first))} to ${printAddress(edge(set, span.last))}) are in use` +
-      `${kept > 0 ? `, ${kept} of them kept for slots` : ""}; give addresses back or take a network with a larger subnet`,
+      `${kept > 0 ? `, ${kept} of them reserved for slots` : ""}; release addresses or use a network with a larger subnet`,
     waitsFor: network.id,
   };
 }

@@ -1,4 +1,5 @@
-// Addresses for containers that are no tasks. Somebody waits at a terminal for each, so one that can have none is told why and removed.
+// Allocates addresses for standalone containers. A user is waiting for each, so an attachment that cannot be allocated
+// gets an error and is then removed.
 
 import { parseAddress } from "../../proto/base/ip.ts";
 import type { WholeAttachment } from "../../proto/model/objects.ts";
@@ -37,7 +38,7 @@ function outcomeFor(
     for (const address of wish) {
       const offset = set.offsetOf(address);
       if (offset === undefined)
-        return { error: `address ${address} is not one that network ${network.spec.name} hands out` };
+        return { error: `address ${address} is not an assignable address of network ${network.spec.name}` };
       const holder = set.ownerOf(offset) ?? set.keptFor(offset);
       if (holder !== undefined)
         return {

@@ -1,5 +1,4 @@
-// Networks that every cluster has: the ingress network, which published ports lead through, and those that stand for a node's own
-// network and for none.
+// The predefined networks of every cluster: ingress, which carries published ports, host and none.
 
 import { type IpRange, printCidr } from "../../proto/base/ip.ts";
 import { Network } from "../../proto/gen/objects.ts";
@@ -13,10 +12,12 @@ import type { ReadTx } from "../store/tx.ts";
 
 export const INGRESS_NAME = "ingress";
 const INGRESS_IPV6 = "fd00:255::/64";
-/** An address's last 16 bits tell the nodes and tasks of the ingress network apart, so it has no more. */
+/**
+ * Nodes and tasks on the ingress network are identified by the last 16 bits of their address, so it cannot be larger.
+ */
 const INGRESS_PREFIX = 16;
 
-/** Those that the cluster lacks. The ingress network is 10.255.0.0/16, or the next below that no node has. */
+/** Returns the predefined networks to create. Ingress gets 10.255.0.0/16, or the next lower /16 that no node uses. */
 export function missingNetworks(view: ReadTx, newNetworkId: NewId): readonly WholeNetwork[] {
   const missing: WholeNetwork[] = [];
   const has = (name: string): boolean => view.networks.byName(name).length > 0;

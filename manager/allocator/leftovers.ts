@@ -1,5 +1,5 @@
-// Tracks services that still have ports or virtual addresses which their spec no longer asks for, and says when to look at them again:
-// when one of their tasks ends, or when clients can no longer have the address in their DNS caches.
+// Tracks services that still hold ports or virtual IPs that their spec no longer requests. They are checked again when
+// one of their tasks exits, or when the address has expired from clients' DNS caches.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import type { VirtualAddress } from "../../proto/gen/networks.ts";
@@ -11,26 +11,26 @@ import type { StoreEvent } from "../store/events.ts";
 import { holdsAddresses } from "./address-book.ts";
 import { earlierPorts } from "./task-ports.ts";
 
-/** Twice the time to live of a virtual address in a DNS answer. */
+/** Twice the DNS TTL of a virtual IP. */
 const DNSRR_GRACE_MS = 10_000;
 
 export class Leftovers {
   readonly #serviceIds = new Set<string>();
-  /** By service that has changed to dnsrr: when its virtual addresses are released. A new leader starts the wait again. */
+  /** When each service that switched to dnsrr releases its virtual IPs. A new leader restarts the wait. */
   readonly #releaseAt = new Map<string, UnixMs>();
 
-  /** Ids of the services whose leftovers the change may end. */
+  /** Returns the IDs of the services whose leftovers this change may release. */
   concerned(event: StoreEvent): readonly string[] {
     if (event.kind === "service") return event.object.spec.endpoint.ports.length === 0 ? [] : [...this.#serviceIds];
     if (event.kind !== "task") return [];
     const { action, object: task, old } = event;
-    // A task that a restore adopts has the ports that its node knew.
+    // A task adopted by a restore has the ports that its node reported.
     if (old?.kept !== undefined && task.kept === undefined) return [task.serviceId];
     const isOver = action === "remove" || !holdsAddresses(task);
     return isOver && this.#serviceIds.has(task.serviceId) ? [task.serviceId] : [];
   }
 
-  /** Ids of the services whose wait is over. */
+  /** Returns the IDs of the services whose grace period has ended. */
   due(now: UnixMs): readonly string[] {
     return [...this.#releaseAt].flatMap(([id, at]) => (at <= now ? [id] : []));
   }
@@ -39,7 +39,7 @@ export class Leftovers {
     return earlier([...this.#releaseAt.values()]);
   }
 
-  /** The virtual addresses that the service keeps although its spec does not ask for them. */
+  /** Returns the virtual IPs that the service keeps although its spec no longer requests them. */
   keptAddresses(service: WholeService, tasks: readonly WholeTask[], now: UnixMs): readonly VirtualAddress[] {
     const { endpoint, id, spec } = service;
     const isVip = spec.endpoint.mode === EndpointSpec_Mode.VIP;
@@ -56,7 +56,7 @@ export class Leftovers {
     return releaseAt > now ? kept : [];
   }
 
-  /** Records the service as it was just written. */
+  /** Records a service that was just written. */
   note(service: WholeService, { tasks, now }: { readonly tasks: readonly WholeTask[]; readonly now: UnixMs }): void {
     const { endpoint, id, spec } = service;
     if ((this.#releaseAt.get(id) ?? Infinity) <= now) this.#releaseAt.delete(id);

@@ -1,5 +1,5 @@
-// The ports that services publish through the mesh, one service each in the whole cluster: who has which, and which is free where
-// nobody says one.
+// Tracks ingress ports, each of which belongs to one service in the whole cluster, and picks free ones for services
+// that specify none.
 
 import { type PortConfig, PortConfig_PublishMode } from "../../proto/gen/specs.ts";
 import { printPort } from "../../proto/model/port.ts";
@@ -9,7 +9,7 @@ import type { StoreEvent } from "../store/events.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { earlierPorts, liveTasks } from "./task-ports.ts";
 
-/** Docker's, and so Kubernetes'. */
+/** The same range as in Docker and Kubernetes. */
 const DYNAMIC: { readonly first: number; readonly last: number } = { first: 30_000, last: 32_767 };
 
 export type PortsOutcome =
@@ -17,9 +17,9 @@ export type PortsOutcome =
   | { readonly kind: "waits"; readonly error: string };
 
 export class PortBook {
-  /** In force, by port and protocol; the service's id. */
+  /** Maps each published port and protocol to the service ID. */
   readonly #holders = new Map<string, string>();
-  /** Asked for by specs, whether in force or not, or used by tasks of earlier versions; and by how many services. */
+  /** How many services request each port in their spec or use it in tasks of earlier versions. */
   readonly #asked = new Map<string, number>();
   readonly #byService = new Map<string, { readonly inForce: readonly string[]; readonly asked: readonly string[] }>();
   readonly #stale = new Set<string>();
@@ -36,7 +36,7 @@ export class PortBook {
     for (const id of this.#stale) this.wrote(tx, id, liveTasks(tx, id));
   }
 
-  /** Counts a service as it was just written, with its live tasks. */
+  /** Records a service that was just written, with its live tasks. */
   wrote(tx: ReadTx, id: string, tasks: readonly WholeTask[]): void {
     this.#stale.delete(id);
     const before = this.#byService.get(id);
@@ -55,17 +55,17 @@ export class PortBook {
     else this.#byService.delete(id);
   }
 
-  /** True once after ports came free. */
+  /** Returns whether ports were released since the last call. */
   takeReleased(): boolean {
     const released = this.#released;
     this.#released = false;
     return released;
   }
 
-  /** The ports of the service with a number each; those that were chosen for it stay. */
+  /** Assigns a published port to each of the service's ports, keeping those assigned earlier. */
   portsFor(tx: ReadTx, service: WholeService, tasks: readonly WholeTask[]): PortsOutcome {
     const inForce = service.endpoint?.ports ?? [];
-    // A rollback returns to the numbers that the earlier tasks still have.
+    // A rollback returns to the ports that the earlier tasks still have.
     const earlier = earlierPorts(service, tasks);
     const before = [...inForce, ...earlier.filter((port) => !this.#holders.has(printPort(port)))];
     const unused = inForce.filter((old) => !service.spec.endpoint.ports.some((port) => isAskedBy(old, port)));
@@ -75,7 +75,7 @@ export class PortBook {
         ports.push(port);
         continue;
       }
-      // When only the target changes, clients keep the number that they know.
+      // If only the target port changes, the published port stays the same for clients.
       const known =
         before.filter(({ targetPort }) => targetPort === port.targetPort).find(chosenLike(port, ports)) ??
         unused.find(chosenLike(port, ports));
@@ -83,7 +83,7 @@ export class PortBook {
       if (publishedPort === undefined)
         return {
           kind: "waits",
-          error: `no port from ${DYNAMIC.first} to ${DYNAMIC.last} is free to publish port ${port.targetPort} on`,
+          error: `no free port from ${DYNAMIC.first} to ${DYNAMIC.last} to publish port ${port.targetPort}`,
         };
       const chosen = { ...port, publishedPort };
       const holder = this.#holders.get(printPort(chosen));
@@ -125,7 +125,7 @@ function isAskedBy(inForce: PortConfig, asked: PortConfig): boolean {
     : asked.publishedPort === inForce.publishedPort;
 }
 
-/** A chosen number that would do for the port, and is not given to another already. */
+/** Matches a dynamically assigned port that suits `port` and is not already in `given`. */
 function chosenLike(port: PortConfig, given: readonly PortConfig[]): (other: PortConfig) => boolean {
   return (other) =>
     !given.some((each) => printPort(each) === printPort(other)) &&

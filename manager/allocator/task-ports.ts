@@ -1,5 +1,5 @@
-// The published ports of each task. A task of the service's current version has the service's ports, and follows their changes without
-// a restart. A task of an earlier version keeps the ports that it had, because its program listens where that version said.
+// Decides the published ports of each task. A task of the current version follows the service's ports without a
+// restart. A task of an earlier version keeps its ports, because its process listens on that version's target ports.
 
 import type { PortConfig } from "../../proto/gen/specs.ts";
 import type { WholeService, WholeTask } from "../../proto/model/objects.ts";
@@ -9,12 +9,11 @@ import { isCurrentVersion } from "../placement/task-version.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { holdsAddresses } from "./address-book.ts";
 
-/** The tasks of the service that use its ports and networks, or are about to. */
+/** Returns the tasks that use the service's ports and networks, or are about to. */
 export function liveTasks(tx: ReadTx, serviceId: string): readonly WholeTask[] {
   return tx.tasks.byService(serviceId).filter((task) => task.kept === undefined && holdsAddresses(task));
 }
 
-/** The ports that a task is allocated with. */
 export function portsOfNewTask(tx: ReadTx, task: WholeTask, service: WholeService): readonly PortConfig[] {
   const current = service.endpoint?.ports ?? [];
   const own = task.ports.length > 0 ? task.ports : portsOfVersion(tx, task, service);
@@ -23,20 +22,22 @@ export function portsOfNewTask(tx: ReadTx, task: WholeTask, service: WholeServic
   return isCurrentVersion(allocated, service) ? current : own;
 }
 
-/** What other tasks of the same earlier version have; undefined: the version is the current one, or no task tells. */
+/**
+ * Returns the ports of other tasks of the same earlier version. Undefined for the current version or if none is known.
+ */
 function portsOfVersion(tx: ReadTx, task: WholeTask, service: WholeService): readonly PortConfig[] | undefined {
   if (task.specVersion === service.specVersion) return undefined;
-  // It was made from a spec that no task has any more, and was given that spec's ports.
+  // The task was created from a spec that no other task has, and already has that spec's ports.
   if (task.specVersion === 0) return task.ports;
   const same = tx.tasks
     .byService(service.id)
     .filter(({ specVersion, status }) => specVersion === task.specVersion && status.state > TaskState.NEW)
-    // A task that ended earlier may have missed a change of ports.
+    // A task that exited earlier may have missed a port change.
     .sort((a, b) => b.status.atMs - a.status.atMs);
   return (same.find(holdsAddresses) ?? same.find(({ nodeId }) => nodeId !== ""))?.ports;
 }
 
-/** Those of the tasks whose ingress ports have to change, as they are to be written. */
+/** Returns updated copies of the tasks whose ingress ports must change. */
 export function withChangedPorts(tx: ReadTx, service: WholeService, tasks: readonly WholeTask[]): readonly WholeTask[] {
   const current = (service.endpoint?.ports ?? []).filter(isIngressPort);
   let claimed: ReadonlySet<string> | undefined;
@@ -62,8 +63,8 @@ export function earlierPorts({ endpoint }: WholeService, tasks: readonly WholeTa
 }
 
 /**
- * The ports that earlier tasks of the service must give up: those of other services, whose clients must not reach them, and its own host
- * ports, which no task can bind while the routing mesh holds them.
+ * The ports that the service's earlier tasks must release: those of other services, whose clients must not reach these
+ * tasks, and its own host ports, which no task can bind while the routing mesh holds them.
  */
 function claimedPorts(tx: ReadTx, serviceId: string): ReadonlySet<string> {
   const ports = tx.services

@@ -1,10 +1,10 @@
-// Who waits for what to come free: ids under the things that they wait for.
+// Wait lists: the IDs of blocked objects, indexed by the resource that each is waiting for.
 
 export class Waiting {
   readonly #ids = new Map<string, Set<string>>();
   readonly #waitsFor = new Map<string, string>();
 
-  /** For this from now on, and nothing else. */
+  /** Replaces any earlier wait of this ID. */
   park(id: string, thing: string): void {
     this.forget(id);
     this.#waitsFor.set(id, thing);
@@ -22,7 +22,7 @@ export class Waiting {
     if (ids?.size === 0) this.#ids.delete(thing);
   }
 
-  /** Those that waited for it, who do so no more. */
+  /** Removes and returns the resource's waiters. */
   wake(thing: string): readonly string[] {
     const ids = [...(this.#ids.get(thing) ?? [])];
     for (const id of ids) this.forget(id);

@@ -1,5 +1,5 @@
-// The pass that brings a new version of a secret or a config into the specs of the services that `set` noted. Their tasks follow as
-// after any update.
+// Writes a new version of a secret or config into the specs of the services that `set` recorded. Their tasks are then
+// replaced as after any update.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { UpdateStatus } from "../../proto/gen/objects.ts";
@@ -40,7 +40,7 @@ export class FileRollPass implements Pass {
       const changed = withCurrent(tx, tx.services.get(serviceId), file);
       if (changed !== undefined) {
         const revision = { ...facts, id: this.#newId(), spec: changed.spec };
-        // The oldest revision may go with it.
+        // Leave room for removing the oldest revision.
         if (!tx.fits(limit - 1, [file, changed, revision])) break;
         tx.services.update(addRevision(tx, changed, revision));
       }
@@ -51,7 +51,7 @@ export class FileRollPass implements Pass {
   }
 }
 
-/** Undefined: there is nothing to change. */
+/** Returns undefined if the service needs no change. */
 function withCurrent(
   tx: WriteTx,
   service: WholeService | undefined,
@@ -65,7 +65,7 @@ function withCurrent(
     mapReferences(service.spec, (reference) => (reference.id === id ? { ...reference, version: current } : reference)),
   );
   const { jobStatus, specVersion, updateStatus } = service;
-  // A new password is no reason to run a migration again, nor to promote a canary.
+  // A changed password must not rerun a migration or promote a canary.
   if (jobStatus?.specVersion === specVersion)
     return { ...changed, jobStatus: { ...jobStatus, specVersion: changed.specVersion } };
   const canary = updateStatus?.canary ?? 0;

@@ -1,5 +1,5 @@
-// The pass that forgets contents of secrets and configs: all of one that is removed, and versions that are not the current one, that no
-// service has or can go back to, and that no task still has to end with.
+// Deletes unused versions of secrets and configs: all versions of a removed one, and old versions that no service uses
+// or can roll back to and that no live task has.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { referencesOf } from "../../proto/model/files.ts";
@@ -14,9 +14,9 @@ import type { ReadTx, WriteTx } from "../store/tx.ts";
 
 export class FileSweepPass implements Pass {
   readonly name = "sweep files";
-  /** Ids of secrets and configs. */
+  /** IDs of secrets and configs. */
   readonly #dirty = new Set<string>();
-  /** Those that were spared for a deployment. */
+  /** IDs that were skipped because a deployment still needs their versions. */
   readonly #spared = new Set<string>();
 
   observe(event: StoreEvent): void {
@@ -37,7 +37,7 @@ export class FileSweepPass implements Pass {
   }
 }
 
-/** Specs that may hold no version any more after this change. */
+/** Returns the specs that may stop referencing a version after this change. */
 function givenUp(event: StoreEvent): readonly WholeTaskSpec[] {
   const isRemoved = event.action === "remove";
   if (event.kind === "task") return isRemoved || isEnded(event.object.status.state) ? [event.object.spec] : [];
@@ -70,7 +70,7 @@ function sweep(tx: WriteTx, fileId: string, limit: number): StepResult {
   return looks;
 }
 
-/** Tasks last: they are many, and seldom have a version that their service's history has not. */
+/** Tasks come last, because they are numerous and rarely use a version that their service's history lacks. */
 function* keptSpecs(view: ReadTx): Generator<WholeTaskSpec | undefined> {
   for (const service of view.services.all()) yield* taskSpecsOf(service);
   for (const { spec } of view.revisions.all()) yield spec.task;

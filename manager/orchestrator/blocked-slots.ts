@@ -1,4 +1,4 @@
-// Slots that cannot run a new task, whatever its version. An update leaves them out, so that they do not hold up the others.
+// Finds slots that cannot run a new task of any version. An update skips them, so that they do not block the others.
 
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import { NodeSpec_Availability } from "../../proto/gen/specs.ts";
@@ -7,15 +7,16 @@ import { TaskState, isFailed, isServing } from "../../proto/model/task-state.ts"
 import type { ReadTx } from "../store/tx.ts";
 import type { Slot } from "./slots.ts";
 
-/** None if all are blocked: with no other slot to prove the new version, the update waits for them as usual. */
+/** Returns none if all are blocked: with no other slot to prove the new version, the update waits as usual. */
 export function blockedSlots(tx: ReadTx, slots: readonly Slot[], hasStandbys: boolean): ReadonlySet<Slot> {
   const blocked = slots.filter((slot) => cannotRunAnyway(tx, slot, hasStandbys));
   return new Set(blocked.length === slots.length ? [] : blocked);
 }
 
 /**
- * Whether the slot's task finds no node for a reason that is not the new version's: the slot had no healthy task before the update, or
- * that task's node takes no new ones or has a full disk. Without standbys a stopped healthy task cannot be told from none.
+ * Whether the slot's task cannot be placed for a reason unrelated to the new version: the slot had no healthy task
+ * before the update, or that task's node is unavailable or has a full disk. Without standbys, a stopped healthy task is
+ * indistinguishable from none.
  */
 function cannotRunAnyway(tx: ReadTx, { current, outgoing, tasks }: Slot, hasStandbys: boolean): boolean {
   if (hasStandbys && isRejectedForSpace(tx, current, tasks)) return true;
@@ -34,13 +35,13 @@ export function isOnFullDisk(tx: ReadTx, { nodeId }: WholeTask): boolean {
   return tx.nodes.get(nodeId)?.description.diskNearlyFull === true;
 }
 
-/** Its node is paused, drained or down. One that has yet to report to a new leader is not. */
+/** Whether the task's node is paused, drained or down. A node that has yet to report to a new leader does not count. */
 export function isOnClosedNode(tx: ReadTx, task: WholeTask): boolean {
   const availability = tx.nodes.get(task.nodeId)?.spec.availability ?? NodeSpec_Availability.ACTIVE;
   return availability !== NodeSpec_Availability.ACTIVE || !isReachable(tx, task);
 }
 
-/** What is on a node that is down is another pass's: it is replaced there, or waited for until the node is back. */
+/** Tasks on a down node belong to another pass, which replaces them or waits for the node. */
 export function isReachable(tx: ReadTx, task: WholeTask): boolean {
   return tx.nodes.get(task.nodeId)?.status.state !== NodeStatus_State.DOWN;
 }

@@ -1,7 +1,7 @@
-// Empties nodes that are drained, so that it costs no service anything: the task of a replicated service runs on until another of its
-// slot runs elsewhere. Where two cannot be at once, tasks stop first, but never so many that too few are left. A task with data gets a
-// standby, and the handover pass stops it. What ends at once, by
-// force or because nobody is served by it, is the enforce pass's.
+// Moves tasks off drained nodes without reducing availability. A replicated task keeps running until its replacement
+// runs elsewhere. If the two cannot overlap, the task stops first, but only while enough others are running. A task
+// with data gets a standby, and the handover pass stops it. The enforce pass handles forced drains and tasks that are
+// not serving.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { NodeSpec_Availability } from "../../proto/gen/specs.ts";
@@ -29,9 +29,9 @@ export class DrainPass implements Pass {
   readonly #newId: NewId;
   readonly #dirtyNodes = new Set<string>();
   readonly #dirtyTasks = new Set<string>();
-  /** Tasks of nodes that changed: the reason for a move may have gone. */
+  /** Tasks whose node changed, so that a move may no longer be needed. */
   readonly #turnedTasks = new Set<string>();
-  /** Ids of tasks that may not stop yet, by their service. */
+  /** IDs of tasks that may not stop yet, keyed by service ID. */
   readonly #waiting = new Map<string, Set<string>>();
 
   constructor(newId: NewId) {
@@ -58,7 +58,7 @@ export class DrainPass implements Pass {
     return nodesSeen && turnedSeen && tasksSeen ? null : now;
   }
 
-  /** One of those that wait: when it goes, that is another change of its service. */
+  /** Retries one waiting task. If it stops, that change triggers the next retry. */
   #retry(serviceId: string): void {
     const waiting = this.#waiting.get(serviceId);
     const [first] = waiting ?? [];
@@ -86,7 +86,7 @@ export class DrainPass implements Pass {
     { task, service, slot }: { readonly task: WholeTask; readonly service: WholeService; readonly slot: Slot },
     run: Run,
   ): StepResult {
-    // Its successor is on the way: the succeed pass does the rest.
+    // Its successor is already starting, and the succeed pass completes the move.
     if (slot.outgoing?.id === task.id && !isSuspended(slot, service)) return 1;
     const waitsForSuccessor = usesStandby(service.spec) || isHeldByVolume(tx, service, task);
     const stopFirst = !waitsForSuccessor && (movesStopFirst(service.spec) || hasOwnAddress(service, task));
@@ -108,7 +108,7 @@ export class DrainPass implements Pass {
   }
 }
 
-/** Is it moved away without being missed? Else it stays, or it is stopped at once. */
+/** Whether this pass moves the task gracefully. Otherwise it stays or is stopped at once. */
 export function isMovedInOrder(
   { task, service }: { readonly task: WholeTask; readonly service: WholeService },
   node: WholeNode,
@@ -120,7 +120,7 @@ export function isMovedInOrder(
   return meetsPlacement(node, task.spec.placement);
 }
 
-/** Has the reason for the move gone, before it was done? */
+/** Whether the drain was cancelled before the move completed. */
 function isMoveOff({ task, slot }: { readonly task: WholeTask; readonly slot: Slot }, node: WholeNode): boolean {
   const { current, outgoing } = slot;
   return (
@@ -133,7 +133,7 @@ function isMoveOff({ task, slot }: { readonly task: WholeTask; readonly slot: Sl
   );
 }
 
-/** Are enough left when one more of its tasks stops? */
+/** Whether enough tasks remain available if one more stops. */
 export function maySpare(tx: ReadTx, service: WholeService): boolean {
   const serving = tx.tasks.byService(service.id).filter(isServing).length;
   return serving > leastAvailable(service.spec);

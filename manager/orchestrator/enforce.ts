@@ -1,8 +1,9 @@
-// Tasks whose node has changed so that they may not stay: it is down or gone, drained and leaves no time, or no longer meets the
-// constraints that they were placed by. They are stopped and replaced without a restart's delay and whatever the restart policy says:
-// a move is no restart. A service may have the tasks of a node that is down waited for. What belongs to a node is not moved: the
-// global pass stops it. Constraints that have changed are an update's. A task that its data holds is not stopped: it gets a standby, which
-// says what it waits for and is withdrawn when the task's node is fit again.
+// Replaces tasks whose node is down, removed, force-drained or no longer meets the constraints they were placed by. A
+// move is not a restart, so the restart policy and its delay do not apply. A service may choose to wait for a down
+// node. The global pass handles global tasks, and the update pass handles changed constraints.
+//
+// A task bound to its data is not stopped. It gets a standby, which reports what it is waiting for and is withdrawn
+// when the node is suitable again.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
@@ -35,11 +36,14 @@ export class EnforcePass implements Pass {
   readonly #dirtyNodes = new Set<string>();
   readonly #dirtyServices = new Set<string>();
   readonly #dirtyTasks = new Set<string>();
-  /** Names of volumes. */
+  /** Volume names. */
   readonly #dirtyVolumes = new Set<string>();
-  /** Ids of tasks that stay on an unfit node only because of their data, or are about to leave their data: a change of the cluster's policy concerns them. */
+  /**
+   * IDs of tasks affected by the cluster's volume policy: those that stay on an unsuitable node only for their data,
+   * and those about to leave their data.
+   */
   readonly #held = new Set<string>();
-  /** When to look again at a task that is waited for, by its id. */
+  /** When to recheck each task that is waiting for its node, keyed by task ID. */
   readonly #wakes = new Map<string, UnixMs>();
 
   constructor(newId: NewId) {
@@ -47,7 +51,7 @@ export class EnforcePass implements Pass {
   }
 
   observe(event: StoreEvent): void {
-    // On one that has just come there is nothing yet, and what a new leader is shown it is shown by itself.
+    // A new object has no tasks yet, and a new leader receives a create event for every task anyway.
     if (event.kind === "node" && event.action !== "create") this.#dirtyNodes.add(event.object.id);
     else if (event.kind === "service" && event.action !== "create") this.#dirtyServices.add(event.object.id);
     else if (event.kind === "task" && wasAssigned(event.object)) this.#dirtyTasks.add(event.object.id);
@@ -99,17 +103,17 @@ export class EnforcePass implements Pass {
   }
 }
 
-/** Does the task stay on an unfit node until a successor is possible? Only `drain --force` overrides that. */
+/** Whether the task stays on an unsuitable node until a successor is possible. Only `drain --force` overrides this. */
 function isHeldByData(tx: ReadTx, service: WholeService, task: WholeTask): boolean {
   const node = tx.nodes.get(task.nodeId);
   if (node === undefined || isEnded(task.status.state) || isJob(service.spec) || isForceDrained(node)) return false;
-  // A database that is still recovering is drained once it runs, like any other.
+  // A database that is still recovering is drained normally once it is running.
   const isRecovering = hasStarted(task) && usesStandby(service.spec) && meetsPlacement(node, task.spec.placement);
   if (node.status.state !== NodeStatus_State.DOWN) return isRecovering || isHeldByVolume(tx, service, task);
   return isServing(task) && hasExclusiveData(service.spec) && waitsForVolumes(tx, service);
 }
 
-/** False when the transaction has no room. */
+/** Returns false if the transaction is full. */
 function withdrawStandby(tx: WriteTx, task: WholeTask, limit: number): boolean {
   if (task.spec.container.mounts.length === 0 || !isServing(task)) return true;
   const node = tx.nodes.get(task.nodeId);
@@ -119,10 +123,10 @@ function withdrawStandby(tx: WriteTx, task: WholeTask, limit: number): boolean {
   return slot.current.cause !== VOLUME_CAUSE || isServing(slot.current) || stopTask(tx, slot.current, limit);
 }
 
-/** Infinity: for as long as things are as they are; -Infinity: not at all. */
+/** Returns when the task must leave its node: Infinity if it may stay, -Infinity if it must leave now. */
 function staysUntil(tx: ReadTx, task: WholeTask, service: WholeService): UnixMs {
   if (task.status.state === TaskState.ORPHANED) return -Infinity;
-  // One that ended by itself is the restart pass's.
+  // The restart pass handles tasks that exited on their own.
   if (isEnded(task.status.state)) return Infinity;
   const node = tx.nodes.get(task.nodeId);
   if (node !== undefined && isMovedInOrder({ task, service }, node)) return Infinity;

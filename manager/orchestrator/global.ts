@@ -1,6 +1,6 @@
-// One task on each node for services whose tasks belong to nodes: global services, and the run of a global job. The task has slot 0 and
-// its node from the beginning. It is made where the node may have it, left alone where the node is only away or paused, and stopped
-// where the node is drained or no longer meets what the placement asked when the task was made: a changed placement is an update's.
+// Maintains one task per node for global services and for each run of a global job. Such a task has slot 0 and its node
+// from the start. It is created on eligible nodes, left alone on down or paused ones, and stopped if the node is
+// drained or no longer meets the task's own placement. The update pass handles a changed placement.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { NodeSpec_Availability, type Placement } from "../../proto/gen/specs.ts";
@@ -22,7 +22,7 @@ interface Run {
   readonly limit: number;
 }
 
-/** The place of a service's task on a node. */
+/** A global service's slot on one node. */
 interface Place {
   readonly service: WholeService;
   readonly node: WholeNode;
@@ -32,11 +32,11 @@ interface Place {
 export class GlobalPass implements Pass {
   readonly name = "global";
   readonly #newId: NewId;
-  /** Ids of services whose tasks belong to nodes. */
+  /** IDs of global services and global jobs. */
   readonly #services = new Set<string>();
   readonly #dirtyServices = new Set<string>();
   readonly #dirtyNodes = new Set<string>();
-  /** Keys of slots. */
+  /** Slot keys. */
   readonly #dirty = new Set<string>();
 
   constructor(newId: NewId) {
@@ -83,13 +83,13 @@ export class GlobalPass implements Pass {
     return this.#place(tx, { service, name }, run) ? 1 : "full";
   }
 
-  /** False when the transaction has no room. */
+  /** Returns false if the transaction is full. */
   #place(tx: WriteTx, at: Pick<Place, "service" | "name">, run: Run): boolean {
     const node = tx.nodes.get(at.name.nodeId);
     if (node === undefined) return tx.tasks.bySlot(at.name).every((task) => removeTask(tx, task, run.limit));
     const place = { ...at, node };
     const wanted = tx.tasks.bySlot(at.name).filter((task) => wantsToRun(task.desiredState));
-    // What was lost with its node does not come back; another takes its place when the node does.
+    // An orphaned task never comes back. It is replaced when its node returns.
     const unwanted = wanted.filter(
       (task) => task.status.state === TaskState.ORPHANED || !allows(node, task.spec.placement),
     );
@@ -115,7 +115,7 @@ function allows(node: WholeNode, placement: Placement): boolean {
   return node.spec.availability !== NodeSpec_Availability.DRAIN && meetsPlacement(node, placement);
 }
 
-/** Has the node had what it is to have: of a job its task of the newest run? */
+/** Whether the node needs no further task. For a job, only the latest run counts. */
 function isServed(tx: WriteTx, { service, name }: Place): boolean {
   const iteration = service.jobStatus?.iteration ?? 0;
   if (isJob(service.spec) && (iteration === 0 || service.jobStatus?.halted === true)) return true;
@@ -127,7 +127,7 @@ function isServed(tx: WriteTx, { service, name }: Place): boolean {
   return newest !== undefined && newest.desiredState < TaskState.REMOVE && hasHadItsRun(newest, service);
 }
 
-/** A node that comes when the run of a schedule has long begun waits for the next one. */
+/** A node that joins long after a scheduled run started waits for the next run. */
 function isLate({ service }: Place, now: UnixMs): boolean {
   return scheduleOf(service.spec) !== undefined && now - (service.jobStatus?.startedAtMs ?? 0) > RUN_LATE_MAX_MS;
 }

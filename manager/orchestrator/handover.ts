@@ -1,6 +1,6 @@
-// Stops a task once its standby is placed and prepared, so that no healthy task is stopped for a successor that cannot start. Stop-first
-// updates use standbys, and so do moves of a task that must be the only writer of its data. The restart pass starts the standby once
-// the task has ended.
+// Stops a task once its standby is placed and prepared, so that a healthy task is never stopped for a successor that
+// cannot start. Standbys are used by stop-first updates and by moves of a task that must be the only writer of its
+// data. The restart pass starts the standby after the task has exited.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
@@ -36,9 +36,9 @@ interface Handover {
 export class HandoverPass implements Pass {
   readonly name = "handover";
   readonly #newId: NewId;
-  /** Keys of slots. */
+  /** Slot keys. */
   readonly #dirty = new Set<string>();
-  /** Slots in which one task is replacing another, with the time at which the successor's restart delay ends. */
+  /** Slots with a replacement in progress, and when the successor's restart delay ends. */
   readonly #open = new Map<string, UnixMs | null>();
   #hasChanged = false;
 
@@ -71,12 +71,12 @@ export class HandoverPass implements Pass {
     const writer = earlierWriters(tx, service, standby).find(({ task }) => task.id === outgoing.id);
     if (writer === undefined ? stopsBefore(tx, service, standby) === undefined : writer.isUnattended) return 1;
     if (standby.desiredState !== TaskState.READY && !wasAssigned(standby)) {
-      // It was made when the two were allowed to overlap. A desired state cannot fall, so a standby takes its place.
+      // It was created when the two could overlap. A desired state never decreases, so it is replaced with a standby.
       const { restarts, restartedAtMs } = standby;
       const options = { ...run, id: this.#newId(), delayMs: 0, restarts: { restarts, restartedAtMs } };
       return replaceTask(tx, { old: standby, service }, options) ? 1 : "full";
     }
-    // The update pass is going to replace or withdraw it.
+    // The update pass will replace or withdraw it.
     if (standby.cause === UPDATE_CAUSE && isOutdated(tx, standby, service)) return 1;
     const handover = { service, standby, outgoing };
     if (due > run.now || !isPrepared(tx, handover)) return 1;
@@ -100,8 +100,8 @@ function mayStopNow(tx: ReadTx, { service, standby, outgoing }: Handover): boole
 }
 
 /**
- * Standbys that had to wait, for an image or a node, can become ready all at once, also after their update has ended. Slots that the
- * update has given up on do not hold up those that it is working on.
+ * Delayed standbys, waiting for an image or a node, can all become ready at once, even after their update has ended.
+ * Slots that the update has given up on do not block the slots that it is working on.
  */
 function isWithinParallelism(tx: ReadTx, service: WholeService, standby: WholeTask): boolean {
   const { parallelism } = currentPlan(service);

@@ -1,5 +1,5 @@
-// Which version a new task gets while an update waits for a person. Neither a paused update nor a canary goes further because a task
-// crashed, a node came or went, or the service was scaled.
+// Chooses the version of a new task while an update is waiting for the user. A paused update or a canary must not
+// advance because a task crashed, a node joined or left, or the service was scaled.
 
 import type { WholeService, WholeTask } from "../../proto/model/objects.ts";
 import { isIngressPort } from "../../proto/model/port.ts";
@@ -13,19 +13,19 @@ import type { Slot } from "./slots.ts";
 
 export type TaskVersion = Pick<WholeTask, "spec" | "specVersion" | "ports">;
 
-/** For the successor of `old`. Undefined: the newest. */
+/** Returns the version for the successor of `old`, or undefined for the latest. */
 export function versionAfter(tx: ReadTx, service: WholeService, old: WholeTask): TaskVersion | undefined {
   return holdsBack(service.updateStatus) && isOutdated(tx, old, service) ? old : undefined;
 }
 
-/** Whether the slot's successor is withdrawn when the old task has to go: a paused update brings no slot to its version. */
+/** Whether to withdraw the slot's successor when the old task must stop, because a paused update advances no slot. */
 export function isSuspended({ current, outgoing }: Slot, service: WholeService): boolean {
   if (outgoing === undefined || current.cause !== UPDATE_CAUSE || current.status.state === TaskState.RUNNING)
     return false;
   return isPaused(service.updateStatus) && !isRollback(service.updateStatus);
 }
 
-/** For a slot that is added. Undefined: the newest. */
+/** Returns the version for an added slot, or undefined for the latest. */
 export function versionForNewSlot(tx: ReadTx, service: WholeService): TaskVersion | undefined {
   const { updateStatus: status } = service;
   const earlier = workingSpecOf(service);
@@ -38,7 +38,7 @@ export function versionForNewSlot(tx: ReadTx, service: WholeService): TaskVersio
     );
   // A paused update that has reached every slot holds nothing back.
   if (peer !== undefined || status?.canary === 0) return peer;
-  // A number that the cluster chose for an ingress port went with the version's last task.
+  // A dynamically assigned ingress port was released with the version's last task.
   const ports = earlier.endpoint.ports.filter((port) => !isIngressPort(port) || port.publishedPort !== 0);
   return sameButPlacement(spec, service.spec.task) ? undefined : { spec, specVersion: 0, ports };
 }

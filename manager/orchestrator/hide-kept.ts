@@ -28,6 +28,6 @@ function withoutKept(tx: WriteTx): WriteTx {
     byNode: (id) => shown(tx.tasks.byNode(id)),
     bySlot: (slot) => shown(tx.tasks.bySlot(slot)),
   };
-  // Not a copy: the counters of a transaction are getters.
+  // Inherit instead of copying, because a transaction's counters are getters.
   return Object.create(tx, { tasks: { value: tasks } }) as WriteTx;
 }

@@ -1,5 +1,5 @@
-// Which ended tasks of a slot are forgotten: those beyond a count, beyond the slot's share of the bytes that its service may keep, and
-// those that ended too long ago. A slot's share is reckoned from the service's spec, so that no slot has to know the others.
+// Decides which exited tasks of a slot to delete: those over the count limit, over the slot's share of the service's
+// byte limit, or too old. The share is computed from the service's spec, so each slot is judged independently.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { type Cluster, Task } from "../../proto/gen/objects.ts";
@@ -9,9 +9,9 @@ import { completionsOf, replicasOf } from "../../proto/model/service-mode.ts";
 import { isEnded, wantsToRun } from "../../proto/model/task-state.ts";
 
 export interface HistoryBounds {
-  /** Tasks of a slot, ended or not. */
+  /** Per slot, including tasks that have not exited. */
   readonly tasksMax: number;
-  /** Ended tasks of a service. */
+  /** Per service, counting exited tasks. */
   readonly bytesMax: number;
   readonly ageMaxMs: number;
 }
@@ -25,20 +25,20 @@ export function historyBounds(cluster: Pick<Cluster, "spec"> | undefined): Histo
   };
 }
 
-/** How many slots share what the service may keep. `nodes` is how many nodes there are. */
+/** Returns how many slots share the service's byte limit. `nodes` is the number of nodes. */
 export function slotsSharing(service: WholeService, nodes: number): number {
   return Math.max(1, replicasOf(service.spec) ?? completionsOf(service.spec) ?? nodes);
 }
 
 export interface HistoryVerdict {
   readonly forgotten: readonly WholeTask[];
-  /** When the next one is too old; null: none will be. */
+  /** When the next task expires, or null if none will. */
   readonly next: UnixMs | null;
 }
 
 /**
- * Looks at all tasks of one slot, in any order. The newest stays in any case, for it says whether the slot has had its run, and so does
- * what has not ended or is still wanted.
+ * Takes all tasks of one slot, in any order. Always keeps tasks that are live or should run, and the newest, which
+ * records whether the slot has finished.
  */
 export function judgeHistory(
   tasks: readonly WholeTask[],
@@ -52,7 +52,7 @@ export function judgeHistory(
   const forgotten: WholeTask[] = [];
   let next: UnixMs | null = null;
   let bytes = 0;
-  // From the newest on: what has no room has older ones behind it that have none either.
+  // Go from newest to oldest: once a task does not fit, no older one does.
   for (const [place, task] of [...ended.entries()].reverse()) {
     bytes += Task.encode(task).finish().byteLength;
     const tooOldAt = endedAt(task) + bounds.ageMaxMs;
@@ -62,7 +62,7 @@ export function judgeHistory(
   return { forgotten, next };
 }
 
-/** By the managers' clock, where they were told. */
+/** Prefers the time recorded by the managers' clock. */
 function endedAt({ endedAtMs, status }: WholeTask): UnixMs {
   return endedAtMs === 0 ? status.atMs : endedAtMs;
 }

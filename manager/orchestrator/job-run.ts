@@ -1,5 +1,5 @@
-// How far the newest run of a job is, told from its tasks. A slot is settled when its task has ended well, or has failed and may not be
-// tried again; tasks that ended stay as what has been done. Reads only.
+// Derives the progress of a job's latest run from its tasks. A slot is settled when its task has succeeded, or has
+// failed and may not be retried. Exited tasks remain as the record of completed work. Read-only.
 
 import type { WholeService, WholeTask } from "../../proto/model/objects.ts";
 import { completionsOf } from "../../proto/model/service-mode.ts";
@@ -8,13 +8,13 @@ import type { ReadTx } from "../store/tx.ts";
 import { hasHadItsRun, isOutOfTheWay } from "./slots.ts";
 
 export interface JobRun {
-  /** Slots where nothing is left to do. */
+  /** Slots with nothing left to do. */
   readonly settled: ReadonlySet<number>;
-  /** The wanted task of each slot in work. */
+  /** The desired task of each slot in progress. */
   readonly active: readonly WholeTask[];
-  /** Tasks of earlier runs that are wanted, or run still. */
+  /** Tasks of earlier runs that should run or are still running. */
   readonly older: readonly WholeTask[];
-  /** Is there something left to do, or that runs? */
+  /** Whether any work is pending or running. */
   readonly isBusy: boolean;
 }
 
@@ -31,7 +31,7 @@ export function runOf(tx: ReadTx, service: WholeService): JobRun {
     else if (wantsToRun(task.desiredState)) active.push(task);
     else isStopping ||= !isOutOfTheWay(tx, task);
   }
-  // A policy that became stricter does not settle a slot whose task was made before.
+  // A restart policy that became stricter does not settle a slot that already has a new task.
   for (const { slot } of active) settled.delete(slot);
   active.sort((a, b) => a.slot - b.slot);
   const isOpen = iteration > 0 && service.jobStatus?.halted !== true;

@@ -1,5 +1,5 @@
-// Which run a job is at: the first one, another after a change of its spec, and the runs that its schedule asks for. Pure: from the
-// service, the time and what runs to the service's next job status.
+// Decides when a job starts a run: at creation, after a spec change, and on its schedule. Pure: it computes the next
+// job status from the service, the time and the current run.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { isSwarmError } from "../../proto/base/errors.ts";
@@ -11,18 +11,18 @@ import type { WholeService } from "../../proto/model/objects.ts";
 import { completionsOf, scheduleOf } from "../../proto/model/service-mode.ts";
 import type { JobRun } from "./job-run.ts";
 
-/** A run that nobody began in time (no leader) is still begun when it is this late; the next one may be due by then. */
+/** A run that was missed for lack of a leader still starts up to this late, even if the next one is due by then. */
 export const RUN_LATE_MAX_MS = 100_000;
-/** Runs at once where a schedule allows several. */
+/** Maximum concurrent runs when the schedule allows overlap. */
 const RUNS_MAX = 10;
-/** Of one gap; more than these are not counted. */
+/** Maximum missed runs counted for one gap. */
 const MISSED_MAX = 100;
 
 export type Timetable =
   | { readonly kind: "timetable"; readonly cron: Cron; readonly offset: ZoneOffset }
   | { readonly kind: "invalid"; readonly reason: string };
 
-/** A schedule is checked as it comes in; a manager may know fewer time zones than the one that checked it. */
+/** Schedules are validated when stored, but this manager may know fewer time zones than the one that validated it. */
 export function timetableOf({ expression, timeZone }: CronSchedule): Timetable {
   try {
     return { kind: "timetable", cron: parseCron(expression), offset: zoneOffset(timeZone) };
@@ -32,7 +32,7 @@ export function timetableOf({ expression, timeZone }: CronSchedule): Timetable {
   }
 }
 
-/** The status that the job is to have now; the very same where it has it. `timetable` is that of its schedule. */
+/** Returns the job's current status, or the same object if it is unchanged. `timetable` is its parsed schedule. */
 export function statusNow(
   service: WholeService,
   facts: { readonly now: UnixMs; readonly run: JobRun; readonly timetable: Timetable | undefined },
@@ -65,11 +65,12 @@ function scheduled(
   const due = dueSince(known.nextRunAtMs, { now, timetable });
   const nextRunAtMs = nextRun(timetable.cron, { offset: timetable.offset, after: now }) ?? 0;
   const waiting = { ...known, nextRunAtMs };
-  // Who asks for a run by hand gets it: as an update of a job without a schedule does it.
+  // A manually requested run always starts, like an update of an unscheduled job.
   if (isForced) return begun(waiting, now);
   const { missed, startsFor } = due;
   const skipped = known.skipped + missed;
-  const gap = missed === 0 ? "" : `${missed === 1 ? "1 run was" : `${missed} runs were`} missed while no manager led`;
+  const gap =
+    missed === 0 ? "" : `${missed === 1 ? "1 run was" : `${missed} runs were`} missed while the cluster had no leader`;
   if (startsFor === undefined) return missed === 0 ? waiting : { ...waiting, skipped, message: gap };
   const obstacle = run.isBusy ? obstacleOf(service, run) : undefined;
   if (obstacle === undefined) return { ...begun(waiting, now), message: gap };
@@ -77,14 +78,14 @@ function scheduled(
   return { ...waiting, skipped: skipped + 1, message };
 }
 
-/** The run that is to begin now, if one is, and how many were due before it and did not. */
+/** Returns the run to start now, if any, and the number of earlier runs that were missed. */
 function dueSince(
   nextRunAtMs: UnixMs,
   facts: { readonly now: UnixMs; readonly timetable: Timetable & { readonly kind: "timetable" } },
 ): { readonly missed: number; readonly startsFor: UnixMs | undefined } {
   const { now, timetable } = facts;
   const { cron, offset } = timetable;
-  // A time that the schedule does not name comes from the schedule before it.
+  // A time that does not match the schedule was left by a previous schedule.
   const isOwn = nextRunAtMs !== 0 && nextRun(cron, { offset, after: nextRunAtMs - 1 }) === nextRunAtMs;
   if (!isOwn || nextRunAtMs > now) return { missed: 0, startsFor: undefined };
   let startsFor: UnixMs | undefined;
@@ -102,7 +103,7 @@ function dueSince(
   return { missed, startsFor };
 }
 
-/** Why a run may not begin beside those that have not ended; undefined: it may. */
+/** Returns why a run may not start while others are active, or undefined if it may. */
 function obstacleOf(service: WholeService, run: JobRun): string | undefined {
   switch (scheduleOf(service.spec)?.concurrency) {
     case CronSchedule_Concurrency.REPLACE:
@@ -110,12 +111,12 @@ function obstacleOf(service: WholeService, run: JobRun): string | undefined {
       return undefined;
     case CronSchedule_Concurrency.ALLOW: {
       const runs = new Set([...run.active, ...run.older].map((task) => task.jobIteration));
-      if (runs.size >= RUNS_MAX) return `${RUNS_MAX} runs have not ended`;
+      if (runs.size >= RUNS_MAX) return `${RUNS_MAX} runs are still active`;
       const isMade = run.settled.size + run.active.length >= (completionsOf(service.spec) ?? 0);
-      return isMade ? undefined : "the one before it has not begun all its tasks";
+      return isMade ? undefined : "the previous run has not started all its tasks";
     }
     case CronSchedule_Concurrency.FORBID:
-      return "the one before it has not ended";
+      return "the previous run is still active";
   }
 }
 

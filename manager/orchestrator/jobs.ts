@@ -1,5 +1,5 @@
-// Jobs: begins their runs, gives a replicated job as many tasks at once as it may have until enough have ended well, and clears away
-// what is left of the runs before. The tasks of a global job are the global pass's; failed tasks are tried again by the restart pass.
+// Starts the runs of jobs, creates tasks for a replicated job up to its concurrency limit until enough have succeeded,
+// and cleans up earlier runs. The global pass creates the tasks of global jobs, and the restart pass retries failures.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { type CronSchedule, CronSchedule_Concurrency } from "../../proto/gen/specs.ts";
@@ -21,11 +21,11 @@ interface Run {
 export class JobPass implements Pass {
   readonly name = "jobs";
   readonly #newId: NewId;
-  /** Ids of services. */
+  /** Service IDs. */
   readonly #dirty = new Set<string>();
-  /** When the next run of a schedule is due, by the service's id. */
+  /** When the next scheduled run is due, keyed by service ID. */
   readonly #wakes = new Map<string, UnixMs>();
-  /** Schedules that have been read, by the service's id. */
+  /** Parsed schedules, keyed by service ID. */
   readonly #timetables = new Map<string, { readonly schedule: CronSchedule; readonly timetable: Timetable }>();
 
   constructor(newId: NewId) {
@@ -74,7 +74,7 @@ export class JobPass implements Pass {
     return timetable;
   }
 
-  /** Brings the newest run of a replicated job to as many tasks as it is to have now. False when the transaction has no room. */
+  /** Adds or removes tasks of a replicated job's latest run. Returns false if the transaction is full. */
   #fill(tx: WriteTx, service: WholeService, { now, limit }: Run): boolean {
     const completions = completionsOf(service.spec);
     if (completions === undefined || service.jobStatus === undefined || service.jobStatus.iteration === 0) return true;
@@ -95,8 +95,8 @@ export class JobPass implements Pass {
 }
 
 /**
- * What is left of earlier runs goes: without a schedule all of it, as Docker does it; with one what has ended stays as history, and
- * where several runs are allowed nothing is touched. False when the transaction has no room.
+ * Cleans up earlier runs. Without a schedule all their tasks are removed, as in Docker. With one, exited tasks remain
+ * as history, and nothing is stopped if runs may overlap. Returns false if the transaction is full.
  */
 function clearOlder(
   tx: WriteTx,
@@ -112,8 +112,8 @@ function clearOlder(
 }
 
 /**
- * Numbers of slots for further tasks of the newest run. Where earlier runs are stopping it takes their slots first, so that each new
- * task waits for one of theirs and no more run than may; where they go on beside it, it keeps out of their slots.
+ * Yields slot numbers for new tasks of the latest run. Slots of earlier runs that are stopping come first, so that each
+ * new task waits for an old one and the concurrency limit holds. If runs may overlap, their slots are avoided.
  */
 function* freeSlots(service: WholeService, { active, older, settled }: JobRun): Generator<number, never> {
   const taken = new Set([...settled, ...active.map(({ slot }) => slot)]);

@@ -1,5 +1,5 @@
-// Making a task for a slot, and putting one in the place of another. Every way in which a slot gets a task goes through here,
-// which is what keeps a slot from having two wanted ones.
+// Creates and replaces the tasks of a slot. Every new task goes through here, which guarantees that a slot never has
+// two desired tasks.
 
 import { assert } from "../../proto/base/assert.ts";
 import type { UnixMs } from "../../proto/base/clock.ts";
@@ -18,22 +18,22 @@ import { isOutdated } from "./outdated.ts";
 import { type Slot, isOutOfTheWay, isOver, slotOf } from "./slots.ts";
 import { isInterrupted } from "./update-failure.ts";
 
-/** What the maker of a task says of it; the spec is the service's newest. */
+/** The spec defaults to the service's latest. */
 export interface NewTaskOptions {
   readonly id: string;
   readonly now: UnixMs;
-  /** Before it starts. It is placed and prepared at once. */
+  /** Delay before the task starts. It is still placed and prepared at once. */
   readonly delayMs: number;
   readonly restarts: Pick<WholeTask, "restarts" | "restartedAtMs"> & Partial<Pick<WholeTask, "quickFailures">>;
-  /** Task.cause; absent: none. */
+  /** Becomes Task.cause. */
   readonly cause?: string;
 }
 
 export const NO_RESTARTS: NewTaskOptions["restarts"] = { restarts: 0, restartedAtMs: [] };
 
 /**
- * A task by the service's newest spec. It is wanted READY while it has to wait, for its delay or for another task of the slot to
- * stop; the restart pass raises it then. It waits for the one that it `replaces` only as a standby.
+ * Builds a task. Its desired state is READY while it must wait for its delay or for another task of the slot to stop,
+ * and the restart pass then raises it to RUNNING. Only a standby waits for the task that it `replaces`.
  */
 export function newTask(
   tx: ReadTx,
@@ -42,9 +42,9 @@ export function newTask(
     readonly slot: number;
     readonly nodeId?: string;
     readonly replaces?: string;
-    /** Of a job; absent: its newest run. */
+    /** Defaults to the job's latest run. */
     readonly jobIteration?: number;
-    /** Whose spec it has; absent: the service's newest. */
+    /** The version to copy. Defaults to the service's latest. */
     readonly like?: TaskVersion | undefined;
   },
 ): WholeTask {
@@ -72,23 +72,24 @@ export function newTask(
   return waits || !mustWait(tx, service, whole) ? whole : { ...whole, desiredState: TaskState.READY };
 }
 
-/** Whether another task has to end before this one may start, however long that takes. */
+/** Whether another task must exit before this one may start, however long that takes. */
 export function mustWait(tx: ReadTx, service: WholeService, task: WholeTask): boolean {
   return stopsBefore(tx, service, task) !== undefined || earlierWriters(tx, service, task).length > 0;
 }
 
-/** Of a replacement: `startFirst` lets a running task run until its successor does, else it is stopped at once. Where the two must not
- * overlap, the successor is a standby and the task runs until that is prepared (handover.ts). */
+/**
+ * With `startFirst`, a running task keeps running until its successor does. Otherwise it is stopped at once. If the two
+ * must not overlap, the successor is a standby and the task runs until that is prepared (handover.ts).
+ */
 export interface ReplaceOptions extends NewTaskOptions {
   readonly limit: number;
   readonly startFirst?: boolean;
 }
 
 /**
- * Makes another task in the slot of `old`, which is stopped at once or, start-first, when its successor runs; a slot with an address
- * of its own stops first, unless it gets a standby. One whose successor
- * is there already is only stopped, and so is a successor that is not wanted any more while the task before it is. False when the
- * transaction has no room.
+ * Creates a successor in the slot of `old`, which is stopped at once or, with start-first, when the successor runs. A
+ * slot with a static address stops first unless it gets a standby. `old` is only stopped if it already has a successor,
+ * or is itself an obsolete successor of a task that is still desired. Returns false if the transaction is full.
  */
 export function replaceTask(
   tx: WriteTx,
@@ -104,45 +105,45 @@ export function replaceTask(
   const like = options.cause === UPDATE_CAUSE ? undefined : versionAfter(tx, service, old);
   const ofUpdate = like === undefined ? causeOf(tx, old, service) : "";
   const mayRunOn = !hasOwnAddress(service, old) || usesStandby(service.spec) || isHeldByVolume(tx, service, old);
-  // A move without a cause is forced. Any other that brings a new version waits until that version is prepared.
+  // A move without a cause is forced. Any other move to a new version waits until that version is prepared.
   const isUntried = ofUpdate !== "" && options.cause !== undefined && tx.allows(STANDBYS);
   const runsOn = isServing(old) && (isUntried || (options.startFirst === true && mayRunOn));
-  // The one before a successor that runs is done, though the succeed pass may not have come to it yet.
+  // The predecessor of a running task can stop, even if the succeed pass has not reached it yet.
   const done = runsOn ? slot?.outgoing : old;
   if (!tx.fits(options.limit, [done ?? old, { ...old, id: options.id }])) return false;
   if (done !== undefined) stopTask(tx, done, options.limit);
   const replaces = runsOn ? old.id : (slot?.outgoing?.id ?? "");
-  // Whoever follows a successor that failed is made for the same reason.
+  // The replacement of a failed successor inherits its cause.
   const before = slot?.outgoing === undefined ? "" : old.cause;
   const cause = ofUpdate === "" ? (options.cause ?? before) : ofUpdate;
   const { slot: number, nodeId, jobIteration } = old;
   const fresh = newTask(tx, service, { ...options, slot: number, nodeId, jobIteration, replaces, like, cause });
   assert(
     !tx.tasks.bySlot(fresh).some((task) => wantsToRun(task.desiredState) && task.id !== replaces),
-    `slot ${fresh.slot} of service ${service.spec.name} has no wanted task when it gets one`,
+    `slot ${fresh.slot} of service ${service.spec.name} has no other desired task when it gets a new one`,
   );
   tx.tasks.create(fresh);
   return true;
 }
 
-/** Was its slot given an address by the user? Only one task at a time can have it. */
+/** Whether the slot has a static address, which only one task can hold at a time. */
 export function hasOwnAddress({ spec }: WholeService, { slot }: WholeTask): boolean {
   return staticNetworks({ slot, spec: spec.task }).length > 0;
 }
 
-/** Whoever brings a slot to the newest spec while an update is under way does the update's work, and is watched as its own. */
+/** Any replacement that brings a slot to the latest spec during an update counts as part of it and is monitored. */
 function causeOf(tx: ReadTx, old: WholeTask, service: WholeService): string {
   if (isInterrupted(old, service)) return UPDATE_CAUSE;
   return isUnderWay(service.updateStatus) && isOutdated(tx, old, service) ? UPDATE_CAUSE : "";
 }
 
-/** Is the successor unwanted and the task before it, which runs on, what the service asks for? */
+/** Whether the successor is outdated while its still-running predecessor matches the service again. */
 export function isReturning(tx: ReadTx, { current, outgoing }: Slot, service: WholeService): boolean {
   if (outgoing === undefined || !isServing(outgoing)) return false;
   return isOutdated(tx, current, service) && !isOutdated(tx, outgoing, service);
 }
 
-/** The task is no longer wanted. False when the transaction has no room. */
+/** Sets the desired state to SHUTDOWN. Returns false if the transaction is full. */
 export function stopTask(tx: WriteTx, task: WholeTask, limit: number): boolean {
   if (task.desiredState >= TaskState.SHUTDOWN) return true;
   const stopped = { ...task, desiredState: TaskState.SHUTDOWN };
@@ -151,7 +152,7 @@ export function stopTask(tx: WriteTx, task: WholeTask, limit: number): boolean {
   return true;
 }
 
-/** Takes a task back for good: it is stopped, and forgotten once it is over. False when the transaction has no room. */
+/** Marks the task to be stopped and then deleted. Returns false if the transaction is full. */
 export function removeTask(tx: WriteTx, task: WholeTask, limit: number): boolean {
   if (task.desiredState >= TaskState.REMOVE) return true;
   const removed = { ...task, desiredState: TaskState.REMOVE };

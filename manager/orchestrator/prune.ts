@@ -1,6 +1,6 @@
-// Ghosts: workers that have been down for longer than the cluster's people want to see them, and nodes that got a certificate and never
-// came. Such a node is removed as `node rm` removes it; the rest follows from that. Members of the group of managers are never removed,
-// nor is a node while a service waits for its tasks or its volumes.
+// Removes workers that have been down longer than the configured period, and nodes that got a certificate but never
+// registered. The effect is that of `node rm`. Raft members are never removed, nor is a node while a service is waiting
+// for its tasks or volumes.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
@@ -20,11 +20,11 @@ import { isAwaitedWriter } from "../volumes/writers.ts";
 export class PrunePass implements Pass {
   readonly name = "prune";
   readonly #dirty = new Set<string>();
-  /** Ids of workers that are down, where such are removed. */
+  /** IDs of down workers, if pruning is enabled. */
   readonly #lost = new Set<string>();
-  /** When to look again at a node that is down, by its id. */
+  /** When to recheck each down node, keyed by node ID. */
   readonly #wakes = new Map<string, UnixMs>();
-  /** Until when nodes that never registered are waited for: as long as this leader has been able to take them. */
+  /** Deadlines for nodes that never registered, counted from when this leader could first accept them. */
   readonly #expected = new Map<string, UnixMs>();
   #everything = false;
 
@@ -68,7 +68,7 @@ export class PrunePass implements Pass {
     return 1;
   }
 
-  /** When the node is to be removed; Infinity: not as things are. */
+  /** Returns when to remove the node, or Infinity if it stays. */
   #endOf(tx: ReadTx, node: WholeNode, run: { readonly afterMs: number; readonly now: UnixMs }): UnixMs {
     const { id, managerStatus, status } = node;
     if (!hasRegistered(node) && managerStatus === undefined) {
@@ -88,7 +88,7 @@ function isLostWorker({ managerStatus, role, spec, status }: WholeNode): boolean
   return isWorker && status.state === NodeStatus_State.DOWN;
 }
 
-/** Until when a service waits for a task on the node; -Infinity: none does. */
+/** Returns until when a service waits for the node, or -Infinity if none does. */
 function awaitedOn(tx: ReadTx, node: WholeNode): UnixMs {
   const homed = tx.volumes.byNode(node.id).flatMap(({ homeOf }) => homeOf.flatMap((name) => tx.services.byName(name)));
   if (homed.some((service) => waitsForVolumes(tx, service))) return Infinity;

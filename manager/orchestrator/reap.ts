@@ -1,8 +1,6 @@
-// Forgets what is over: tasks to be removed that have stopped, tasks told to stop that never had a node, history beyond its
-// bounds, and at last a service that was asked to go.
-//
-// `service rm` marks the service, which frees its name at once; its tasks are stopped by the replicated pass, and the object goes
-// with the last of them, so that whoever asks why a port is still taken can see it.
+// Deletes removed tasks that have stopped, stopped tasks that never had a node, task history over its limits, and
+// removed services. `service rm` marks a service, which frees its name at once, and the replicated pass stops its
+// tasks. The service is deleted with its last task, so that users can see why a port is still in use.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import type { WholeTask } from "../../proto/model/objects.ts";
@@ -15,21 +13,21 @@ import { type HistoryBounds, historyBounds, judgeHistory, slotsSharing } from ".
 import { isOver, wasAssigned } from "./slots.ts";
 import { Timetable } from "./timetable.ts";
 
-/** Tasks grow too old in so many steps of the age that they may have, an hour each at most. */
+/** Expiry times are rounded up to this fraction of the maximum age, or to an hour if that is less. */
 const AGE_STEPS = 50;
 const AGE_STEP_MAX_MS = 3_600_000;
 
 export class ReapPass implements Pass {
   readonly name = "reap";
-  /** Keys of slots. */
+  /** Slot keys. */
   readonly #dirty = new Set<string>();
   readonly #dirtyNodes = new Set<string>();
   readonly #dirtyServices = new Set<string>();
-  /** Services whose slots are all dirty: the bounds of history may have changed. */
+  /** Services whose slots all need checking, because the history limits may have changed. */
   readonly #dirtyAll = new Set<string>();
-  /** Keys of slots whose history grows too old. */
+  /** Slot keys, due when their history expires. */
   readonly #aging = new Timetable();
-  /** Ids of all nodes. */
+  /** IDs of all nodes. */
   readonly #nodes = new Set<string>();
   #everything = false;
 
@@ -94,7 +92,7 @@ export class ReapPass implements Pass {
 
 function isForgettable(tx: ReadTx, task: WholeTask): boolean {
   if (task.desiredState >= TaskState.REMOVE) return isOver(tx, task);
-  // Nobody will ever report on a task that no node had.
+  // No node will ever report on a task that was never assigned.
   return !wasAssigned(task);
 }
 

@@ -1,6 +1,6 @@
-// Moves running tasks to nodes that have fewer: as many as people asked for, or so many a minute of services that want it by themselves.
-// One task at a time in the whole cluster, the new one first: where the next goes depends on where the last one went. A move that comes to
-// nothing ends the moving of its service.
+// Moves running tasks to less loaded nodes, on request or at a set rate for services with automatic rebalancing. Moves
+// are start-first and one at a time in the whole cluster, because each depends on where the last task went. A failed
+// move ends the requested moves of its service.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { DEFAULTS } from "../../proto/model/defaults.ts";
@@ -15,7 +15,7 @@ import type { WriteTx } from "../store/tx.ts";
 import { replaceTask, stopTask } from "./new-task.ts";
 import { progressAt } from "./update-failure.ts";
 
-/** A task that does not run so long after it was made, or after more of its image came, is not moved after all. */
+/** A move is abandoned if the new task is not running this long after its creation or its last pull progress. */
 const MOVE_MS_MAX = 60_000;
 const MINUTE_MS = 60_000;
 
@@ -28,12 +28,12 @@ interface Run {
 export class RebalancePass implements Pass {
   readonly name = "rebalance";
   readonly #newId: NewId;
-  /** Kept while there is something to move. */
+  /** Exists only while there are tasks to move. */
   #book: LoadBook | undefined;
-  /** Ids of services that are to be moved, asked for or by themselves, and of those whose last move is under way. */
+  /** IDs of services with requested or automatic moves, or whose last move is in progress. */
   readonly #moving = new Set<string>();
   readonly #dirty = new Set<string>();
-  /** Ids of tasks that take the place of moved ones and do not run yet. */
+  /** IDs of replacement tasks that are not running yet. */
   readonly #coming = new Set<string>();
   readonly #wakes = new Map<string, UnixMs>();
 
@@ -92,7 +92,7 @@ export class RebalancePass implements Pass {
       if (this.#moving.size === 0) this.#book = undefined;
       return looks;
     }
-    // Whatever else is going on is waited for: its end is a change of a task, or of the service.
+    // Wait for any other activity. A task or service event will signal its end.
     if (immovable(service, tasks) !== undefined || movesStopFirst(service.spec)) return looks;
     if (this.#coming.size > 0) return looks;
     const due = dueAt(service);
@@ -114,7 +114,7 @@ export class RebalancePass implements Pass {
     return looks;
   }
 
-  /** One that does not come up in time is given up; its node was no better than it looked. */
+  /** Abandons a replacement that does not start in time, because its node was evidently not a better choice. */
   #waitFor(
     tx: WriteTx,
     { service, coming }: { readonly service: WholeService; readonly coming: WholeTask },
@@ -128,7 +128,7 @@ export class RebalancePass implements Pass {
     return stopTask(tx, coming, run.limit) && this.#end(tx, service, run);
   }
 
-  /** Nothing more is to be moved for those who asked. */
+  /** Cancels the service's remaining requested moves. */
   #end(tx: WriteTx, service: WholeService, run: Run): boolean {
     if (service.movesLeft === 0) return true;
     const ended = { ...service, movesLeft: 0 };
@@ -138,18 +138,18 @@ export class RebalancePass implements Pass {
   }
 }
 
-/** Are more of its tasks to be moved? */
+/** Whether more of the service's tasks should be moved. */
 function isWanted({ movesLeft, spec }: WholeService): boolean {
   return movesLeft > 0 || spec.rebalance?.automatic === true;
 }
 
-/** Is it to take the place of a task that is moved, and does not run yet? */
+/** Whether the task is a rebalancing replacement that is not running yet. */
 function isComing(task: WholeTask): boolean {
   const isMove = task.cause === REBALANCE_CAUSE && task.replaces !== "";
   return isMove && wantsToRun(task.desiredState) && !isServing(task);
 }
 
-/** When the next move may begin: at once for those who asked, so many a minute otherwise. */
+/** Returns when the next move may start: at once for requested moves, otherwise at the service's rate. */
 function dueAt({ movesLeft, movedAtMs, spec }: WholeService): UnixMs {
   if (movesLeft > 0) return 0;
   const perMinute = spec.rebalance?.movesPerMinute ?? DEFAULTS.rebalanceMovesPerMinute;

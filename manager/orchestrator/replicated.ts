@@ -1,5 +1,4 @@
-// As many slots as replicas were asked for: fills those that are missing, empties those that are too many, and all of a
-// service that is being removed or is gone.
+// Keeps the number of slots equal to the replica count, and removes all tasks of a service that is removed.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import type { WholeService, WholeTask } from "../../proto/model/objects.ts";
@@ -22,7 +21,7 @@ interface Run {
 export class ReplicatedPass implements Pass {
   readonly name = "replicated";
   readonly #newId: NewId;
-  /** Ids of services. */
+  /** Service IDs. */
   readonly #dirty = new Set<string>();
 
   constructor(newId: NewId) {
@@ -69,7 +68,7 @@ export class ReplicatedPass implements Pass {
   }
 }
 
-/** Of the reports of a wanted task only its end changes how many slots are held. */
+/** A status update changes the number of filled slots only if the task exited. */
 function mayMatter({ action, object, old }: Extract<StoreEvent, { readonly kind: "task" }>): boolean {
   return action !== "update" || old?.desiredState !== object.desiredState || isEnded(object.status.state);
 }
@@ -79,9 +78,10 @@ function removeAll(tx: WriteTx, tasks: readonly WholeTask[], limit: number): Ste
 }
 
 /**
- * Every task of the slots to give up: first those without a running task, then those on the nodes that have most of the service,
- * then the highest numbers (SwarmKit's order). Data comes before all that: per-slot volumes are given up from the highest slot down, so that
- * the same number of replicas always has the same volumes, and a last replica is the one on the home of its volumes.
+ * Returns all tasks of the slots to remove: first slots without a running task, then those on the nodes with the most
+ * replicas, then the highest numbers (SwarmKit's order). Data takes precedence. Slots with per-slot volumes are removed
+ * from the highest down, so a replica count always has the same volumes, and the last replica is the one on its
+ * volumes' home.
  */
 function surplus(
   tx: ReadTx,

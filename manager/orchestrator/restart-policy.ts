@@ -1,5 +1,5 @@
-// What a restart policy says of a task that ended (SwarmKit's rules). The count of earlier restarts is on the task itself, so
-// that a new leader comes to the same answer.
+// Applies a restart policy to an exited task, using SwarmKit's rules. Restart counts are stored on the task, so a new
+// leader reaches the same decision.
 
 import { type RestartPolicy, RestartPolicy_Condition } from "../../proto/gen/specs.ts";
 import { DEFAULTS } from "../../proto/model/defaults.ts";
@@ -7,22 +7,22 @@ import type { WholeTask } from "../../proto/model/objects.ts";
 import { endedForWantOfImage } from "../../proto/model/pulling.ts";
 import { TaskState } from "../../proto/model/task-state.ts";
 
-/** Times of restarts that a task carries; a window cannot hold more of them. */
+/** Maximum restart timestamps stored on a task, and therefore counted in a window. */
 const RESTARTED_MAX = 100;
-/** A task has run well when it ran for so long, and for as long as it had been made to wait. */
+/** A task resets the backoff if it ran at least this long, and at least as long as its own restart delay. */
 const RAN_WELL_MIN_MS = 10_000;
-/** Bounds the count's effect; any delay of a millisecond or more has reached every longest delay by then. */
+/** Caps the exponent. By then even a 1 ms delay has reached any maximum delay. */
 const DOUBLINGS_MAX = 40;
-/** Part of a grown delay that the draw may take away. */
+/** The largest fraction by which jitter shortens a backed-off delay. */
 const JITTER = 0.25;
-/** A program that exits with 0 and is started again no sooner than this is meant to. */
+/** A process that exits with 0 and has at least this restart delay is assumed to be periodic by design. */
 const PERIODIC_MIN_MS = 60_000;
 
 export function isPeriodic(policy: RestartPolicy): boolean {
   return firstDelayMs(policy) >= PERIODIC_MIN_MS;
 }
 
-/** It exited with 0 right after its start, though its policy is that of a program that keeps running. */
+/** Whether the task exited with 0 right after starting, although its policy suggests a long-running process. */
 export function exitedEarly(task: WholeTask): boolean {
   const { restart } = task.spec;
   if (task.status.state !== TaskState.COMPLETE || restart.condition !== RestartPolicy_Condition.ANY) return false;
@@ -33,25 +33,25 @@ function ranMs({ endedAtMs, runningAtMs }: WholeTask): number {
   return runningAtMs === 0 ? 0 : Math.max(0, endedAtMs - runningAtMs);
 }
 
-/** May a task that ended as this one did be followed by another? Looks at the time it ended, so the answer does not change later. */
+/** Whether an exited task may be restarted. It uses the exit time, so the result does not change later. */
 export function mayRestart(task: WholeTask, policy: RestartPolicy): boolean {
-  // The policy is for programs that end. One that never was waits for its image.
+  // The policy covers processes that exit. A task that never got its image is always retried.
   if (endedForWantOfImage(task.status)) return true;
   if (policy.condition === RestartPolicy_Condition.NONE) return false;
   if (policy.condition === RestartPolicy_Condition.ON_FAILURE && task.status.state === TaskState.COMPLETE) return false;
   if (policy.maxAttempts === 0) return true;
   if (policy.windowMs === 0) return task.restarts < policy.maxAttempts;
   const since = task.status.atMs - policy.windowMs;
-  // A window with more attempts than are remembered never counts as used up.
+  // A window that allows more attempts than are stored is never exhausted.
   return task.restartedAtMs.filter((at) => at > since).length < policy.maxAttempts;
 }
 
-/** The policy by which another task follows this one. A delay of 0 is for programs: a registry is not asked again at once, and for ever. */
+/** Returns the policy for the task's successor. Failed pulls are always delayed, to avoid hammering the registry. */
 export function policyAfter(task: WholeTask, policy: RestartPolicy): RestartPolicy {
   return endedForWantOfImage(task.status) ? unhurried(policy) : policy;
 }
 
-/** The same with a delay, where it has none. */
+/** Replaces a delay of 0 with the default. */
 export function unhurried(policy: RestartPolicy): RestartPolicy {
   return policy.delayMs === 0 ? { ...policy, delayMs: DEFAULTS.restartDelayMs } : policy;
 }
@@ -61,16 +61,16 @@ function firstDelayMs(policy: RestartPolicy): number {
   return policy.delayMs ?? DEFAULTS.restartDelayMs;
 }
 
-/** The longest delay that the policy can lead to: no shorter than its first. */
+/** The policy's maximum delay, which is never less than its first. */
 export function restartDelayMaxMs(policy: RestartPolicy): number {
   const first = firstDelayMs(policy);
   return first === 0 ? 0 : Math.max(first, policy.maxDelayMs ?? DEFAULTS.restartDelayMaxMs);
 }
 
 /**
- * How long a task waits to which so many quick failures led: the policy's delay after the first of them, twice that after each
- * further one, up to the longest. A delay that has grown is shortened by up to a quarter, as `draw` from [0, 1) says, so that what
- * fell together does not start together. A delay of 0 does not grow.
+ * Returns the delay after a number of consecutive quick failures: the policy's delay, doubled for each further failure
+ * up to the maximum. `draw`, in [0, 1), shortens a backed-off delay by up to a quarter, so that tasks that failed
+ * together do not restart together. A delay of 0 never grows.
  */
 export function restartDelayMs(
   policy: RestartPolicy,
@@ -83,8 +83,8 @@ export function restartDelayMs(
 }
 
 /**
- * Restarts as the window of the policy is to see them after a wait of `delayMs`: what the wait has grown by does not count, or a
- * program that fails at once would never use its attempts up.
+ * Shifts the restart timestamps so that backoff does not count towards the policy's window. Otherwise a process that
+ * fails at once would never exhaust its attempts.
  */
 export function withoutGrowth(
   restartedAtMs: readonly number[],
@@ -94,16 +94,16 @@ export function withoutGrowth(
   return grownMs === 0 ? restartedAtMs : restartedAtMs.map((at) => at + grownMs);
 }
 
-/** The quick failures in a row, this task's end included: 0 when it did what it was asked. */
+/** Counts consecutive quick failures, including this task's exit. Returns 0 if the task succeeded. */
 function quickFailuresWith(task: WholeTask, policy: RestartPolicy): number {
   if (task.status.state === TaskState.COMPLETE) return 0;
   const waitedMs =
     task.quickFailures === 0 ? 0 : restartDelayMs(policy, { quickFailures: task.quickFailures, draw: 0 });
-  // One that ran well makes the count begin anew, itself the first.
+  // After a long enough run, the count restarts with this failure.
   return ranMs(task) >= Math.max(RAN_WELL_MIN_MS, waitedMs) ? 1 : task.quickFailures + 1;
 }
 
-/** What the next task remembers of restarts, itself included. */
+/** Returns the restart counters for the next task, including this restart. */
 export function afterRestart(
   task: WholeTask,
   options: { readonly policy: RestartPolicy; readonly now: number },

@@ -1,5 +1,5 @@
-// What follows when a task ended by itself: another in its slot as the restart policy says. And the start of tasks that are
-// wanted READY: when their delay is over and the one before them has stopped.
+// Restarts tasks that exited on their own, according to the restart policy. Also starts tasks whose desired state is
+// READY, once their delay has passed and their predecessor has stopped.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { DEFAULTS } from "../../proto/model/defaults.ts";
@@ -25,7 +25,10 @@ import {
 import { isOutOfTheWay, slotOf } from "./slots.ts";
 import { isInterrupted } from "./update-failure.ts";
 
-/** A task that does not stop holds the next one back for its grace period and this long, at least a minute in all; one with data or its host port, until it ends. */
+/**
+ * A task that does not stop delays its successor by its grace period plus this margin, and at least a minute. One that
+ * holds data or a host port delays it until it exits.
+ */
 const STOP_MARGIN_MS = 10_000;
 const STOP_WAIT_MIN_MS = 60_000;
 
@@ -38,17 +41,17 @@ export class RestartPass implements Pass {
   readonly name = "restart";
   readonly #newId: NewId;
   readonly #draw: () => number;
-  /** Keys of slots. */
+  /** Slot keys. */
   readonly #dirty = new Set<string>();
-  /** Nodes whose tasks somebody may wait for. */
+  /** Nodes whose tasks may be blocking a successor. */
   readonly #dirtyNodes = new Set<string>();
-  /** When to look again at a slot whose task waits, by its key. */
+  /** When to recheck each slot with a waiting task, keyed by slot key. */
   readonly #wakes = new Map<string, UnixMs>();
-  /** Keys of slots whose task is a standby, or waits for an earlier writer, which may be in another slot or service. */
+  /** Keys of slots whose task is a standby or is waiting for an earlier writer, possibly of another slot or service. */
   readonly #blocked = new Set<string>();
   #hasChanged = false;
 
-  /** `draw` gives numbers from [0, 1), for the jitter of delays. */
+  /** `draw` returns random numbers in [0, 1), for jitter. */
   constructor(newId: NewId, draw: () => number) {
     this.#newId = newId;
     this.#draw = draw;
@@ -85,9 +88,9 @@ export class RestartPass implements Pass {
     if (slot === undefined || service === undefined || service.pendingDelete) return 1;
     const { current } = slot;
     if (!wantsToRun(current.desiredState)) return 1;
-    // A task that was lost with its node did not end by itself: the enforce pass replaces it whatever the policy.
+    // An orphaned task did not exit on its own. The enforce pass replaces it regardless of the policy.
     if (isEnded(current.status.state) && current.status.state !== TaskState.ORPHANED) {
-      // One that failed while it was prepared ahead of its time has had its attempt: the next is not due before that time.
+      // A task that failed while being prepared during its delay has used its attempt, so the delay still applies.
       const due = delayedUntil(current, run.now);
       if (due > run.now) {
         this.#wakes.set(key, due);
@@ -112,7 +115,7 @@ export class RestartPass implements Pass {
     return 1;
   }
 
-  /** Addresses are allocated once, so a standby that was prepared without the slot's address makes way for a task that gets it. */
+  /** Addresses are allocated only once, so a standby prepared without the slot's static address is replaced. */
   #withAddress(tx: WriteTx, pair: { readonly task: WholeTask; readonly service: WholeService }, run: Run): boolean {
     const { task, service } = pair;
     const { slot, replaces, cause, restarts, restartedAtMs } = task;
@@ -143,12 +146,15 @@ export class RestartPass implements Pass {
   }
 }
 
-/** The end of the task's restart delay. A delay longer than any of the policy's is one that a clock set back has made: it is over. */
+/**
+ * Returns the end of the task's restart delay. One beyond the policy's maximum means that the clock was set back, and
+ * counts as ended.
+ */
 export function delayedUntil(task: WholeTask, now: UnixMs): UnixMs {
   return task.notBeforeMs - now > restartDelayMaxMs(unhurried(task.spec.restart)) ? now : task.notBeforeMs;
 }
 
-/** When the slot's waiting task may start; at the latest, for it may be sooner that the one before it stops. */
+/** Returns the latest time at which the waiting task starts. It starts sooner if its predecessor stops. */
 function startsAt(tx: ReadTx, current: WholeTask, now: UnixMs): UnixMs {
   const runsBeside = predecessorOf(tx, current)?.id;
   const before = tx.tasks
@@ -158,7 +164,7 @@ function startsAt(tx: ReadTx, current: WholeTask, now: UnixMs): UnixMs {
     if (holdsSame(current, task)) return Infinity;
     const graceMs = task.spec.container.stopGraceMs ?? DEFAULTS.stopGraceMs;
     const waitMs = Math.max(STOP_WAIT_MIN_MS, graceMs + STOP_MARGIN_MS);
-    // A standby is older than the order to stop, which is the last change of its predecessor.
+    // A standby predates the request to stop its predecessor, which is that task's last update.
     const since = task.id === current.replaces ? task.meta.updatedAtMs : current.meta.createdAtMs;
     return Math.min(since, now) + waitMs;
   });

@@ -1,5 +1,5 @@
-// Moves the homes of a restored backup to where the data was last written, in the cases that the home pass does not cover: the younger task
-// has stopped, as after a power cut, or its service was created again and has another id than in the backup.
+// Moves the volume homes of a restored backup to where the data was last written, in cases that the home pass misses:
+// the newer task has stopped, as after a power failure, or its service was recreated with a different ID.
 
 import { VOLUME_HOMES } from "../../proto/model/features.ts";
 import type { WholeService, WholeTask } from "../../proto/model/objects.ts";
@@ -9,7 +9,10 @@ import type { ReadTx, WriteTx } from "../store/tx.ts";
 import { copyOn, putCopies, withHome } from "../volumes/copies.ts";
 import { hasStarted, usesOf } from "../volumes/uses.ts";
 
-/** Call it when no node is awaited. Each task counts once, so a later `volume use` stands. False when the transaction has no room. */
+/**
+ * Call this once all nodes have reported. Each task counts once, so a later `volume use` is not overridden. Returns
+ * false if the transaction is full.
+ */
 export function followKeptTasks(tx: WriteTx, limit: number): boolean {
   const kept = keptTasks(tx);
   for (const task of kept) {
@@ -44,7 +47,7 @@ function lastWrittenBy(
   return written(task).filter((name) => !taken.has(name));
 }
 
-/** A task that is known to run outranks one that does not; otherwise the younger one does. */
+/** A task known to be running outranks one that is not. Otherwise the newer task does. */
 function outranks(tx: ReadTx, a: WholeTask, b: WholeTask): boolean {
   const runs = ({ desiredState, nodeId, status }: WholeTask): boolean =>
     wantsToRun(desiredState) && !isEnded(status.state) && holdOf(tx)?.unreportedNodeIds.includes(nodeId) !== true;

@@ -1,5 +1,5 @@
-// Resolves a held restore. A kept task that is what its service asks for takes its slot. The others are stopped when the operator applies
-// the backup or removes their service. The hold ends when nothing differs any more.
+// Resolves a held restore. A kept task that matches its service is adopted into its slot. The others are stopped when
+// the operator applies the backup or removes their service. The hold ends when no differences remain.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import type { RestoreHold } from "../../proto/gen/objects.ts";
@@ -37,13 +37,13 @@ export class RestorePass implements Pass {
   }
 }
 
-/** False when the transaction has no room. */
+/** Returns false if the transaction is full. */
 function resolve(tx: WriteTx, task: WholeTask, run: { readonly hold: RestoreHold; readonly limit: number }): boolean {
   if (!wantsToRun(task.desiredState)) return true;
   const service = tx.services.get(task.serviceId);
   if (service !== undefined && fitsService(tx, task, service)) {
     const others = tx.tasks.bySlot(task).filter((other) => other.kept === undefined && wantsToRun(other.desiredState));
-    // Without such a task the service has no such slot, or the other passes have not come to it yet.
+    // Without such a task, the slot does not exist or the other passes have not reached it yet.
     if (others.length > 0 && others.every((other) => givesWay(other, task)))
       return adopt(tx, { task, service, others }, run.limit);
   }
@@ -54,17 +54,17 @@ function resolve(tx: WriteTx, task: WholeTask, run: { readonly hold: RestoreHold
   return true;
 }
 
-/** Whether the other passes would leave the task running. A forced update is a mere restart, and does not count as a difference. */
+/** Whether the other passes would leave the task running. A forced update is only a restart, not a difference. */
 function fitsService(tx: ReadTx, task: WholeTask, service: WholeService): boolean {
   const node = tx.nodes.get(task.nodeId);
   if (node === undefined || isEnded(task.status.state) || service.pendingDelete || isJob(service.spec)) return false;
   const { forceUpdate, placement } = service.spec.task;
   if (node.spec.availability === NodeSpec_Availability.DRAIN || !meetsPlacement(node, placement)) return false;
-  // Versions were counted on after the backup, so equal numbers do not mean equal specs.
+  // Version numbers kept increasing after the backup, so equal numbers do not imply equal specs.
   return !isOutdated(tx, { ...task, specVersion: -1, spec: { ...task.spec, forceUpdate } }, service);
 }
 
-/** The lost manager had replaced an older task, though its node may not have heard of that. */
+/** The lost manager had already replaced an older task, though its node may not know that. */
 function givesWay(other: WholeTask, kept: WholeTask): boolean {
   return !wasAssigned(other) || isEnded(other.status.state) || other.generation < kept.generation;
 }
@@ -93,7 +93,7 @@ function adopt(
   return true;
 }
 
-/** Kept tasks that have ended stay until now, and with them their logs, anonymous volumes and virtual addresses. */
+/** Exited kept tasks are deleted only now, to preserve their logs, anonymous volumes and virtual IPs until the end. */
 function endHold(tx: WriteTx, hold: RestoreHold, limit: number): boolean {
   const { awaited, down } = unreportedNodes(tx);
   if (awaited.length > 0 || (!hold.applying && down.length + hold.unknownNodes.length > 0)) return true;

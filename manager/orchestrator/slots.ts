@@ -1,6 +1,7 @@
-// The slots of a service and what their tasks say. A slot is the place of one replica, or of a service's task on one node; tasks
-// come and go in it. Invariant of the whole orchestrator: at most one task of a slot is wanted, and beside it at most the one
-// that it replaces, which runs on until its successor does.
+// Groups a service's tasks into slots. A slot is one replica, or one node's task of a global service, and holds a
+// succession of tasks.
+// Invariant: a slot has at most one desired task, plus at most the task that it replaces, which keeps running until its
+// successor runs.
 
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import type { WholeService, WholeTask } from "../../proto/model/objects.ts";
@@ -11,17 +12,17 @@ import type { ReadTx } from "../store/tx.ts";
 import { mayRestart } from "./restart-policy.ts";
 
 export interface Slot {
-  /** 0 where tasks belong to nodes. */
+  /** 0 for global services. */
   readonly slot: number;
   /** Oldest first, never empty. */
   readonly tasks: readonly WholeTask[];
-  /** The newest wanted one, else the newest. */
+  /** The newest task that should run, or else the newest. */
   readonly current: WholeTask;
-  /** The wanted one that runs until `current` does. */
+  /** The task that keeps running until `current` runs. */
   readonly outgoing: WholeTask | undefined;
 }
 
-/** The slots of a service that have tasks, by number or node. Tasks on their way out for good (desired remove) are not in them. */
+/** Returns the service's slots, sorted by number or node. Tasks with desired state REMOVE are ignored. */
 export function slotsOf(tx: ReadTx, serviceId: string): readonly Slot[] {
   const byKey = new Map<string, WholeTask[]>();
   for (const task of tx.tasks.byService(serviceId)) {
@@ -38,7 +39,7 @@ function inOrder(a: Slot, b: Slot): number {
   return a.current.nodeId < b.current.nodeId ? -1 : 1;
 }
 
-/** One slot, by its name or key; undefined when it has no tasks but such as are on their way out for good. */
+/** Returns one slot by name or key, or undefined if all its tasks have desired state REMOVE. */
 export function slotOf(tx: ReadTx, slot: SlotName | string): Slot | undefined {
   return slotOfTasks(tx.tasks.bySlot(slot));
 }
@@ -51,12 +52,12 @@ function slotOfTasks(all: readonly WholeTask[]): Slot | undefined {
   return { slot: current.slot, tasks, current, outgoing };
 }
 
-/** Ends of a task that nobody asked for. */
+/** States of a task that exited without being asked to. */
 const BY_ITSELF: readonly TaskState[] = [TaskState.COMPLETE, TaskState.FAILED, TaskState.REJECTED];
 
 /**
- * Does the slot count as one of the replicas? It does with a wanted task, and also when its last task ended and the policy lets
- * it rest: it has had its run. The task of a node that was stopped there has not.
+ * Whether the slot counts as a replica: it has a desired task, or its last task exited and the policy allows no
+ * restart. A global task that was stopped on its node does not count.
  */
 export function isHeld({ current, slot }: Slot, service: WholeService): boolean {
   if (wantsToRun(current.desiredState)) return true;
@@ -67,24 +68,23 @@ function hasEnded(task: WholeTask, service: WholeService): boolean {
   return isEnded(task.status.state) && !mayRestart(task, restartPolicyOf(service.spec));
 }
 
-/** Has the task ended by itself, so that no other is to follow it? */
+/** Whether the task exited on its own and will not be restarted. */
 export function hasHadItsRun(task: WholeTask, service: WholeService): boolean {
   return BY_ITSELF.includes(task.status.state) && hasEnded(task, service);
 }
 
-/** Has a node been told of the task? */
 export function wasAssigned(task: WholeTask): boolean {
   return task.status.state >= TaskState.ASSIGNED;
 }
 
-/** Will no container of the task run any more, as far as anyone can still tell? */
+/** Whether the task's container will never run again, as far as can be known. */
 export function isOver(tx: ReadTx, task: WholeTask): boolean {
   if (isEnded(task.status.state)) return true;
   if (!wasAssigned(task)) return !wantsToRun(task.desiredState);
   return tx.nodes.get(task.nodeId) === undefined;
 }
 
-/** Need nobody wait for the task to end? A node that is down says nothing until it is back. */
+/** Whether others can stop waiting for the task to exit. A down node reports nothing until it returns. */
 export function isOutOfTheWay(tx: ReadTx, task: WholeTask): boolean {
   return isOver(tx, task) || tx.nodes.get(task.nodeId)?.status.state === NodeStatus_State.DOWN;
 }

@@ -1,5 +1,5 @@
-// The second half of every start-first replacement: the task before stops when its successor runs, and when it has ended by itself
-// nobody waits for it any more. Which tasks are replaced so is said by the pass that made the successor.
+// Completes every start-first replacement: stops the predecessor once its successor is running, or once it has exited
+// on its own. The pass that created the successor chose start-first.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { isEnded, isServing } from "../../proto/model/task-state.ts";
@@ -13,7 +13,7 @@ import { slotOf } from "./slots.ts";
 
 export class SucceedPass implements Pass {
   readonly name = "succeed";
-  /** Keys of slots. */
+  /** Slot keys. */
   readonly #dirty = new Set<string>();
 
   observe(event: StoreEvent): void {
@@ -29,7 +29,8 @@ export class SucceedPass implements Pass {
     if (slot?.outgoing !== undefined) {
       const { current, outgoing } = slot;
       if (!isServing(current) && !isEnded(outgoing.status.state)) return 1;
-      // After a rollback it is the successor that has to go, even if it has just come up; in a paused update the old task is restarted.
+      // After a rollback the successor is stopped instead, even if it just started. In a paused update the old task is
+      // restarted.
       const service = tx.services.get(current.serviceId);
       const isBack = service !== undefined && (isReturning(tx, slot, service) || isSuspended(slot, service));
       if (!stopTask(tx, isBack ? current : outgoing, limit)) return "full";

@@ -1,17 +1,16 @@
-// When keys are to be looked at again, where there are many keys and it does not matter to the second: those of about the same time are
-// woken together.
+// Coarse timers for many keys: keys that are due at about the same time share a bucket and wake together.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { earlier } from "../pass.ts";
 
-/** Keys that are taken out at once: as many as one run looks at. */
+/** Maximum keys taken at once, which is as many as one run processes. */
 const TAKEN_MAX = 500;
 
 export class Timetable {
-  /** By the time at which its keys are due. */
+  /** Keyed by due time. */
   readonly #slots = new Map<UnixMs, Set<string>>();
 
-  /** Due at `at` or up to `grainMs` later, never before. */
+  /** The key becomes due at `at` or up to `grainMs` later, never earlier. */
   add(key: string, due: { readonly at: UnixMs; readonly grainMs: number }): void {
     const time = Math.ceil(due.at / due.grainMs) * due.grainMs;
     const keys = this.#slots.get(time);
@@ -19,7 +18,7 @@ export class Timetable {
     else keys.add(key);
   }
 
-  /** Takes out keys that are due, `most` at most; others that are due stay so. */
+  /** Removes and returns up to `most` due keys. The rest remain due. */
   take(now: UnixMs, most: number = TAKEN_MAX): readonly string[] {
     const due: string[] = [];
     for (const [time, keys] of this.#slots) {
@@ -34,7 +33,7 @@ export class Timetable {
     return due;
   }
 
-  /** When the next keys are due, or were; null: there are none. */
+  /** Returns the earliest due time, which may be in the past, or null if there are no keys. */
   next(): UnixMs | null {
     return earlier([...this.#slots.keys()]);
   }

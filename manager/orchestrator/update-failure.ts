@@ -1,5 +1,5 @@
-// What counts as a failure of an update: a task that it made ended too soon, or does not run in time. Told from the tasks alone, and
-// only of those that the update made itself: what a restart policy does afterwards is not its doing.
+// Detects update failures: a task that the update created exited too soon or did not start in time. Failures are
+// derived from those tasks alone, so later restarts by the restart policy do not count.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { printDuration } from "../../proto/base/units.ts";
@@ -14,30 +14,30 @@ import type { Slot } from "./slots.ts";
 export interface Failure {
   readonly slot: Slot;
   readonly atMs: UnixMs;
-  /** Follows "update paused", "update rolled back" ... */
+  /** Appended to "update paused" or "update rolled back". */
   readonly reason: string;
 }
 
-/** Ends of a task that nobody asked for, and that are not a node's. */
+/** States of a task that exited on its own, rather than being stopped or lost with its node. */
 const BY_ITSELF: readonly TaskState[] = [TaskState.COMPLETE, TaskState.FAILED, TaskState.REJECTED];
 
-/** Did the update to the service's newest spec make the task? */
+/** Whether the update to the service's latest spec created the task. */
 export function isMade(task: WholeTask, service: WholeService): boolean {
   return task.cause === UPDATE_CAUSE && task.specVersion === service.specVersion;
 }
 
-/** Did the update under way make the task, and its container was lost? Its replacement then does the update's work. */
+/** Whether the current update created the task and its container was lost. Its replacement continues the update. */
 export function isInterrupted(task: WholeTask, service: WholeService): boolean {
   return isUnderWay(service.updateStatus) && isMade(task, service) && isContainerLost(task.status);
 }
 
-/** The first failure of the slot in this update. */
+/** Returns the slot's first failure in this update. */
 export function failureOf(
   slot: Slot,
   facts: { readonly service: WholeService; readonly plan: UpdatePlan; readonly now: UnixMs },
 ): Failure | undefined {
   const { service, plan, now } = facts;
-  // A power cut says nothing about the new version. Only one loss is excused, because a version may bring its node down.
+  // A power failure is not the new version's fault. Only one loss is excused, because a version can crash its node.
   const lost = slot.tasks.find((task) => isInterrupted(task, service));
   const isReplaced = lost !== undefined && (wantsToRun(lost.desiredState) || lost !== slot.tasks.at(-1));
   for (const task of slot.tasks) {
@@ -54,7 +54,7 @@ function endedTooSoon(task: WholeTask, monitorMs: number): boolean {
   return task.runningAtMs === 0 || task.endedAtMs - task.runningAtMs <= monitorMs;
 }
 
-/** Docker's words, and then what docker leaves out. */
+/** Docker's message, followed by the task's error. */
 function endedReason({ id, status }: WholeTask): string {
   return `due to failure or early termination of task ${id}${status.error === "" ? "" : `: ${status.error}`}`;
 }
@@ -63,7 +63,7 @@ function isStuck(task: WholeTask): boolean {
   return wantsToRun(task.desiredState) && task.status.state < TaskState.RUNNING;
 }
 
-/** When the task was made; of one whose image is on its way, when more of that had come. */
+/** Returns when the task was created or, during a pull, when it last made progress. */
 export function progressAt({ meta, status }: WholeTask): UnixMs {
   return isComing(status) ? meta.updatedAtMs : meta.createdAtMs;
 }
@@ -71,7 +71,7 @@ export function progressAt({ meta, status }: WholeTask): UnixMs {
 function stuckReason(task: WholeTask, { progressDeadlineMs }: UpdatePlan): string {
   const { error, message, state } = task.status;
   const time = printDuration(progressDeadlineMs);
-  const title = `because task ${taskName(task)} (${task.id}) does not run`;
-  if (isComing(task.status)) return `${title}, and nothing more came for ${time}: it is ${message}`;
-  return `${title} ${time} after it was made: ${error === "" ? `it is still ${taskStateName(state)}` : error}`;
+  const title = `because task ${taskName(task)} (${task.id}) is not running`;
+  if (isComing(task.status)) return `${title} and has made no progress for ${time}: it is ${message}`;
+  return `${title} ${time} after it was created: ${error === "" ? `it is still ${taskStateName(state)}` : error}`;
 }

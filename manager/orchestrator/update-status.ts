@@ -1,5 +1,5 @@
-// What an update says of itself, in Docker's words, and what follows when too many of its slots fail: it goes on, waits for a person,
-// or goes back to the last version that ran. A rollback never rolls back.
+// Update status transitions, with Docker's messages. When too many slots fail, the update continues, pauses or rolls
+// back to the last version that ran. A rollback is never rolled back.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { never } from "../../proto/base/assert.ts";
@@ -14,7 +14,7 @@ import { type UpdateView, slotLabel } from "./update-view.ts";
 
 export type Verdict =
   | { readonly kind: "goOn" | "stop"; readonly service: WholeService }
-  /** To the last version that ran, which is the service's already. */
+  /** `service` already has the spec of the last version that ran. */
   | { readonly kind: "rollBack"; readonly service: WholeService };
 
 interface RollbackFacts {
@@ -24,7 +24,7 @@ interface RollbackFacts {
 
 const NAMES_MAX = 5;
 
-/** What failed before is neither counted nor tried again. A canary was said with the spec. */
+/** Earlier failures are neither counted nor retried. The canary count was set together with the spec. */
 export function started(service: WholeService, now: UnixMs): WholeService {
   const { canary, failedSlots, forgivenSlots } = service.updateStatus ?? UpdateStatus.create();
   return withStatus(service, {
@@ -37,7 +37,7 @@ export function started(service: WholeService, now: UnixMs): WholeService {
   });
 }
 
-/** Counts the new failures and says what follows. */
+/** Records new failures and applies the failure action. */
 export function afterFailures(before: WholeService, view: UpdateView, facts: RollbackFacts): Verdict {
   const service = withExcused(before, view);
   const { updateStatus: status } = service;
@@ -46,7 +46,7 @@ export function afterFailures(before: WholeService, view: UpdateView, facts: Rol
   const failedSlots = [...status.failedSlots, ...view.failures.map(({ slot }) => slotLabel(slot.current))];
   const counted = withStatus(service, { ...status, failedSlots });
   const { failureAction, maxFailureRatio } = view.plan;
-  // Slots that were scaled away after they failed are counted on both sides.
+  // Failed slots that were later scaled away count in both the numerator and the denominator.
   if (failedSlots.length / Math.max(view.slotCount, failedSlots.length) <= maxFailureRatio)
     return { kind: "goOn", service: counted };
   switch (failureAction) {
@@ -62,18 +62,18 @@ export function afterFailures(before: WholeService, view: UpdateView, facts: Rol
   }
 }
 
-/** Recorded, so that the time that a slot could not run does not count against it once it can. */
+/** Records excused slots, so that time spent blocked does not count against them once they can run. */
 function withExcused(service: WholeService, { excused }: UpdateView): WholeService {
   const { updateStatus: status } = service;
   if (status === undefined || excused.length === 0) return service;
   return withStatus(service, { ...status, forgivenSlots: [...status.forgivenSlots, ...excused] });
 }
 
-/** The service with its canary out: it waits for a person. */
+/** Pauses the update after its canary, until the user promotes it or rolls back. */
 export function held(service: WholeService): WholeService {
   const { canary = 0 } = service.updateStatus ?? {};
   const { name } = service.spec;
-  const reason = `${AFTER_CANARY} of ${canary} task${canary === 1 ? "" : "s"}: go on with "service promote ${name}", or back with "service rollback ${name}"`;
+  const reason = `${AFTER_CANARY} of ${canary} task${canary === 1 ? "" : "s"}: continue with "service promote ${name}", or revert with "service rollback ${name}"`;
   return paused(service, reason);
 }
 
@@ -99,7 +99,7 @@ export function completed(service: WholeService, { fresh, waiting }: UpdateView,
   };
 }
 
-/** Says what the update waits for when a new task has trouble. A rollback goes on saying why it is one. */
+/** Adds a new task's problem to the status message. A rollback keeps the message that gives its cause. */
 export function progressing(service: WholeService, trouble: string): WholeService {
   const { updateStatus: status } = service;
   if (!isUnderWay(status) || isRollback(status)) return service;
@@ -115,7 +115,10 @@ function paused(service: WholeService, reason: string): WholeService {
   return withStatus(service, { ...status, state, message, reason: message });
 }
 
-/** Pauses where the rollback is not possible. After it there is no previous spec: only a revision that somebody names. */
+/**
+ * Pauses instead if a rollback is impossible. Afterwards there is no previous spec, so another rollback must name a
+ * revision.
+ */
 function rolledBack(service: WholeService, reason: string, { now, whyNoRollback }: RollbackFacts): Verdict {
   const spec = workingSpecOf(service);
   const stop = (why: string): Verdict => ({ kind: "stop", service: paused(service, `${reason}; ${why}`) });

@@ -11,12 +11,12 @@ import { isExcluded } from "./outdated.ts";
 import { type Slot, isOutOfTheWay } from "./slots.ts";
 import { type Failure, isMade, progressAt } from "./update-failure.ts";
 
-/** A wait that would take this much longer than it should is one that a clock set back has made: it is over. */
+/** A wait that is this much longer than configured means that the clock was set back, and counts as ended. */
 const CLOCK_SLACK_MS = 60_000;
 
 /**
- * Tasks that belong to nodes which the placement excludes now have no successor. Each takes part of the parallelism until it has
- * stopped and the delay is over: when that will be, or null where only the task can tell.
+ * Global tasks on newly excluded nodes have no successor. Each counts towards parallelism until it has stopped and the
+ * delay has passed. Returns that time for each, or null while it is still stopping.
  */
 export function leavingUntil(
   tx: ReadTx,
@@ -32,7 +32,7 @@ export function leavingUntil(
   });
 }
 
-/** The end of a wait; null: it is over. */
+/** Returns the end of a wait, or null if it has ended. */
 function endOf(from: UnixMs, waitMs: number, now: UnixMs): UnixMs | null {
   const leftMs = from + waitMs - now;
   return leftMs > 0 && leftMs <= waitMs + CLOCK_SLACK_MS ? now + leftMs : null;
@@ -67,7 +67,7 @@ export function stageOf(
     const watched = over(since, plan.monitorMs);
     return { isBusy: delayed !== null, isWatched: watched !== null, until: earlier([delayed, watched]) };
   }
-  // What comes up for another reason is waited for as well, but not for ever, nor again and again.
+  // Also wait for a task that is starting for another reason, but only until the deadline and not across restarts.
   const isComingUp = wantsToRun(current.desiredState) && current.restarts === 0 && current.quickFailures === 0;
   if (!isComingUp) return { isBusy: false, isWatched: false, until: null };
   if (plan.progressDeadlineMs === Infinity) return { isBusy: true, isWatched: made, until: null };

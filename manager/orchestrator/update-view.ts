@@ -1,5 +1,5 @@
-// What an update finds in the store, slot by slot: which are still to be replaced, which are in work, which have failed, and when that
-// will be otherwise. Reads only, so that a leader who saw nothing comes to the same answer.
+// Classifies the slots of an update as outdated, in progress or failed, and finds when that will next change. It only
+// reads the store, so a new leader reaches the same result.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { UpdateStatus } from "../../proto/gen/objects.ts";
@@ -21,31 +21,31 @@ import { leavingUntil, stageOf } from "./update-timing.ts";
 
 export interface UpdateView {
   readonly plan: UpdatePlan;
-  /** Of the service, whatever is to be done to them. */
+  /** All slots of the service, whatever their state. */
   readonly slotCount: number;
-  /** Still to be replaced, in the order in which they are. */
+  /** Slots still to be replaced, in replacement order. */
   readonly outdated: readonly Slot[];
-  /** As they should be, or on the way there. */
+  /** Slots whose current task has the new spec, running or not. */
   readonly fresh: readonly Slot[];
-  /** Their successor is unwanted, the task before it is what is wanted and runs. */
+  /** Slots whose successor is outdated while its running predecessor matches the spec. */
   readonly returning: readonly Slot[];
-  /** Names of the tasks in slots that the update would leave behind: they cannot run a new task anyway, or it has failed. */
+  /** Names of the tasks in slots that the update would skip, because they are blocked or have failed. */
   readonly waiting: readonly string[];
-  /** Labels of slots that would count as failures, but only had to wait. The status does not have them yet. */
+  /** Labels of slots that would count as failures but only had to wait. Not yet recorded in the status. */
   readonly excused: readonly string[];
-  /** Failures that the status does not have yet. */
+  /** Failures not yet recorded in the status. */
   readonly failures: readonly Failure[];
-  /** Slots that take part of the parallelism. */
+  /** Slots that count towards parallelism. */
   readonly busy: number;
-  /** Every new task has run for the monitoring time, or failed. */
+  /** Every new task has run for the monitor period or has failed. */
   readonly isSettled: boolean;
-  /** When something of this will be otherwise though nothing happens; null: never. */
+  /** When this view changes by the passage of time alone, or null if never. */
   readonly wake: UnixMs | null;
-  /** Why a new task does not run yet; empty: nothing is wrong. */
+  /** Why a new task is not running yet, or empty. */
   readonly trouble: string;
 }
 
-/** As it stands in `failed_slots`. */
+/** The slot's label in `failed_slots`. */
 export function slotLabel({ slot, nodeId }: WholeTask): string {
   return slot === 0 ? nodeId : String(slot);
 }
@@ -74,7 +74,7 @@ export function lookAt(
   let trouble = "";
   const blocked = blockedSlots(tx, canary > 0 ? [] : slots, hasStandbys);
   for (const slot of slots) {
-    // It has no other place, and comes up when its node is back: the other nodes do not wait for that.
+    // A global task starts when its node returns, and the other nodes do not wait for that.
     const isAway =
       isGlobal(service.spec) && slot.current.status.state < TaskState.RUNNING && !isReachable(tx, slot.current);
     const failure = isAway ? undefined : failureOf(slot, { service, plan, now });
@@ -105,18 +105,21 @@ export function lookAt(
   return { ...view, plan, slotCount: slots.length, busy, isSettled, trouble, wake: earlier(waits) };
 }
 
-/** A prepared standby waits for the update, for example while that is paused, and not the other way round. */
+/** A prepared standby is waiting for the update, for example while it is paused, so it has not failed. */
 function awaitsHandover({ current, outgoing }: Slot): boolean {
   return outgoing !== undefined && current.status.state === TaskState.READY && current.desiredState === TaskState.READY;
 }
 
-/** Whether the slot failed, went back to its earlier version while the update was paused, and has not been tried since. */
+/** Whether the slot failed, returned to its earlier version while the update was paused, and has not been retried. */
 function isDueAgain({ current, tasks }: Slot, { updateStatus: status }: WholeService): boolean {
   if (status === undefined || !status.forgivenSlots.includes(slotLabel(current))) return false;
   return current === tasks.at(-1) && current.meta.createdAtMs > status.startedAtMs;
 }
 
-/** Slots without traffic are replaced first, but a canary goes to a slot that can run it, and first to one that had a canary. */
+/**
+ * Slots that are not serving are replaced first. A canary goes to a slot that can run it, preferably an earlier
+ * canary's.
+ */
 function turnOf(tx: ReadTx, { current }: Slot, service: WholeService): number {
   const turn = isServing(current) ? 1 : 0;
   if ((service.updateStatus?.canary ?? 0) === 0) return turn;
@@ -125,5 +128,5 @@ function turnOf(tx: ReadTx, { current }: Slot, service: WholeService): number {
 }
 
 function troubleOf(task: WholeTask): string {
-  return task.status.error === "" ? "" : `${taskName(task)} does not run yet: ${task.status.error}`;
+  return task.status.error === "" ? "" : `${taskName(task)} is not running yet: ${task.status.error}`;
 }

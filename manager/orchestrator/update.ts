@@ -1,6 +1,6 @@
-// Brings the tasks of a service to its newest spec, so many slots at a time as its update config says, and back again when that fails.
-// What is under way is read from the store: the tasks say how far each slot is, the service's update status what failed. Jobs are not
-// updated: their next run has the new spec.
+// Rolling updates: replaces a service's tasks in batches as its update config specifies, and rolls back on failure. All
+// progress is read from the store: tasks show each slot's state, and the update status records failures. Jobs are not
+// updated, because their next run uses the new spec.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { STANDBYS } from "../../proto/model/features.ts";
@@ -25,7 +25,7 @@ interface Run {
   readonly limit: number;
 }
 
-/** Why the service cannot return to this spec; undefined when it can. */
+/** Returns why the service cannot return to this spec, or undefined if it can. */
 export type RollbackCheck = (
   tx: ReadTx,
   rollback: { readonly service: WholeService; readonly to: WholeServiceSpec },
@@ -35,14 +35,14 @@ export class UpdatePass implements Pass {
   readonly name = "update";
   readonly #newId: NewId;
   readonly #whyNoRollback: RollbackCheck;
-  /** Ids of services to look at as a whole. */
+  /** IDs of services to check in full. */
   readonly #dirty = new Set<string>();
-  /** Ids of tasks that may be a reason to look at their service. */
+  /** IDs of changed tasks, which may require checking their service. */
   readonly #dirtyTasks = new Set<string>();
-  /** Ids of services that lost a task: what follows the end of one that never ran may be all that is left to do. */
-  readonly #bereft = new Set<string>();
+  /** IDs of services that had a task deleted. Deleting one that never ran may be the update's last event. */
+  readonly #lostTask = new Set<string>();
   readonly #dirtyNodes = new Set<string>();
-  /** When to look again at a service that waits, by its id. */
+  /** When to recheck each waiting service, keyed by service ID. */
   readonly #wakes = new Map<string, UnixMs>();
 
   constructor(newId: NewId, whyNoRollback: RollbackCheck) {
@@ -51,10 +51,10 @@ export class UpdatePass implements Pass {
   }
 
   observe(event: StoreEvent): void {
-    // A successor that is withdrawn leaves the slot to the task before it, which may be outdated.
+    // A withdrawn successor leaves the slot to its predecessor, which may be outdated.
     if (event.kind === "task" && event.object.replaces !== "") this.#dirtyTasks.add(event.object.replaces);
     if (event.kind === "service") this.#dirty.add(event.object.id);
-    else if (event.kind === "task" && event.action === "remove") this.#bereft.add(event.object.serviceId);
+    else if (event.kind === "task" && event.action === "remove") this.#lostTask.add(event.object.serviceId);
     else if (event.kind === "task") this.#dirtyTasks.add(event.object.id);
     else if (event.kind === "node" && event.action !== "create") this.#dirtyNodes.add(event.object.id);
     else if (event.kind === "volume" && event.action === "update") this.#dirtyNodes.add(event.object.nodeId);
@@ -71,13 +71,13 @@ export class UpdatePass implements Pass {
       if (task !== undefined && concerns(tx, task)) this.#dirty.add(task.serviceId);
       return 1;
     });
-    const bereftSeen = visit(tx, this.#bereft, (id) => {
+    const lostTaskSeen = visit(tx, this.#lostTask, (id) => {
       if (isUnderWay(tx.services.get(id)?.updateStatus)) this.#dirty.add(id);
       return 1;
     });
     for (const [id, at] of this.#wakes) if (at <= now) this.#dirty.add(id);
     const servicesSeen = visit(tx, this.#dirty, (id) => this.#service(tx, id, { now, limit }));
-    return nodesSeen && tasksSeen && bereftSeen && servicesSeen ? earlier([...this.#wakes.values()]) : now;
+    return nodesSeen && tasksSeen && lostTaskSeen && servicesSeen ? earlier([...this.#wakes.values()]) : now;
   }
 
   #service(tx: WriteTx, id: string, run: Run): StepResult {
@@ -93,7 +93,7 @@ export class UpdatePass implements Pass {
     return isIdle || this.#advance(tx, { service: begun, view }, run) ? slots.length : "full";
   }
 
-  /** One step of an update that is under way. False when the transaction has no room for all of it. */
+  /** Performs one step of an update in progress. Returns false if the transaction fills up first. */
   #advance(tx: WriteTx, found: { readonly service: WholeService; readonly view: UpdateView }, run: Run): boolean {
     const { view } = found;
     const verdict = afterFailures(found.service, view, {
@@ -104,7 +104,7 @@ export class UpdatePass implements Pass {
     if (verdict.kind === "rollBack") return this.#rollBack(tx, service, run);
     if (!put(tx, service, run.limit)) return false;
     if (verdict.kind === "stop") return true;
-    // Tasks whose successors are dropped get the newest version in the next run.
+    // Tasks whose successors are withdrawn get the latest version number in the next run.
     if (!view.returning.every(({ current }) => stopTask(tx, current, run.limit))) return false;
     if (!this.#replace(tx, { service, view }, run)) return false;
     if (!put(tx, nextStatus(service, view, run.now), run.limit)) return false;
@@ -112,14 +112,14 @@ export class UpdatePass implements Pass {
     return true;
   }
 
-  /** As many more as parallelism and canary allow. */
+  /** Replaces as many more tasks as parallelism and the canary allow. */
   #replace(tx: WriteTx, found: { readonly service: WholeService; readonly view: UpdateView }, run: Run): boolean {
     const { service, view } = found;
     const { canary = 0 } = service.updateStatus ?? {};
     const left = canary === 0 ? Infinity : canary - view.fresh.length;
     const room = Math.max(0, Math.min(view.plan.parallelism - view.busy, left));
     for (const { current: old } of view.outdated.slice(0, room)) {
-      // What belongs to a node that is excluded now has no other place.
+      // A global task on a newly excluded node gets no successor.
       if (isGlobal(service.spec) && isExcluded(tx, old, service)) {
         if (!stopTask(tx, old, run.limit)) return false;
         continue;
@@ -133,7 +133,7 @@ export class UpdatePass implements Pass {
 
   #rollBack(tx: WriteTx, service: WholeService, run: Run): boolean {
     const facts = { id: this.#newId(), author: "tsswarm", action: "automatic rollback" };
-    // The revision that is written, and the oldest one that goes.
+    // The new revision, and the oldest one, which is removed.
     const revisions = [
       { ...facts, spec: service.spec },
       { ...facts, id: `${facts.id}-oldest` },
@@ -144,13 +144,16 @@ export class UpdatePass implements Pass {
   }
 }
 
-/** Whether a successor could not simply follow the task on its node. It then gets a standby even while a manager is older than 0.3.0. */
+/**
+ * Whether a successor could not start on the task's node. It then gets a standby even while a manager is older than
+ * 0.3.0.
+ */
 function cannotBeFollowed(tx: ReadTx, service: WholeService, task: WholeTask): boolean {
   const node = tx.nodes.get(task.nodeId);
   return (node !== undefined && !isAvailable(node)) || isHeldByVolume(tx, service, task);
 }
 
-/** May what became of the task change what is to be done? In a service that is not being updated, only when the task is outdated. */
+/** Whether a change to the task can affect an update. Outside an update, only outdated tasks matter. */
 function concerns(tx: WriteTx, task: WholeTask): boolean {
   const service = tx.services.get(task.serviceId);
   if (service === undefined) return false;
@@ -159,7 +162,7 @@ function concerns(tx: WriteTx, task: WholeTask): boolean {
   return task.specVersion !== service.specVersion || isOutdated(tx, task, service);
 }
 
-/** What the update comes to when nothing is left to replace; until then, how it goes. */
+/** Completes or holds the update if nothing is left to replace. Otherwise reports its progress. */
 function nextStatus(service: WholeService, view: UpdateView, now: UnixMs): WholeService {
   const { canary = 0 } = service.updateStatus ?? {};
   const isOut = view.outdated.length === 0;
@@ -168,7 +171,9 @@ function nextStatus(service: WholeService, view: UpdateView, now: UnixMs): Whole
   return isOut ? completed(service, view, now) : held(service);
 }
 
-/** The slots, each task that is as it should be with the newest version. Undefined when the transaction has no room. */
+/**
+ * Returns the slots after giving each matching task the latest version number, or undefined if the transaction is full.
+ */
 function currentSlots(tx: WriteTx, service: WholeService, limit: number): readonly Slot[] | undefined {
   const slotsNow = (): readonly Slot[] => slotsOf(tx, service.id).filter((slot) => isHeld(slot, service));
   const slots = slotsNow();
@@ -182,8 +187,8 @@ function isStale(task: WholeTask, service: WholeService): boolean {
 }
 
 /**
- * A task that is as it should be carries the newest version, so that whoever looks for those of this spec finds it. One that runs is
- * no longer of the update that made it.
+ * Gives a matching task the latest version number, so that lookups by version find it. A running task no longer belongs
+ * to the update that created it.
  */
 function refresh(
   tx: WriteTx,
@@ -198,7 +203,7 @@ function refresh(
   return true;
 }
 
-/** Writes the service when it is another. False when the transaction has no room. */
+/** Writes the service if its update status changed. Returns false if the transaction is full. */
 function put(tx: WriteTx, service: WholeService, limit: number): boolean {
   const before = tx.services.get(service.id);
   if (before === undefined || before.updateStatus === service.updateStatus) return true;

@@ -1,7 +1,7 @@
-// The nodes divided by the placement preferences, as SwarmKit's tree: the first preference divides all of them, the second each part,
-// and so on; nodes without the label are a part of their own. Every task goes down to the part with the fewest tasks of the service
-// that still has a node for it. Within the last parts the strategy orders the nodes; with binpack and no preference there is one.
-// Nodes whose disk is nearly full are used only when no part has another.
+// Chooses nodes using SwarmKit's tree of placement preferences. The first preference groups all nodes, the second
+// subdivides each group, and so on. Nodes without the label form their own group. Each task descends into the group
+// with the fewest tasks of the service that still has a suitable node, and the strategy orders the nodes of a leaf.
+// Binpack without preferences has a single leaf. Nodes with a nearly full disk are used only as a last resort.
 
 import type { PlacementPreference } from "../../proto/gen/specs.ts";
 import { Placement_Strategy } from "../../proto/gen/specs.ts";
@@ -14,16 +14,16 @@ import type { NodeLoad } from "./node-load.ts";
 interface Candidate {
   readonly load: NodeLoad;
   readonly faulty: boolean;
-  /** Of the service. */
+  /** Tasks of the service. */
   tasks: number;
-  /** Of binpack. */
+  /** Used only by binpack. */
   fullness: number;
 }
 
-/** A part of the nodes, with its parts or, where it is not divided further, its nodes. */
+/** A group of nodes, with its subgroups or, at a leaf, its nodes. */
 interface Branch {
   readonly value: string;
-  /** Of the service, and of all services, on all nodes of the part, whether they may take another or not. */
+  /** Tasks of the service and of all services, on all nodes of the group, including unsuitable ones. */
   tasks: number;
   allTasks: number;
   readonly parts: Heap<Branch> | undefined;
@@ -34,9 +34,9 @@ export class Branches implements Chooser {
   readonly #choice: Choice;
   #looks = 0;
   #root: Branch;
-  /** What happens to nodes whose disk is nearly full. */
+  /** How nodes with a nearly full disk have been treated so far. */
   #fullDisks: "none seen" | "passed over" | "used" = "none seen";
-  /** The parts that the node was found in, from the root on, and the node. */
+  /** The groups from the root down to the current node. */
   #path: readonly Branch[] = [];
   #current: Candidate | undefined;
 
@@ -78,7 +78,7 @@ export class Branches implements Chooser {
     this.#current = undefined;
   }
 
-  /** The best node of the part; parts and nodes that have no room left are taken out on the way. */
+  /** Returns the group's best node, dropping exhausted groups and nodes on the way. */
   #find(branch: Branch, path: Branch[]): Candidate | undefined {
     path.push(branch);
     const { parts, nodes } = branch;
@@ -156,7 +156,7 @@ function isEmptier({ a, b }: { readonly a: Candidate; readonly b: Candidate }): 
   return a.load.tasks === b.load.tasks ? a.load.node.id < b.load.node.id : a.load.tasks < b.load.tasks;
 }
 
-/** Nodes that have tasks before those that have none; then the fuller; of equally full ones the one with less left. */
+/** Prefers nodes that already have tasks, then the fuller node, then the one with fewer free resources. */
 function isFuller({ a, b }: { readonly a: Candidate; readonly b: Candidate }): boolean {
   if (a.faulty !== b.faulty) return b.faulty;
   const empty = Number(a.load.tasks === 0) - Number(b.load.tasks === 0);

@@ -1,6 +1,7 @@
-// Which node the next of some like tasks goes to. Spread: the node with the fewest tasks of the service, then with the fewest in all.
-// Binpack: the fullest node that still has room. Preferences divide the nodes first (branches.ts). Nodes where the service kept
-// failing come last. Whoever asks counts the task on the node that it got before asking for the next.
+// Chooses nodes for a group of equivalent tasks. Spread picks the node with the fewest tasks of the service, then the
+// fewest overall. Binpack picks the fullest node that has room. Preferences group the nodes first (branches.ts), and
+// nodes where the service keeps failing come last. The caller must count each task on its node before requesting the
+// next.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import type { GenericResource } from "../../proto/gen/specs.ts";
@@ -12,15 +13,17 @@ import type { LoadBook } from "./load-book.ts";
 import type { NodeLoad } from "./node-load.ts";
 
 export interface Chooser {
-  /** Nodes that were looked at so far. */
+  /** Nodes examined so far. */
   readonly looks: number;
-  /** The node for the next task; undefined when none is left. The same one as long as nothing is counted on it. */
+  /**
+   * Returns the node for the next task, or undefined if none is left. Returns the same node until `taken` is called.
+   */
   next(): NodeLoad | undefined;
-  /** A task was counted on the node that `next` gave. */
+  /** Signals that a task was counted on the node that `next` returned. */
   taken(): void;
 }
 
-/** What all choosers are made from. */
+/** The input of every chooser. */
 export interface Choice {
   readonly book: LoadBook;
   readonly wish: Wish;
@@ -36,7 +39,7 @@ export function chooserFor(choice: Choice): Chooser {
   return isPlain ? new LevelSpread(choice) : new Branches(choice);
 }
 
-/** The one node that a task of slot 0 belongs to. */
+/** Offers only the node that a global task belongs to. */
 class OwnNode implements Chooser {
   readonly looks = 1;
   readonly #load: NodeLoad | undefined;
@@ -52,11 +55,11 @@ class OwnNode implements Chooser {
   }
 
   taken(): void {
-    // The filters see what was counted.
+    // Nothing to do: the filters read the updated load.
   }
 }
 
-/** The nodes that are asked for a task; those that a reason on it counts. */
+/** Returns the task's candidate nodes, which its "no suitable node" message counts. */
 export function askedNodes(book: LoadBook, { task }: Wish): Iterable<NodeLoad> {
   if (task.slot !== 0) return book.all();
   const own = book.get(task.nodeId);
@@ -68,8 +71,8 @@ export type Place =
   | { readonly kind: "none"; readonly reason: string };
 
 /**
- * Where one task would go if it were placed now. One that has a node is asked about as if it had left it, and may be told to stay.
- * Nothing is changed.
+ * Returns where the task would be placed now, without changing anything. An assigned task is treated as if it had left
+ * its node, and may get the same node again.
  */
 export function placeFor(book: LoadBook, wish: Wish, now: UnixMs): Place {
   const { task } = wish;

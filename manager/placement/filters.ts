@@ -1,5 +1,5 @@
-// Which nodes a task may go to. The filters are asked in this order; the first that refuses a node is the reason on the task, in
-// Docker Swarm's words. Each can also say in figures why it refuses one node, and what would change its mind (refusals.ts words it).
+// The scheduler's node filters. They run in order, and the first that rejects a node supplies the task's error, in
+// Docker Swarm's words. Each can also explain a rejection in detail and suggest a remedy, using refusals.ts.
 
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import { NodeSpec_Availability, type Placement, type Platform } from "../../proto/gen/specs.ts";
@@ -24,24 +24,24 @@ import {
   refusedByState,
 } from "./refusals.ts";
 
-/** What processors run beside their own. */
+/** The 32-bit architecture that each 64-bit one can also run. */
 const OLDER: Readonly<Record<string, string>> = { amd64: "386", arm64: "arm" };
 
 export interface Filter {
   readonly accepts: (load: NodeLoad) => boolean;
-  /** Why `count` nodes were refused. */
+  /** Summarizes why `count` nodes were rejected. */
   readonly reason: (count: number) => string;
-  /** Why this node is refused; empty exactly when it is accepted. */
+  /** Explains why this node is rejected. Empty exactly when it is accepted. */
   readonly refusals: (load: NodeLoad) => readonly Refusal[];
 }
 
-/** A task, and where its service wants it now: that may have changed since the task was made. */
+/** A task and its service's current placement, which may have changed since the task was created. */
 export interface Wish {
   readonly task: WholeTask;
   readonly placement: Placement;
 }
 
-/** For one task; all of a group of like tasks can share them. */
+/** A group of equivalent tasks can share the filters. */
 export function filtersFor({ task, placement }: Wish): readonly Filter[] {
   const filters = [
     ownNode(task),
@@ -77,12 +77,12 @@ export function explain(filters: readonly Filter[], loads: Iterable<NodeLoad>): 
   return reasons.length === 0 ? "no suitable node" : `no suitable node (${reasons.join("; ")})`;
 }
 
-/** The task of a node (slot 0) goes there or nowhere. */
+/** A global task (slot 0) can only go to its own node. */
 function ownNode({ slot, nodeId }: WholeTask): Filter | undefined {
   if (slot !== 0) return undefined;
   return {
     accepts: ({ node }) => node.id === nodeId,
-    reason: (count) => `the task belongs to another node than ${nodes(count)}`,
+    reason: (count) => `${nodes(count)} excluded because the task belongs to another node`,
     refusals: ({ node }) => (node.id === nodeId ? [] : [refusedByOwner(nodeId)]),
   };
 }
@@ -95,17 +95,17 @@ function available(): Filter {
   };
 }
 
-/** Does the node take new tasks? */
+/** Whether the node accepts new tasks. */
 export function isAvailable({ status, spec }: WholeNode): boolean {
   return status.state === NodeStatus_State.READY && spec.availability === NodeSpec_Availability.ACTIVE;
 }
 
-/** Its tasks are to stop at once, whatever follows from that. */
+/** Whether the node's tasks must stop at once, regardless of the consequences. */
 export function isForceDrained({ spec }: WholeNode): boolean {
   return spec.availability === NodeSpec_Availability.DRAIN && spec.drainForce;
 }
 
-/** A node that is yet to be upgraded would leave out what it does not know of the task. */
+/** Rejects nodes that are too old for the task, because they would ignore the fields they do not know. */
 export function recent(level: number): Filter | undefined {
   if (level === 1) return undefined;
   const knows = (node: WholeNode): boolean => levelOfVersion(node.description.engineVersion) >= level;
@@ -148,7 +148,7 @@ function imagePlatforms(offered: readonly Platform[]): Filter | undefined {
   };
 }
 
-/** May a task with this placement be on the node, whatever else is there? */
+/** Whether the placement allows the node, ignoring its other tasks. */
 export function meetsPlacement(node: WholeNode, placement: Placement): boolean {
   const { constraints, platforms, imagePlatforms } = placement;
   return (
@@ -158,12 +158,12 @@ export function meetsPlacement(node: WholeNode, placement: Placement): boolean {
   );
 }
 
-/** None asked for is any. */
+/** An empty list allows any platform. */
 function meetsPlatforms(node: WholeNode, wanted: readonly Platform[]): boolean {
   return wanted.length === 0 || wanted.some((platform) => isPlatform(node, platform));
 }
 
-/** Of the platforms that an image is for. None known is any. */
+/** Whether the node can run one of the image's platforms. An empty list allows any. */
 function runsOneOf(node: WholeNode, offered: readonly Platform[]): boolean {
   const older = OLDER[architectureOf(node.description.platform?.architecture ?? "")];
   return (
@@ -172,7 +172,7 @@ function runsOneOf(node: WholeNode, offered: readonly Platform[]): boolean {
   );
 }
 
-/** What a platform leaves open is not asked for. */
+/** An empty OS or architecture matches anything. */
 function isPlatform({ description: { platform } }: WholeNode, wanted: Platform): boolean {
   if (wanted.os !== "" && wanted.os !== platform?.os) return false;
   return (
@@ -209,7 +209,7 @@ function maxReplicas({ serviceId }: WholeTask, most: number): Filter | undefined
   };
 }
 
-/** What the task says of others, and what those that are there say of it. */
+/** Checks the task's own affinities and the anti-affinities of the tasks on the node. */
 function affinities(task: WholeTask, wanted: readonly Affinity[]): Filter {
   const holds = (load: NodeLoad, affinity: Affinity): boolean =>
     (load.companion(affinity) !== undefined) === affinity.together;

@@ -1,12 +1,12 @@
-// The generic resources of one node: what it declares, what tasks hold of it, and what a task is given. A kind with names is given
-// out name by name, so that no two tasks hold the same one; a kind with a number is only counted.
+// Tracks one node's generic resources. Named resources are assigned by name, so that no two tasks hold the same one.
+// Discrete resources are only counted.
 
 import { amountOf } from "../../proto/model/generic-resource.ts";
 import type { GenericResource } from "../../proto/gen/specs.ts";
 
 interface Held {
   count: number;
-  /** How many tasks hold each name; one unless something went wrong. */
+  /** How many tasks hold each name, normally one. */
   readonly names: Map<string, number>;
 }
 
@@ -18,7 +18,7 @@ export class GenericLoad {
     this.#declared = declared;
   }
 
-  /** Counts what a task holds, or gives it back. */
+  /** Adds or subtracts a task's resources. */
   count(generic: readonly GenericResource[], by: 1 | -1): void {
     for (const { kind, count, names } of generic) {
       let held = this.#held.get(kind);
@@ -37,7 +37,7 @@ export class GenericLoad {
     return declared === undefined ? 0 : amountOf(declared);
   }
 
-  /** Not below zero: a node may come to declare less than its tasks hold. */
+  /** Never negative, even if the node now declares less than its tasks hold. */
   free(kind: string): number {
     const declared = this.#of(kind);
     if (declared === undefined) return 0;
@@ -50,7 +50,7 @@ export class GenericLoad {
     return asked.every(({ kind, count }) => this.free(kind) >= count);
   }
 
-  /** What a task that asks for this is given. The node must have it free. */
+  /** Chooses the resources for a request. The node must have enough free. */
   choose(asked: readonly GenericResource[]): readonly GenericResource[] {
     return asked.map(({ kind, count }) => {
       const declared = this.#of(kind);

@@ -1,5 +1,4 @@
-// A binary heap whose best item may get worse or go: a thousand tasks over thousands of nodes do not compare every node for every
-// task.
+// A binary heap whose top item can be demoted or removed, so that placing each task does not compare every node.
 
 export class Heap<T> {
   readonly #items: T[];
@@ -15,12 +14,12 @@ export class Heap<T> {
     return this.#items[0];
   }
 
-  /** The best item is less good than it was: it finds its new place. */
+  /** Restores the heap order after the best item has become worse. */
   worsened(): void {
     this.#sink(0);
   }
 
-  /** Takes the best item out. */
+  /** Removes the best item. */
   drop(): void {
     const last = this.#items.pop();
     if (last === undefined || this.#items.length === 0) return;

@@ -1,6 +1,6 @@
-// Spread without preferences, without looking at every node: the nodes are walked in the order of all their tasks, and of them the
-// ones are taken that have the least of this service. Filters are asked of no node but those that come into question, and a node that
-// was refused is not met again: placing more of the same takes room and gives none.
+// Spread without preferences, avoiding a full scan per task. It walks the nodes in order of total tasks and takes those
+// with the fewest tasks of this service. Filters run only on likely candidates, and a rejected node is never revisited,
+// because placing more identical tasks cannot free any room.
 
 import type { Choice, Chooser } from "./choose.ts";
 import { acceptsAll } from "./filters.ts";
@@ -10,13 +10,16 @@ export class LevelSpread implements Chooser {
   readonly #choice: Choice;
   #looks = 0;
   #walk: Iterator<NodeLoad>;
-  /** Nodes met in this walk that were not refused: the next walk is over these. */
+  /** Nodes not rejected in this walk, which the next walk covers. */
   #left = new Set<NodeLoad>();
-  /** Tasks of the service on the nodes that are taken now. Invariant: no node that is accepted and of this rank has fewer. */
+  /**
+   * The service's task count on the nodes currently being chosen.
+   * Invariant: no accepted node of this rank has fewer.
+   */
   #level = 0;
-  /** The least that an accepted node beyond the level was seen to have. */
+  /** The lowest task count above the level seen on an accepted node. */
   #nextLevel = Number.POSITIVE_INFINITY;
-  /** Nodes of a later rank (`rankOf`) are passed over until no others are left. */
+  /** Nodes of a higher rank (`rankOf`) are skipped until no others are left. */
   #rank = 0;
   #nextRank = Number.POSITIVE_INFINITY;
   #current: NodeLoad | undefined;
@@ -37,7 +40,7 @@ export class LevelSpread implements Chooser {
 
   taken(): void {
     const tasks = this.#current?.tasksOf(this.#choice.wish.task.serviceId) ?? 0;
-    // A walk over what is left of another does not meet it again.
+    // A walk over the remainder of an earlier walk will not visit this node again.
     if (tasks > this.#level) this.#nextLevel = Math.min(this.#nextLevel, tasks);
     this.#current = undefined;
   }
@@ -50,7 +53,7 @@ export class LevelSpread implements Chooser {
     }
   }
 
-  /** The level only rises: it is one that a node has which was accepted, or where a task was just put. */
+  /** The level only rises, to the count of an accepted node or of one that just received a task. */
   #isNext(load: NodeLoad): boolean {
     const { wish, filters, now } = this.#choice;
     const { serviceId } = wish.task;

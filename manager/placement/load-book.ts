@@ -1,5 +1,5 @@
-// All nodes with what is on them, kept up to date by the store's events, in the order in which they are taken. Whoever places or
-// moves tasks keeps one: it is brought up to date once and then costs what changes.
+// The load of all nodes, ordered by task count and updated from store events. Each pass that places or moves tasks has
+// its own. After the initial scan, its cost is proportional to the changes.
 
 import type { WholeTask } from "../../proto/model/objects.ts";
 import type { StoreEvent } from "../store/events.ts";
@@ -7,24 +7,24 @@ import type { ReadTx } from "../store/tx.ts";
 import { NodeLoad } from "./node-load.ts";
 import { NodeOrder } from "./node-order.ts";
 
-/** Tasks and nodes that one `sync` looks at. A few milliseconds. */
+/** Tasks and nodes read per `sync`, which takes a few milliseconds. */
 const LOOKS_MAX = 2_000;
 
 export class LoadBook {
-  /** By node id. Events of tasks are counted in; a node that changed is made anew. */
+  /** Keyed by node ID. Task events are applied incrementally, and a changed node is rebuilt. */
   readonly #loads = new Map<string, NodeLoad>();
   readonly #order = new NodeOrder();
-  /** Ids of nodes whose load is to be made anew. */
+  /** IDs of nodes whose load must be rebuilt. */
   readonly #stale = new Set<string>();
 
-  /** The whole book at once; for views that are small or where time does not matter. */
+  /** Builds the book in one go. Use it only for small views or where blocking is acceptable. */
   static of(view: ReadTx): LoadBook {
     const book = LoadBook.unread(view);
     while (!book.sync(view));
     return book;
   }
 
-  /** To be filled by `sync`, piece by piece. */
+  /** Creates an empty book for `sync` to fill incrementally. */
   static unread(view: ReadTx): LoadBook {
     const book = new LoadBook();
     for (const { id } of view.nodes.all()) book.#stale.add(id);
@@ -39,7 +39,7 @@ export class LoadBook {
     }
   }
 
-  /** Takes in the nodes that changed. False when it stopped before the end: what is known is not all there is. */
+  /** Rebuilds changed nodes. Returns false if it stopped early and the book is still incomplete. */
   sync(tx: Pick<ReadTx, "nodes" | "tasks">): boolean {
     let looks = 0;
     for (const id of this.#stale) {
@@ -73,12 +73,12 @@ export class LoadBook {
     return this.#loads.values();
   }
 
-  /** Fewest wanted tasks first; see NodeOrder.walk. */
+  /** Yields the nodes with the fewest desired tasks first. See NodeOrder.walk. */
   byTasks(): Generator<NodeLoad> {
     return this.#order.walk();
   }
 
-  /** Counts a task on its node, or counts it as it is now. */
+  /** Adds or updates a task on its node. */
   put(task: WholeTask): void {
     const load = this.#loads.get(task.nodeId);
     if (load === undefined) return;

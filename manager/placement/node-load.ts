@@ -1,5 +1,5 @@
-// What is known of a node for placing tasks: what it has, and what the tasks on it take. Every task that a node was given and that
-// has not ended counts, wanted or not: a stopping one still holds its memory and its ports.
+// A node's capacity and its tasks' usage. Every assigned task counts until it exits, even one that is stopping, because
+// it still holds its memory and ports.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import type { GenericResource, PortConfig } from "../../proto/gen/specs.ts";
@@ -9,20 +9,20 @@ import { isFixedPort } from "../../proto/model/port.ts";
 import { TaskState, isEnded, isFailed, wantsToRun } from "../../proto/model/task-state.ts";
 import { GenericLoad } from "./generic-load.ts";
 
-/** A node where tasks of a service failed this often within this time is the last choice for it (SwarmKit). */
+/** A node on which a service failed this often within this window is its last choice, as in SwarmKit. */
 const FAILURES_MAX = 5;
 const FAILURES_WINDOW_MS = 300_000;
 
 interface ServiceLoad {
-  /** Wanted tasks. */
+  /** Tasks that should run. */
   tasks: number;
-  /** The newest one: it says how the service is called and labelled. */
+  /** The newest task, which supplies the service's name and labels. */
   sample: WholeTask;
-  /** When tasks failed on this node, by their ids; the history that is kept is short. */
+  /** Failure times on this node, keyed by task ID. Only the short retained history is covered. */
   readonly failedAtMs: Map<string, UnixMs>;
 }
 
-/** How much there is of something, and how much of it is not reserved. */
+/** The total and unreserved amount of a resource. */
 export interface Room {
   readonly total: number;
   readonly free: number;
@@ -30,16 +30,18 @@ export interface Room {
 
 export class NodeLoad {
   readonly node: WholeNode;
-  /** What is counted, by id. Invariant: every sum below is over exactly these. */
+  /**
+   * Counted tasks, keyed by ID.
+   * Invariant: every sum below covers exactly these.
+   */
   readonly #counted = new Map<string, WholeTask>();
   readonly #services = new Map<string, ServiceLoad>();
-  /** "8080/0": published port and protocol, mode host; and the tasks that hold it, one unless something went wrong. */
+  /** Maps each host port and protocol ("8080/0") to the tasks that hold it, normally one. */
   readonly #ports = new Map<string, Set<string>>();
   readonly #generic: GenericLoad;
-  /** Affinities of its tasks that keep others away, and how many tasks have each. */
+  /** The anti-affinities of the node's tasks, and how many tasks have each. */
   readonly #repelled = new Map<string, { readonly affinity: Affinity; tasks: number }>();
   #tasks = 0;
-  /** Billionths of a CPU, and bytes. */
   #nanoCpus = 0;
   #memoryBytes = 0;
 
@@ -49,7 +51,7 @@ export class NodeLoad {
     for (const task of tasks) this.put(task);
   }
 
-  /** Wanted tasks. */
+  /** Tasks that should run. */
   get tasks(): number {
     return this.#tasks;
   }
@@ -62,7 +64,7 @@ export class NodeLoad {
     return roomOf(this.node.description.resources?.memoryBytes, this.#memoryBytes);
   }
 
-  /** The larger of the reserved shares of its CPUs and its memory; 0 to 1. */
+  /** The larger of the reserved CPU and memory fractions, from 0 to 1. */
   get fullness(): number {
     const { resources } = this.node.description;
     return Math.max(
@@ -85,7 +87,7 @@ export class NodeLoad {
     return [...failed.values()].filter((at) => at > now - FAILURES_WINDOW_MS).length >= FAILURES_MAX;
   }
 
-  /** Counts a task of this node, or counts it as it is now. */
+  /** Adds or updates a task of this node. */
   put(task: WholeTask): void {
     const before = this.#counted.get(task.id);
     if (before !== undefined) {
@@ -100,7 +102,7 @@ export class NodeLoad {
     this.#count(task, 1);
   }
 
-  /** The task is gone; none is fine. */
+  /** Removes a task. An unknown ID is ignored. */
   drop(id: string): void {
     const task = this.#counted.get(id);
     if (task === undefined) return;
@@ -108,7 +110,7 @@ export class NodeLoad {
     this.#count(task, -1);
   }
 
-  /** A node that says nothing of its size has no room for reservations. */
+  /** A node that reports no capacity has no room for reservations. */
   hasRoomFor({ spec: { reservations } }: WholeTask): boolean {
     const { nanoCpus, memoryBytes, generic } = reservations;
     return (
@@ -118,7 +120,7 @@ export class NodeLoad {
     );
   }
 
-  /** Which of the generic resources that it asks for the task would be given here. There must be room. */
+  /** Chooses the generic resources that the task would get here. There must be room. */
   chooseGeneric({ spec: { reservations } }: WholeTask): readonly GenericResource[] {
     return reservations.generic.length === 0 ? reservations.generic : this.#generic.choose(reservations.generic);
   }
@@ -127,7 +129,7 @@ export class NodeLoad {
     return !ports.some((port) => this.holderOf(port) !== undefined);
   }
 
-  /** Id of a task that has the port, where only one of a node can have it. */
+  /** Returns the ID of the task that holds this fixed host port, if any. */
   holderOf(port: PortConfig): string | undefined {
     if (!isFixedPort(port)) return undefined;
     for (const id of this.#ports.get(portKey(port)) ?? []) return id;
@@ -138,13 +140,13 @@ export class NodeLoad {
     return this.#counted.get(id);
   }
 
-  /** A wanted task that the affinity speaks of. */
+  /** Returns a desired task on this node that matches the affinity. */
   companion(affinity: Affinity): WholeTask | undefined {
     for (const { tasks, sample } of this.#services.values()) if (tasks > 0 && concerns(affinity, sample)) return sample;
     return undefined;
   }
 
-  /** An affinity of a task here that keeps this one away. */
+  /** Returns an anti-affinity of a task on this node that excludes the given task. */
   repelling(task: WholeTask): Affinity | undefined {
     for (const { affinity } of this.#repelled.values()) if (concerns(affinity, task)) return affinity;
     return undefined;
@@ -207,7 +209,7 @@ export class NodeLoad {
   }
 }
 
-/** Is all that is counted of a task as it was? A running task that only goes on is the common case. */
+/** Fast path for the common case of a live task whose counted properties are unchanged. */
 function countsLike(before: WholeTask, after: WholeTask): boolean {
   return (
     wantsToRun(before.desiredState) === wantsToRun(after.desiredState) &&
@@ -223,7 +225,7 @@ function roomOf(total: number | undefined, reserved: number): Room {
   return { total: total ?? 0, free: Math.max(0, (total ?? 0) - reserved) };
 }
 
-/** Not above 1: a node may come to have less than its tasks reserve. */
+/** Capped at 1, because a node's capacity may shrink below its tasks' reservations. */
 function shareOf(total: number, { reserved }: { readonly reserved: number }): number {
   return total === 0 ? 0 : Math.min(1, reserved / total);
 }

@@ -1,5 +1,5 @@
-// The nodes by how many wanted tasks they have, fewest first, kept in order as tasks come and go: a step costs the same with a
-// hundred nodes and with thousands. Among equals the one that has been there longest comes first.
+// Keeps nodes ordered by their number of desired tasks, fewest first, at a cost per change that does not depend on the
+// number of nodes. Among equals, the node that has had that count longest comes first.
 
 import { assert } from "../../proto/base/assert.ts";
 import type { NodeLoad } from "./node-load.ts";
@@ -31,14 +31,17 @@ export class NodeOrder {
     this.#counts.splice(this.#firstAbove(count) - 1, 1);
   }
 
-  /** Its tasks were counted anew. */
+  /** Call this after the node's task count changed. */
   moved(load: NodeLoad): void {
     if (this.#countOf.get(load) === load.tasks) return;
     this.remove(load);
     this.add(load);
   }
 
-  /** Fewest tasks first. A node that moves up meanwhile is met again, one that moves down may be missed. */
+  /**
+   * Yields nodes with the fewest tasks first. A node that moves up during the walk is visited again, and one that moves
+   * down may be missed.
+   */
   *walk(): Generator<NodeLoad> {
     for (
       let count: number | undefined = this.#counts[0];

@@ -1,6 +1,6 @@
-// Which running task to move so that the tasks of a service are spread more evenly, and how many moves that takes. A service comes
-// first: nodes that differ by two of its tasks are evened out; where they differ by one, the node with fewer tasks in all gets it. Every
-// move makes the sum of squares smaller, so that moving comes to an end. Pure.
+// Plans moves that spread a service's tasks more evenly. Nodes that differ by two tasks of the service are evened out.
+// If they differ by one, the task goes to the node with fewer tasks overall. Every move reduces the sum of squares, so
+// rebalancing terminates. Pure.
 
 import { Placement_Strategy } from "../../proto/gen/specs.ts";
 import { type WholeNode, type WholeService, type WholeTask, wholeTask } from "../../proto/model/objects.ts";
@@ -20,23 +20,23 @@ export interface Move {
   readonly reason: string;
 }
 
-/** Why its tasks are not to be moved for the balance; undefined: they may be. */
+/** Returns why the service cannot be rebalanced, or undefined if it can. */
 export function immovable(service: WholeService, tasks: readonly WholeTask[]): string | undefined {
   const replicas = replicasOf(service.spec);
   const { preferences, strategy } = service.spec.task.placement;
   if (service.pendingDelete) return "it is being removed";
   if (replicas === undefined) return "only tasks of replicated services are moved";
   if (staysWithData(service.spec)) return "its tasks stay with their data";
-  if (isUnderWay(service.updateStatus)) return "it is being updated; wait for the end of that";
-  if (strategy !== Placement_Strategy.SPREAD) return "its strategy is to fill nodes, not to spread";
-  if (preferences.length > 0) return "its tasks are spread by placement preferences, which count for more than nodes";
+  if (isUnderWay(service.updateStatus)) return "it is being updated; wait for the update to finish";
+  if (strategy !== Placement_Strategy.SPREAD) return "its placement strategy is binpack, not spread";
+  if (preferences.length > 0) return "its placement preferences take precedence over an even spread across nodes";
   const wanted = tasks.filter((task) => wantsToRun(task.desiredState));
   if (wanted.length !== replicas || !wanted.every(isServing))
-    return `${wanted.filter(isServing).length} of its ${replicas} tasks run, or some are moved already; wait until all do`;
+    return `${wanted.filter(isServing).length} of its ${replicas} tasks are running, or a move is in progress; wait until all are running`;
   return undefined;
 }
 
-/** The next move of one service, whose tasks all run; undefined: it is as even as it can be. */
+/** Returns the next move for a service whose tasks are all running, or undefined if it is balanced. */
 export function nextMove(
   book: LoadBook,
   { service, tasks }: { readonly service: WholeService; readonly tasks: readonly WholeTask[] },
@@ -60,7 +60,7 @@ export function nextMove(
   return reason === undefined || task === undefined ? undefined : { task, from: source.node, to: target.node, reason };
 }
 
-/** All moves of these services, one after the other, at most so many. Counts them in the book. */
+/** Plans up to `max` consecutive moves for these services, applying each to the book. */
 export function planMoves(
   view: ReadTx,
   asked: { readonly book: LoadBook; readonly services: readonly WholeService[]; readonly max: number },
@@ -83,7 +83,7 @@ export function planMoves(
   return moves;
 }
 
-/** First the one with more of the service, then with more tasks in all; else by id, so that the order is always the same. */
+/** Sorts by tasks of the service, then by total tasks, both descending, then by ID for a stable order. */
 function fullerOf(serviceId: string): (a: NodeLoad, b: NodeLoad) => number {
   return (a, b) => b.tasksOf(serviceId) - a.tasksOf(serviceId) || b.tasks - a.tasks || (a.node.id < b.node.id ? -1 : 1);
 }

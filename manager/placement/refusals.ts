@@ -1,5 +1,4 @@
-// Why one node refuses a task, in a sentence with the figures, and the smallest thing to do about it. Words only; what is refused is
-// filters.ts's.
+// Messages that explain why a node rejects a task and suggest the smallest remedy. The decisions are in filters.ts.
 
 import { printBytes, printCpus } from "../../proto/base/units.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
@@ -14,7 +13,7 @@ import type { NodeLoad, Room } from "./node-load.ts";
 
 export interface Refusal {
   readonly sentence: string;
-  /** What would make the node accept, as far as this filter goes: "drop constraint node.labels.zone==a". */
+  /** What would satisfy this filter, such as "drop constraint node.labels.zone==a". */
   readonly remedy: string;
 }
 
@@ -35,7 +34,7 @@ export function refusedByState(node: WholeNode): Refusal {
     return { sentence: `the node has not reported yet${because(node)}`, remedy: `wait for node ${name} to report` };
   const availability = node.spec.availability === NodeSpec_Availability.DRAIN ? "drain" : "pause";
   return {
-    sentence: `the node takes no new tasks: its availability is ${availability}`,
+    sentence: `the node accepts no new tasks: its availability is ${availability}`,
     remedy: `make node ${name} active`,
   };
 }
@@ -67,7 +66,7 @@ export function refusedByConstraint(node: WholeNode, constraint: Constraint): Re
 export function refusedByPlatform({ description }: WholeNode, wanted: readonly Platform[]): Refusal {
   const names = wanted.map(platformText).join(" or ");
   const own = description.platform === undefined ? "an unknown platform" : platformText(description.platform);
-  return { sentence: `platform ${names} is wanted: the node is ${own}`, remedy: `allow --platform ${own}` };
+  return { sentence: `platform ${names} is required: the node is ${own}`, remedy: `allow --platform ${own}` };
 }
 
 export function refusedByImage({ description }: WholeNode, offered: readonly Platform[]): Refusal {
@@ -80,7 +79,7 @@ function platformText({ os, architecture }: Platform): string {
   return [os === "" ? "*" : os, ...(architecture === "" ? [] : [architecture])].join("/");
 }
 
-/** Empty when there is room for all of it. */
+/** Returns an empty list if everything fits. */
 export function refusedByResources(load: NodeLoad, { nanoCpus, memoryBytes, generic }: Resources): readonly Refusal[] {
   const name = nodeTitle(load.node);
   const print = String;
@@ -119,7 +118,7 @@ export function refusedByPort(load: NodeLoad, port: PortConfig): readonly Refusa
   return [
     {
       sentence: `host port ${printPort(port)} is held by ${name}`,
-      remedy: `publish another port than ${port.publishedPort}, or stop ${name} on ${nodeTitle(load.node)}`,
+      remedy: `publish a port other than ${port.publishedPort}, or stop ${name} on ${nodeTitle(load.node)}`,
     },
   ];
 }
@@ -133,17 +132,17 @@ export function refusedByReplicas({ most, tasks }: { readonly most: number; read
 
 export function refusedByAffinity(facts: {
   readonly affinity: Affinity;
-  /** A task that it speaks of and that is there. */
+  /** A task on the node that matches the affinity. */
   readonly companion: WholeTask | undefined;
-  /** Said by the task itself, or by one that is there. */
+  /** Whether the affinity is the task's own rather than that of a task on the node. */
   readonly isOwn: boolean;
 }): Refusal {
   const { affinity, companion, isOwn } = facts;
   if (!isOwn)
     return {
-      sentence: `a task that is there has affinity ${affinity.text}`,
-      remedy: `drop affinity ${affinity.text} of the service that has it`,
+      sentence: `a task on the node has affinity ${affinity.text}`,
+      remedy: `drop affinity ${affinity.text} from the service that has it`,
     };
-  const found = companion === undefined ? "no such task is there" : `${taskName(companion)} is there`;
+  const found = companion === undefined ? "no matching task is on the node" : `${taskName(companion)} is on the node`;
   return { sentence: `affinity ${affinity.text} is not met: ${found}`, remedy: `drop affinity ${affinity.text}` };
 }

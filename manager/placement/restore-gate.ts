@@ -1,5 +1,5 @@
-// Which new tasks must wait during a held restore, and why. A task waits while another may be running in its place. Where that cannot be
-// known, a task with data waits and one without starts.
+// Decides which new tasks must wait during a held restore, and why. A task waits while another may be running in its
+// place. If that is unknown, a task with data waits and one without starts.
 
 import { shortList } from "../../proto/base/short-list.ts";
 import { NodeStatus_State, type RestoreHold } from "../../proto/gen/objects.ts";
@@ -25,7 +25,7 @@ import { nodeTitle } from "./refusals.ts";
 
 const NAMED_MAX = 3;
 
-/** Whether a task that waits should ask again after this change. */
+/** Whether waiting tasks should be rechecked after this change. */
 export function mayOpenGate(event: StoreEvent): boolean {
   if (event.kind === "task") return (event.old ?? event.object).kept !== undefined;
   return event.kind === "cluster" || event.kind === "node" || event.kind === "service";
@@ -33,12 +33,14 @@ export function mayOpenGate(event: StoreEvent): boolean {
 
 /** Valid for one run of a pass. */
 export class RestoreGate {
-  /** Why no task starts and no address is given out at all: nodes may still report some. Undefined once none may. */
+  /**
+   * While nodes have yet to report their tasks, the reason why nothing is started or allocated. Otherwise undefined.
+   */
   readonly awaitedNodes: string | undefined;
   readonly #view: ReadTx;
   readonly #hold: RestoreHold;
   readonly #down: readonly WholeNode[];
-  /** Kept tasks that have not ended; read when first needed. */
+  /** Kept tasks that have not exited, read lazily. */
   #live: readonly WholeTask[] | undefined;
   #areHomesPending: boolean | undefined;
 
@@ -48,7 +50,7 @@ export class RestoreGate {
     this.#hold = hold;
     this.#down = down;
     if (awaited.length > 0)
-      this.awaitedNodes = `the restore waits for a report of the tasks on ${named(awaited.map(nodeTitle))}`;
+      this.awaitedNodes = `the restore is waiting for a task report from ${named(awaited.map(nodeTitle))}`;
   }
 
   /** Undefined unless a restore is held. */
@@ -57,12 +59,12 @@ export class RestoreGate {
     return hold && new RestoreGate(view, hold);
   }
 
-  /** Undefined: the task may start. */
+  /** Returns undefined if the task may start. */
   reasonFor(task: WholeTask, service: WholeService): string | undefined {
     if (this.awaitedNodes !== undefined) return this.awaitedNodes;
     const hasData = dataMountsOf(task.spec.container.mounts).length > 0;
     this.#areHomesPending ??= keptTasks(this.#view).some(mayMoveHome);
-    if (hasData && this.#areHomesPending) return "the restore is finding out where volumes were last used";
+    if (hasData && this.#areHomesPending) return "the restore is determining where volumes were last used";
     this.#live ??= keptTasks(this.#view).filter(({ status }) => !isEnded(status.state));
     const live = this.#live.filter((kept) => hasData || !this.#isDown(kept.nodeId));
     const rival = live.find((kept) => this.#competes(kept, { task, service }));
@@ -83,9 +85,9 @@ export class RestoreGate {
       return undefined;
     if (isGlobal(service.spec) && !this.#hold.unreportedNodeIds.includes(task.nodeId)) return undefined;
     if (this.#down.length > 0)
-      return `a task with the same data may run on ${named(this.#down.map(nodeTitle))}, unheard of since the restore: start or remove the node, or run ${APPLY_COMMAND}`;
+      return `a task with the same data may run on ${named(this.#down.map(nodeTitle))}, which has not reported since the restore: start or remove the node, or run ${APPLY_COMMAND}`;
     if (unknownNodes.length > 0)
-      return `a task with the same data may run on ${named(unknownNodes)}, which the restored backup does not have: stop the node, then run ${APPLY_COMMAND}`;
+      return `a task with the same data may run on ${named(unknownNodes)}, which is not in the restored backup: stop the node, then run ${APPLY_COMMAND}`;
     return undefined;
   }
 
@@ -97,7 +99,7 @@ export class RestoreGate {
       return (
         isSameSlot(kept, { b: task }) || isJob(service.spec) || (isSingleReplica(service.spec) && shared.length > 0)
       );
-    // Services that share data in the backup go on sharing it.
+    // Services that share data in the backup continue to share it.
     const intended = this.#view.services.get(kept.serviceId)?.spec.task.container.mounts ?? [];
     const ports = (service.endpoint?.ports ?? []).filter(isIngressPort);
     return (
@@ -109,7 +111,7 @@ export class RestoreGate {
     );
   }
 
-  /** The lost manager cannot have replaced a task that still ran at the restore. */
+  /** The lost manager cannot have replaced a task that was still running at the restore. */
   #ranSinceRestore({ endedAtMs, nodeId, status }: WholeTask): boolean {
     if (this.#hold.unreportedNodeIds.includes(nodeId) || status.state === TaskState.ORPHANED) return false;
     return !isEnded(status.state) || endedAtMs >= this.#hold.restoredAtMs;
@@ -121,7 +123,7 @@ export class RestoreGate {
     if (wantsToRun(kept.desiredState))
       return `${what} differs from the restored backup and ${relation}: run ${APPLY_COMMAND} to replace it`;
     const remedy = this.#isDown(kept.nodeId) ? ": start or remove that node, which is down" : "";
-    return `the restore waits for ${what} to stop${remedy}`;
+    return `the restore is waiting for ${what} to stop${remedy}`;
   }
 
   #isDown(nodeId: string): boolean {
@@ -129,7 +131,10 @@ export class RestoreGate {
   }
 }
 
-/** Whether an unidentified task may be the successor of `last`: that one was replaced on purpose, or ended before it started. */
+/**
+ * Whether an unidentified task may be the successor of `last`, which was replaced on purpose or exited before it
+ * started.
+ */
 function mayFollow(kept: WholeTask, last: WholeTask | undefined): boolean {
   if (last === undefined || !isEnded(last.status.state)) return false;
   if (last.status.state === TaskState.ORPHANED) return last.status.message === GONE_MESSAGE;

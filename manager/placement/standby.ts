@@ -1,5 +1,5 @@
-// Standbys: successors that are placed and prepared while the task they replace runs, and that start only after it has stopped. A
-// standby may be given the node, host ports and reservations of that task. Nothing marks it in the store; it is derived here.
+// Standbys are successors that are placed and prepared while the task they replace is running, and start only after it
+// has stopped. A standby may get that task's node, host ports and reservations. It is derived here, not stored.
 
 import { STANDBYS } from "../../proto/model/features.ts";
 import { levelOfVersion } from "../../proto/model/levels.ts";
@@ -11,13 +11,15 @@ import type { ReadTx } from "../store/tx.ts";
 import { isAvailable } from "./filters.ts";
 import { NodeLoad } from "./node-load.ts";
 
-/** The task that this one replaces, while that is still wanted and has not ended. */
+/** Returns the task that this one replaces, while that task should run and has not exited. */
 export function predecessorOf(tx: ReadTx, { replaces }: WholeTask): WholeTask | undefined {
   const task = replaces === "" ? undefined : tx.tasks.get(replaces);
   return task !== undefined && wantsToRun(task.desiredState) && !isEnded(task.status.state) ? task : undefined;
 }
 
-/** The predecessor, if it has to stop before this task starts. Data is a further reason to wait (volumes/writers.ts). */
+/**
+ * Returns the predecessor if it must stop before this task starts. Data is another reason to wait (volumes/writers.ts).
+ */
 export function stopsBefore(tx: ReadTx, service: WholeService, task: WholeTask): WholeTask | undefined {
   const predecessor = predecessorOf(tx, task);
   if (predecessor === undefined) return undefined;
@@ -26,7 +28,10 @@ export function stopsBefore(tx: ReadTx, service: WholeService, task: WholeTask):
   return mustWait || hasBorrowedRoom(tx, task, predecessor) ? predecessor : undefined;
 }
 
-/** Whether the task was placed in its predecessor's room. It then stays a standby even if the order changes to start-first. */
+/**
+ * Whether the task was placed using its predecessor's resources. It then stays a standby even if the order changes to
+ * start-first.
+ */
 function hasBorrowedRoom(tx: ReadTx, task: WholeTask, predecessor: WholeTask): boolean {
   const node = task.nodeId === predecessor.nodeId ? tx.nodes.get(task.nodeId) : undefined;
   if (node === undefined || task.desiredState !== TaskState.READY || task.status.state < TaskState.ASSIGNED)
@@ -37,7 +42,7 @@ function hasBorrowedRoom(tx: ReadTx, task: WholeTask, predecessor: WholeTask): b
   return !load.hasRoomFor(task) || (most > 0 && load.tasksOf(task.serviceId) >= most);
 }
 
-/** The predecessor that the scheduler leaves out when it places this task. */
+/** Returns the predecessor that the scheduler ignores when it places this task. */
 export function givesWayTo(tx: ReadTx, task: WholeTask): WholeTask | undefined {
   const service = tx.services.get(task.serviceId);
   if (service === undefined || task.desiredState !== TaskState.READY) return undefined;
@@ -45,7 +50,9 @@ export function givesWayTo(tx: ReadTx, task: WholeTask): WholeTask | undefined {
   return predecessor === undefined || cannotPrepareBeside(tx, task, predecessor) ? undefined : predecessor;
 }
 
-/** Whether the predecessor is stopped before this standby has a node: only so does an older agent free the host port. */
+/**
+ * Whether the predecessor is stopped before this standby has a node, which an older agent needs to free the host port.
+ */
 export function stopsUnprepared(tx: ReadTx, task: WholeTask): boolean {
   const predecessor = predecessorOf(tx, task);
   const node = tx.nodes.get(predecessor?.nodeId ?? "");
@@ -78,7 +85,7 @@ export function lacksStaticAddress(task: WholeTask): boolean {
   return staticNetworks(task).some((id) => !task.networks.some(({ networkId }) => networkId === id));
 }
 
-/** IDs of the networks on which the spec gives the slot an address of its own. */
+/** IDs of the networks on which the spec gives the slot a static address. */
 export function staticNetworks({ slot, spec }: Pick<WholeTask, "slot" | "spec">): readonly string[] {
   return slot === 0
     ? []

@@ -1,20 +1,20 @@
-// Compares a task with the current version of its service, apart from placement. The orchestrator replaces a task that differs; the
-// allocator gives one that does not the service's current published ports.
+// Compares a task with its service's current version, ignoring placement. The orchestrator replaces a task that
+// differs, and the allocator gives a matching one the service's current published ports.
 
 import type { PortConfig } from "../../proto/gen/specs.ts";
 import type { WholeService, WholeTask, WholeTaskSpec } from "../../proto/model/objects.ts";
 import { isIngressPort } from "../../proto/model/port.ts";
 import { TaskState } from "../../proto/model/task-state.ts";
 
-/** True when the task can become what the service specifies without being replaced. */
+/** Whether the task can match the service's spec without being replaced. */
 export function isCurrentVersion(task: WholeTask, service: WholeService): boolean {
   if (!canHavePorts(task, service)) return false;
   return task.specVersion === service.specVersion || sameButPlacement(task.spec, service.spec.task);
 }
 
 /**
- * Host ports are fixed when a task is allocated. For ingress ports it only has to be on the ingress network. A new task has no ports
- * yet, unless it was made from an earlier version.
+ * Host ports are fixed at allocation. Ingress ports only require an attachment to the ingress network. A new task has
+ * no ports yet, unless it was created from an earlier version.
  */
 function canHavePorts(task: WholeTask, service: WholeService): boolean {
   if (task.status.state === TaskState.NEW && task.ports.length === 0) return true;
@@ -36,7 +36,7 @@ export function sameButPlacement(a: WholeTaskSpec, b: WholeTaskSpec): boolean {
   return a === b || equal({ ...a, placement: undefined }, { ...b, placement: undefined });
 }
 
-/** Of plain values: what they hold counts, the order of keys does not, and an absent field is one that is undefined. */
+/** Deep equality that ignores key order and treats undefined fields as absent. */
 function equal(a: unknown, b: unknown): boolean {
   if (a === b) return true;
   if (typeof a !== "object" || typeof b !== "object" || a === null || b === null) return false;

@@ -1,4 +1,5 @@
-// What every node says to a task, by the very filters that the scheduler asks, and the smallest changes that would place it.
+// Runs the scheduler's filters on every node for one task, and suggests the smallest changes that would let it be
+// placed.
 
 import type { NodeVerdict } from "../../proto/gen/control.ts";
 import type { Filter } from "./filters.ts";
@@ -10,10 +11,10 @@ export interface Verdicts {
   readonly remedies: readonly string[];
 }
 
-/** Remedies that are told; those for nodes that refuse for the same reasons are one. */
+/** Maximum remedies returned, after removing duplicates. */
 const REMEDIES_MAX = 4;
 
-/** Nodes that refuse for the fewest reasons first, then by name; at most `limit`. */
+/** Returns up to `limit` verdicts, sorted by number of rejections and then by node name. */
 export function verdictsOf(book: LoadBook, filters: readonly Filter[], limit: number): Verdicts {
   const asked = [...book.all()].map((load) => ({
     node: load.node,
@@ -29,7 +30,7 @@ export function verdictsOf(book: LoadBook, filters: readonly Filter[], limit: nu
   return { verdicts, remedies: remediesOf(asked.map(({ refusals }) => refusals)) };
 }
 
-/** Of the nodes that refuse for the fewest reasons, all of which have to go. */
+/** Suggests remedies for the nodes with the fewest rejections. Each remedy addresses all rejections of a node. */
 function remediesOf(refusals: readonly (readonly Refusal[])[]): readonly string[] {
   const [fewest] = refusals;
   if (fewest === undefined) return ["add a node to the cluster"];

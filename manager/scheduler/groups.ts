@@ -1,5 +1,5 @@
-// The tasks that wait for a node, those with the same needs together: what one of them is told, all are. A group is dirty while it
-// has tasks that were not looked at, or when something happened that may let it find a place.
+// Groups pending tasks with identical requirements, so that one scheduling result applies to all. A group is dirty
+// while it has unprocessed tasks, or after an event that may let it be placed.
 
 import type { WholeTask } from "../../proto/model/objects.ts";
 import { isPerSlot, storageKindOf } from "../../proto/model/storage.ts";
@@ -7,34 +7,34 @@ import { TaskState } from "../../proto/model/task-state.ts";
 
 export interface Group {
   readonly key: string;
-  /** Ids of tasks to look at. */
+  /** IDs of tasks to process. */
   readonly waiting: Set<string>;
-  /** Ids of tasks that found no node, with the reason written on them. */
+  /** IDs of tasks that found no node and have the reason in their status. */
   readonly parked: Set<string>;
-  /** It wants tasks of other services beside it: each that gets a node may help. */
+  /** The tasks have an affinity for other services, so any placement may unblock them. */
   readonly isAttracted: boolean;
-  /** Its tasks follow others that had a local volume, and may need the room that those have just left. */
+  /** The tasks replace ones with a local volume, and may need the resources that those just released. */
   readonly isReturning: boolean;
 }
 
 export class Groups {
   readonly #groups = new Map<string, Group>();
-  /** Those with parked tasks. */
+  /** Groups with parked tasks. */
   readonly #parked = new Set<Group>();
-  /** Those of them that want tasks of other services beside them: each task that is placed concerns them. */
+  /** Parked groups with an affinity for other services, which are retried after every placement. */
   readonly #attracted = new Set<Group>();
   readonly #groupOf = new Map<string, Group>();
-  /** Those that return to their data are looked at before the others. */
+  /** Groups that return to their data are processed first. */
   readonly #dirtyFirst = new Set<Group>();
   readonly #dirty = new Set<Group>();
-  /** Those that wait for others are looked at after them. */
+  /** Groups that depend on other services are processed last. */
   readonly #dirtyLast = new Set<Group>();
 
   hasDirty(): boolean {
     return this.#dirtyFirst.size > 0 || this.#dirty.size > 0 || this.#dirtyLast.size > 0;
   }
 
-  /** The dirty ones. One that is cleaned meanwhile is left out. */
+  /** Yields the dirty groups, skipping any that is cleaned during the iteration. */
   *dirty(): Generator<Group> {
     yield* this.#dirtyFirst;
     yield* this.#dirty;
@@ -45,7 +45,7 @@ export class Groups {
     return this.#groupOf.get(id)?.parked.has(id) === true;
   }
 
-  /** The task is to be looked at, as it is now. */
+  /** Queues the task for scheduling. */
   add(task: WholeTask): void {
     const key = keyOf(task);
     if (this.#groupOf.get(task.id)?.key !== key) this.forget(task.id);
@@ -63,7 +63,7 @@ export class Groups {
     this.#mark(group);
   }
 
-  /** The task waits no more. */
+  /** Removes a task that is no longer pending. */
   forget(id: string): void {
     const group = this.#groupOf.get(id);
     if (group === undefined) return;
@@ -76,7 +76,7 @@ export class Groups {
     this.clean(group);
   }
 
-  /** The task found no node. */
+  /** Parks a task that found no node. */
   park(group: Group, id: string): void {
     group.waiting.delete(id);
     group.parked.add(id);
@@ -84,14 +84,14 @@ export class Groups {
     if (group.isAttracted) this.#attracted.add(group);
   }
 
-  /** All that found no node are to be looked at one by one. */
+  /** Queues all parked tasks of the group again. */
   unpark(group: Group): void {
     for (const id of group.parked) group.waiting.add(id);
     group.parked.clear();
     this.#unparked(group);
   }
 
-  /** Something happened that may let parked tasks find a place. */
+  /** Marks parked groups dirty after an event that may let them be placed. */
   retry(which: "all" | "attracted"): void {
     for (const group of which === "all" ? this.#parked : this.#attracted) this.#mark(group);
   }
@@ -113,7 +113,10 @@ export class Groups {
   }
 }
 
-/** Tasks with per-slot mounts differ by their slot. One that may be a standby has its own predecessor's room to use. */
+/**
+ * Tasks with per-slot mounts are grouped by slot. A possible standby is alone, because it may use its predecessor's
+ * resources.
+ */
 function keyOf({ id, desiredState, replaces, serviceId, spec, specVersion, ports, slot, nodeId }: WholeTask): string {
   if (replaces !== "" && desiredState === TaskState.READY) return id;
   const published = ports.map((port) => `${port.publishedPort}/${port.protocol}`).join();

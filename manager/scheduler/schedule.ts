@@ -1,5 +1,5 @@
-// Gives every pending task a node, or says on the task why there is none. Tasks that found none wait until a node, a service or
-// another task changes. How a node is chosen is manager/placement's.
+// Assigns a node to every pending task, or records on the task why there is none. Unplaced tasks are retried when a
+// node, service or other task changes. Node selection is in manager/placement.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
@@ -20,7 +20,7 @@ import { putCopies } from "../volumes/copies.ts";
 import { volumeFilter } from "../volumes/filter.ts";
 import { type Group, Groups } from "./groups.ts";
 
-/** Tasks that one run looks at, and nodes, about: the last group takes as many as there are. A few milliseconds. */
+/** Tasks and nodes examined per run, which takes a few milliseconds. The last group may exceed the node limit. */
 const TASKS_MAX = 200;
 const LOOKS_MAX = 4_000;
 
@@ -34,7 +34,7 @@ interface Run {
   looks: number;
 }
 
-/** The nodes for the tasks of one group, and the reason when there are none; what is looked at is counted. */
+/** Supplies nodes for one group's tasks, or the reason that there are none, and counts the nodes examined. */
 interface Asked {
   readonly next: () => NodeLoad | undefined;
   readonly taken: () => void;
@@ -73,7 +73,7 @@ export class SchedulePass implements Pass {
   #task(task: WholeTask, before: WholeTask | "removed" | undefined): void {
     const isGone = before === "removed";
     if (!isGone && task.status.state < TaskState.ASSIGNED && wantsToRun(task.desiredState)) {
-      // A note that this pass wrote on a waiting task is no reason to try again.
+      // This pass's own update of a pending task's error must not trigger a retry.
       const isNote = before?.status.state === task.status.state && before.desiredState === task.desiredState;
       if (task.status.state === TaskState.PENDING && !(this.#groups.isParked(task) && isNote)) this.#groups.add(task);
       return;
@@ -83,7 +83,7 @@ export class SchedulePass implements Pass {
     else if (before === undefined || before.status.state < TaskState.ASSIGNED) this.#groups.retry("attracted");
   }
 
-  /** False when it has to go on in another run. */
+  /** Returns false if the work must continue in another run. */
   #place(tx: WriteTx, group: Group, run: Run): boolean {
     let asked: Asked | undefined;
     for (const { id, isParked } of idsOf(group)) {
@@ -99,7 +99,7 @@ export class SchedulePass implements Pass {
       if (load === undefined) {
         const note = asked.nothing();
         if (isParked && (task.status.error === note || followsLiving(tx, task))) return true;
-        // Not the reason that they were told: all of them are told anew.
+        // The reason has changed, so every parked task needs a status update.
         if (isParked) this.#groups.unpark(group);
         if (!followsLiving(tx, task) && !this.#write(tx, noted(task, note), run)) return false;
         this.#groups.park(group, id);
@@ -117,7 +117,7 @@ export class SchedulePass implements Pass {
     return true;
   }
 
-  /** Once for all tasks of a group. */
+  /** Called once per group. */
   #ask(tx: ReadTx, task: WholeTask, run: Run): Asked {
     const book = this.#book;
     const wish = wishOf(tx, task);
@@ -144,7 +144,7 @@ export class SchedulePass implements Pass {
     return { next, taken: () => chooser.taken(), nothing };
   }
 
-  /** False when the transaction has no more room. */
+  /** Returns false if the transaction is full. */
   #write(tx: WriteTx, task: WholeTask, { limit }: Run): boolean {
     if (tx.tasks.get(task.id) === task) return true;
     if (!tx.fits(limit, [task])) return false;
@@ -153,15 +153,17 @@ export class SchedulePass implements Pass {
   }
 }
 
-/** First those that nobody looked at, then those that may try again. */
+/** Yields unprocessed tasks first, then parked ones. */
 function* idsOf({ waiting, parked }: Group): Generator<{ readonly id: string; readonly isParked: boolean }> {
   for (const id of waiting) yield { id, isParked: false };
   for (const id of parked) yield { id, isParked: true };
   for (const id of waiting) yield { id, isParked: false };
 }
 
-/** Its place may be held by the task before it, which is stopping: that is how updates go and nothing to complain about. A task
- * before it that runs on, or whose node is down, frees nothing soon. */
+/**
+ * Whether a stopping predecessor may hold the task's resources, which is normal in an update and not reported as an
+ * error. A predecessor that keeps running, or whose node is down, will not release them soon.
+ */
 function followsLiving(tx: ReadTx, task: WholeTask): boolean {
   if (task.desiredState !== TaskState.READY) return false;
   if (task.cause === UPDATE_CAUSE && stopsUnprepared(tx, task)) return true;

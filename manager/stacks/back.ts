@@ -1,5 +1,5 @@
-// A deployment that failed makes the stack what it was. Services go back in the order in which they went forward, so that each old one
-// finds the old ones that it depends on; what was created goes when nothing new uses it any more.
+// Rolls back a failed deployment. Services are restored in deploy order, so that each finds the old versions of its
+// dependencies. Created objects are removed once nothing uses them.
 
 import { isJob } from "../../proto/model/service-mode.ts";
 import { wholeServiceSpec } from "../../proto/model/objects.ts";
@@ -37,7 +37,7 @@ function isSettled(turn: Turn, step: Step): boolean {
   return current(turn, step).state >= StepState.UNDONE;
 }
 
-/** What waits for nothing: steps that never began, new services that never ran, contents of secrets, jobs. */
+/** Undoes what needs no waiting: steps that never started, new services that never ran, secret contents and jobs. */
 function undoAtOnce(turn: Turn, step: Step): void {
   const { action, kind, specBefore, state } = step;
   if (isSettled(turn, step)) return;
@@ -58,7 +58,7 @@ function orFail(turn: Turn, step: Step, action: () => void): void {
   if (message !== undefined) mark(turn, step, { state: StepState.FAILED, message });
 }
 
-/** True when all are back, or given up. */
+/** Returns true when every service is restored or has failed to be. */
 function restoreInOrder(turn: Turn, services: readonly Step[]): boolean {
   const back = new Set<number>();
   for (const step of services) {
@@ -78,7 +78,7 @@ function restore(turn: Turn, step: Step): void {
 function watch(turn: Turn, step: Step): Partial<Step> {
   const { tx } = turn;
   const service = liveService(tx, step.objectId);
-  if (service === undefined) return { state: StepState.FAILED, message: "somebody has removed it" };
+  if (service === undefined) return { state: StepState.FAILED, message: "it was removed during the rollback" };
   if (service.jobStatus?.halted === true) {
     const wanted = tx.tasks.byService(service.id).filter((task) => wantsToRun(task.desiredState));
     if (!wanted.every((task) => stopTask(tx, task, turn.limit))) throw new NoRoom();
@@ -88,10 +88,10 @@ function watch(turn: Turn, step: Step): Partial<Step> {
   const { ready, wanted, failure, trouble } = standing;
   const count = countText(standing, service);
   tx.looked(wanted);
-  // A task failed on the way back, and the next one of its slot runs: the old spec is not at fault.
+  // A task failed during the rollback but its replacement is running, so the old spec is not at fault.
   if (ready === standing.fresh) resume(turn, service);
   if (ready >= Math.min(wanted, step.runningBefore ?? wanted)) return { state: StepState.UNDONE, message: count };
   if (failure === undefined && !turn.isOverdue) return { message: trouble?.reason ?? "" };
-  const why = (failure ?? trouble)?.reason ?? "the time is up";
-  return { state: StepState.FAILED, message: `it has its old spec again, with ${count}; ${why}` };
+  const why = (failure ?? trouble)?.reason ?? "timed out";
+  return { state: StepState.FAILED, message: `its previous spec was restored, with ${count}; ${why}` };
 }

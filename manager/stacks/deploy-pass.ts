@@ -1,5 +1,5 @@
-// Carries out the stored deployments of stacks, and forgets those that are over. All that it goes by is in the store, so a new leader
-// goes on where the last one stopped. It writes services as the API does; their tasks are the other passes' work.
+// Carries out stored stack deployments and deletes old ones. All state is in the store, so a new leader continues where
+// the last one stopped. It writes services as the API does, and the other passes handle their tasks.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { DeploymentState, STACK_LABEL, StepState, hasEnded } from "../../proto/model/stack.ts";
@@ -12,21 +12,21 @@ import { goForward } from "./forward.ts";
 import { goOnRemoving, release } from "./remove.ts";
 import { NoRoom, type Turn, beginTurn, write } from "./turn.ts";
 
-/** Between two looks that no task or service of the stack has asked for: times pass, nodes go down. */
+/** Poll interval without task or service events, to notice timeouts and down nodes. */
 const LOOK_MS = 250;
 const DEFERRED_LOOK_MS = 5_000;
-/** A large stack is not looked at after every commit: it rests a millisecond for so many tasks. */
+/** To avoid checking a large stack after every commit, the pass pauses one millisecond per this many tasks. */
 const TASKS_PER_REST_MS = 50;
-/** How long the outcome of a stack's newest deployment can be asked for, and that of the others. */
+/** How long the outcome of a stack's newest deployment, and of older ones, is retained. */
 const NEWEST_KEPT_MS = 7 * 86_400_000;
 const OLDER_KEPT_MS = 300_000;
 
 export class DeployPass implements Pass {
   readonly name = "stacks";
   readonly #newId: NewId;
-  /** Names of stacks. */
+  /** Stack names. */
   readonly #dirty = new Set<string>();
-  /** Of those with deployments: when to look again at the latest, and at the earliest after a change of their tasks. */
+  /** For each stack with deployments, the latest time of the next check and the earliest after a task change. */
   readonly #wakes = new Map<string, { at: UnixMs; readonly soonest: UnixMs }>();
 
   constructor(newId: NewId) {
@@ -68,7 +68,7 @@ export class DeployPass implements Pass {
   }
 }
 
-/** Answers when to look again. */
+/** Returns the time of the next check. */
 function advance(turn: Turn): UnixMs | null {
   const { deployment, now } = turn;
   if (hasEnded(deployment)) return clearUp(turn);
@@ -82,7 +82,7 @@ function advance(turn: Turn): UnixMs | null {
 function clearUp(turn: Turn): UnixMs | null {
   const { deployment, now, tx } = turn;
   const isNewest = newestDeployment(tx, deployment.stack)?.id === deployment.id;
-  // A later deployment may want the object again.
+  // A later deployment may need the object again.
   const deferred = isNewest ? turn.steps().filter(({ state }) => state === StepState.DEFERRED) : [];
   for (const step of deferred) release(turn, step);
   if (deferred.length > 0) return now + DEFERRED_LOOK_MS;

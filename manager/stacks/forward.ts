@@ -1,5 +1,5 @@
-// A deployment on its way forward: begins every step whose turn has come, watches those that have begun, and says when all of it stands
-// or something has failed. A service is watched until the very end, also after others have built on it.
+// Advances a deployment: starts each step whose dependencies are ready, monitors started steps, and detects success or
+// failure. A service is monitored until the deployment ends, even after its dependents have started.
 
 import { printDuration } from "../../proto/base/units.ts";
 import type { WholeService } from "../../proto/model/objects.ts";
@@ -12,10 +12,10 @@ import { hasStopped } from "./remove.ts";
 import { type Failure, type Standing, countText, standingOf } from "./standing.ts";
 import { type Turn, attempt, conclude, current, mark, resume } from "./turn.ts";
 
-/** `running`: all tasks do, but not yet for long enough. */
+/** `running` means that all tasks are running, but not yet for the monitor period. */
 type Verdict = { readonly kind: "steady" | "running" } | ({ readonly kind: "waiting" | "failed" } & Failure);
 
-/** The new services that have begun. */
+/** The newly created services whose steps have started. */
 type Created = Map<Step, Standing>;
 
 export function goForward(turn: Turn): void {
@@ -28,7 +28,7 @@ export function goForward(turn: Turn): void {
   let late: Failure | undefined;
   for (const step of steps) {
     if (step.state === StepState.WAITING && !step.after.every((position) => passed.has(position))) continue;
-    // An unchanged service that is down holds up only those that need it.
+    // An unchanged service that is down blocks only its dependents.
     const isPassedOver = step.action === Action.KEEP && !awaited.has(step.position);
     const verdict: Verdict = isPassedOver ? { kind: "steady" } : advance(turn, current(turn, step), created);
     isSteady &&= verdict.kind === "steady";
@@ -46,7 +46,7 @@ export function goForward(turn: Turn): void {
     fail(turn, { ...late, reason: `not done after ${printDuration(deployment.timeoutMs)}: ${late.reason}` });
 }
 
-/** Files for Docker Swarm often say no order: a server there fails and starts again for as long as its database takes to come up. */
+/** Swarm stack files often omit dependencies, so a server is allowed to fail and restart while its database starts. */
 function failureAmong(created: Created): Failure | undefined {
   for (const [step, { failure, failingSinceMs }] of created) {
     if (failure === undefined) continue;
@@ -66,8 +66,8 @@ function fail(turn: Turn, { reason, taskId = "" }: Failure): void {
 
 function advance(turn: Turn, step: Step, created: Created): Verdict {
   if (step.state === StepState.WAITING) {
-    // It would be taken back at once: a migration would be stopped half way.
-    if (turn.isOverdue && step.action !== Action.KEEP) return { kind: "waiting", reason: "it has not begun" };
+    // The step would be rolled back at once, which could stop a migration halfway.
+    if (turn.isOverdue && step.action !== Action.KEEP) return { kind: "waiting", reason: "it has not started" };
     const reason = attempt(turn, () => applyStep(turn, step));
     if (reason !== undefined) return { kind: "failed", reason };
   }
@@ -83,7 +83,7 @@ function watch(turn: Turn, step: Step, created: Created): Verdict {
   if (service === undefined) return { kind: "failed", reason: "it was removed during the deploy" };
   const standing = standingOf(turn.tx, service);
   turn.tx.looked(standing.wanted);
-  // An update takes a program that has done its work for one that ended too early.
+  // The update pass mistakes a process that finished its work for one that exited too early.
   const isWorkDone = standing.completed > 0 && standing.ready === standing.fresh;
   const isResumed = isWorkDone && !isRollback(service.updateStatus) && resume(turn, service);
   const isNew = step.action === Action.CREATE;
@@ -103,7 +103,7 @@ function watch(turn: Turn, step: Step, created: Created): Verdict {
   return { kind: isWatched && !isKept && !turn.isOverdue ? "running" : "steady" };
 }
 
-/** The service's own update has given up, or somebody has stopped it. */
+/** Detects that the service's own update has failed or was stopped by a user. */
 function updateFailure(step: Step, service: WholeService): Failure | undefined {
   const { updateStatus: status } = service;
   if (status === undefined) return undefined;

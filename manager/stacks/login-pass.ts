@@ -1,5 +1,5 @@
-// Follows the logins of `--with-registry-auth`: copies those of a stack to its services, records whether the deploy succeeded, and
-// removes them with their service.
+// Manages the credentials sent with `--with-registry-auth`: copies a stack's to its services, records whether the
+// deploy succeeded, and removes them with their service.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { registryOfImage } from "../../proto/model/image-reference.ts";
@@ -15,7 +15,7 @@ import type { StoreEvent } from "../store/events.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
 import { standingOf } from "./standing.ts";
 
-/** Changes of a service's tasks within this time are looked at together. */
+/** Task changes of a service within this interval are processed together. */
 const TASKS_GRAIN_MS = 250;
 
 export class LoginPass implements Pass {
@@ -23,7 +23,7 @@ export class LoginPass implements Pass {
   readonly #newId: NewId;
   readonly #deployments = new Set<string>();
   readonly #services = new Set<string>();
-  /** Services whose login waits for their tasks, and those of them whose tasks have changed. */
+  /** Services whose credentials are waiting for their tasks, and those among them whose tasks have changed. */
   readonly #waiting = new Set<string>();
   readonly #changed = new Set<string>();
   readonly #due = new Timetable();
@@ -91,7 +91,8 @@ export class LoginPass implements Pass {
         if (login.deploymentId === "") this.#waiting.add(id);
         continue;
       }
-      // Success does not show that the login works: pulls may have used another one. So it replaces only its own copies.
+      // Success does not prove that these credentials work, as pulls may have used others. They replace only identical
+      // copies.
       const isReplaced = (other: WholeRegistryCredential): boolean =>
         state === LoginState.SUCCEEDED &&
         other.id !== login.id &&
@@ -106,7 +107,7 @@ export class LoginPass implements Pass {
   }
 }
 
-/** Whether the service needs the stack's login, and has neither it nor one that was given later. */
+/** Whether the service needs the stack's credentials and has neither them nor newer ones. */
 function isMissing(view: ReadTx, source: WholeRegistryCredential, { id, spec }: WholeService): boolean {
   const { registry } = source.spec;
   if (registryOfImage(spec.task.container.image) !== registry) return false;

@@ -1,5 +1,5 @@
-// Takes objects of a stack away: services first, and what they used once their tasks have stopped. For `stack rm`, for `--prune`, and for
-// what a failed deploy has created.
+// Removes a stack's objects: services first, then the objects they used once their tasks have stopped. Used by `stack
+// rm`, by `--prune` and to undo a failed deploy.
 
 import { Action, DeploymentState, type Step, StepKind, StepState, stepTitle } from "../../proto/model/stack.ts";
 import { isOnNetwork } from "../../proto/model/task-networks.ts";
@@ -11,13 +11,13 @@ import { type Turn, attempt, conclude, mark, write } from "./turn.ts";
 
 const FAILURES_NAMED_MAX = 10;
 
-/** Of a service: nothing that was told to stop still runs, as far as nodes that are up can say. */
+/** Whether all of the service's stopping tasks have exited, ignoring nodes that are down. */
 export function hasStopped(tx: ReadTx, { objectId }: Step): boolean {
   const service = tx.services.get(objectId);
   if (service === undefined) return true;
   const tasks = tx.tasks.byService(objectId);
   if (!service.pendingDelete) return tasks.every((task) => wantsToRun(task.desiredState) || isOutOfTheWay(tx, task));
-  // What has ended is forgotten in a moment, and with the last task the service, which has addresses until then.
+  // Exited tasks are about to be deleted, and the service with the last one. It holds its addresses until then.
   return tasks.length > 0 && tasks.every((task) => !isEnded(task.status.state) && isOutOfTheWay(tx, task));
 }
 
@@ -37,7 +37,7 @@ export function removeService(turn: Turn, step: Step, state: StepState): void {
   });
 }
 
-/** Removes a network, a secret or a config; later, where only tasks that cannot be stopped now are in the way. */
+/** Removes a network, secret or config. Defers the removal if only tasks that cannot be stopped now block it. */
 export function release(turn: Turn, step: Step): void {
   const message = attempt(turn, () => {
     removeObject(turn.tx, step);
@@ -47,7 +47,7 @@ export function release(turn: Turn, step: Step): void {
   mark(turn, step, { state: isComingFree(turn.tx, step) ? StepState.DEFERRED : StepState.FAILED, message });
 }
 
-/** Is it a network that services have left, or are leaving, and that none wants? */
+/** Whether it is a network that no service needs and that only departing services and tasks still hold. */
 function isComingFree(tx: ReadTx, { objectId }: Step): boolean {
   const services = tx.services.all();
   const users = services.filter(({ spec }) => isOnNetwork(spec.task, objectId));

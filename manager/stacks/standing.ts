@@ -1,5 +1,6 @@
-// How far the tasks of a service are from its spec, for a deployment that waits for it. Reads only, so that every leader judges alike.
-// A task with a health check is RUNNING only once it is healthy: nothing here asks for health by itself.
+// Measures how close a service's tasks are to its spec, for a deployment that is waiting for it. It only reads the
+// store, so every leader reaches the same result. A task with a health check is RUNNING only once healthy, so health is
+// not checked separately.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
@@ -18,9 +19,9 @@ import { type Slot, hasHadItsRun, slotsOf } from "../orchestrator/slots.ts";
 import { meetsPlacement } from "../placement/filters.ts";
 import type { ReadTx } from "../store/tx.ts";
 
-/** Failures in a row of one slot that fail its service. */
+/** Consecutive failures of one slot that fail its service. */
 const FAILURES_MAX = 3;
-/** The same for a server that exits: many do so until their database is up. */
+/** The higher limit for a process that starts and then exits, as many do until their database is up. */
 const EXITS_MAX = 5;
 const OWN_ENDS: readonly TaskState[] = [TaskState.COMPLETE, TaskState.FAILED, TaskState.REJECTED];
 
@@ -31,21 +32,23 @@ export interface Failure {
 
 export interface Standing {
   readonly wanted: number;
-  /** Slots whose task is of the present spec; those of them that run or have done their work; those that have done it. */
+  /** Slots with the current spec, those of them that are running or completed, and those that completed. */
   readonly fresh: number;
   readonly ready: number;
   readonly completed: number;
-  /** When all that run will have done so for the service's monitoring time. */
+  /** When all running tasks will have run for the monitor period. */
   readonly steadyAtMs: UnixMs;
-  /** What went wrong last in a slot that is not ready. */
+  /** The latest problem in a slot that is not ready. */
   readonly trouble: Failure | undefined;
-  /** Where the data stayed, if a task runs without it. */
+  /** Where the data remained, if a task is running without it. */
   readonly warning: string | undefined;
-  /** Trouble that waiting does not mend. */
+  /** A problem that waiting will not fix. */
   readonly failure: Failure | undefined;
-  /** The failure may be for want of a service that came up after this time. Infinity: nothing else can mend it. */
+  /** The failure may be due to a service that came up after this time. Infinity if no other service could fix it. */
   readonly failingSinceMs: UnixMs;
-  /** When the last task came up that did so at its first try. Infinity: one is on its way, pulling its image or not yet healthy. */
+  /**
+   * When the last task came up on its first attempt. Infinity while one is still pulling its image or not yet healthy.
+   */
   readonly upAtMs: UnixMs;
 }
 
@@ -87,7 +90,7 @@ export function countText({ ready, wanted, completed }: Standing, { spec }: Whol
   return `${Math.min(ready, wanted)}/${wanted} ${isJob(spec) || completed > 0 ? "completed" : "running"}`;
 }
 
-/** After an election every node is unknown for a moment: those count. */
+/** Nodes in state UNKNOWN count, because all nodes are briefly unknown after an election. */
 function nodesFor(tx: ReadTx, { spec }: WholeService): ReadonlySet<string> {
   const nodes = tx.nodes
     .all()
@@ -97,7 +100,7 @@ function nodesFor(tx: ReadTx, { spec }: WholeService): ReadonlySet<string> {
   return new Set(nodes.map(({ id }) => id));
 }
 
-/** Is the job's newest run that of its present spec? */
+/** Whether the job's latest run uses its current spec. */
 function isBegun({ jobStatus, specVersion }: WholeService): boolean {
   return jobStatus?.specVersion === specVersion;
 }
@@ -117,7 +120,7 @@ function stageOf(tx: ReadTx, slot: Slot, service: WholeService): "running" | "co
     : "waiting";
 }
 
-/** Did the task before it exit with 0? That one may be forgotten already. */
+/** Whether the previous task exited with 0. That task may already be deleted. */
 function followsSuccess({ restarts, quickFailures }: WholeTask): boolean {
   return restarts > 0 && quickFailures === 0;
 }
@@ -130,10 +133,12 @@ function troubleOf(slot: Slot, service: WholeService): Failure | undefined {
   const task = slot.current.status.error === "" ? lastEnded(slot, service) : slot.current;
   if (task === undefined) {
     const hasEnded = slot.current.restarts + slot.current.quickFailures > 0;
-    return hasEnded ? { reason: `task ${taskName(slot.current)} has ended: "capsule ls" says why` } : undefined;
+    return hasEnded
+      ? { reason: `task ${taskName(slot.current)} has exited: see "capsule ls" for the reason` }
+      : undefined;
   }
   const { error, state } = task.status;
-  const why = state === TaskState.COMPLETE ? "it exits by itself; for work that ends use mode: replicated-job" : error;
+  const why = state === TaskState.COMPLETE ? "it exited on its own; for one-off work use mode: replicated-job" : error;
   return { reason: `task ${taskName(task)}: ${why || "it failed"}`, taskId: task.id };
 }
 
@@ -142,13 +147,13 @@ function isHopeless(slot: Slot, service: WholeService): boolean {
   if (hasHadItsRun(current, service)) return true;
   const last = lastEnded(slot, service);
   if (last?.status.state === TaskState.REJECTED) return current.quickFailures >= FAILURES_MAX;
-  // Who says how many attempts there are gets them all.
+  // An explicit max attempts setting is honored in full.
   if (service.spec.task.restart.maxAttempts > 0) return false;
   if (isJob(service.spec) || followsSuccess(current)) return current.restarts >= FAILURES_MAX;
   return current.quickFailures >= (last?.runningAtMs === 0 ? FAILURES_MAX : EXITS_MAX);
 }
 
-/** Its last failure, less the time of a round of tries: their delays have grown by now, so they are not counted. */
+/** The slot's last failure minus one round of attempts. Backoff is ignored, because the delays have grown by now. */
 function failingSince(slot: Slot, service: WholeService): UnixMs {
   const { current } = slot;
   if (hasHadItsRun(current, service) || lastEnded(slot, service)?.status.state === TaskState.REJECTED) return Infinity;

@@ -1,4 +1,4 @@
-// One look at one deployment within a run of the passes: its steps as they are now, and writes that are made whole or not at all.
+// The context for processing one deployment in one run of the passes: its current steps, and atomic writes.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { SwarmError, errorText, isSwarmError } from "../../proto/base/errors.ts";
@@ -12,13 +12,13 @@ import { resumed } from "../control/steer-update.ts";
 import type { NewId } from "../pass.ts";
 import type { WriteTx } from "../store/tx.ts";
 
-/** The transaction is full. What was written before stays, and the next run goes on. */
+/** The transaction is full. Earlier writes are kept, and the next run continues. */
 export class NoRoom extends Error {}
 
 export interface Turn extends Writer {
   readonly now: UnixMs;
   readonly limit: number;
-  /** By position, as they are in the transaction. */
+  /** The steps as they are in the transaction, sorted by position. */
   readonly steps: () => readonly Step[];
   readonly isOverdue: boolean;
 }
@@ -32,22 +32,22 @@ export function beginTurn(
   return { ...run, tx, deployment, steps, isOverdue: run.now >= deployment.deadlineAtMs };
 }
 
-/** The step as it is now: writing one service may change the step of another. */
+/** Rereads the step, because writing one service may change the step of another. */
 export function current({ tx }: Turn, step: Step): Step {
   return tx.deploymentSteps.get(step.id) ?? step;
 }
 
-/** Throws NoRoom, with the writes undone. */
+/** Runs `action` atomically. If it does not fit, undoes it and throws NoRoom. */
 export function write({ tx, limit }: Turn, action: () => void): void {
   const isFirst = tx.changeCount === 0;
   tx.nested(() => {
     action();
     if (tx.fits(isFirst ? Infinity : limit, [])) return;
-    throw isFirst ? new SwarmError("ResourceExhausted", "the change is too large for the log") : new NoRoom();
+    throw isFirst ? new SwarmError("ResourceExhausted", "the change is too large for the Raft log") : new NoRoom();
   });
 }
 
-/** As `write`; answers why the store refused it, if it did. */
+/** Like `write`, but returns the error message if the change is rejected. */
 export function attempt(turn: Turn, action: () => void): string | undefined {
   try {
     write(turn, action);
@@ -58,14 +58,14 @@ export function attempt(turn: Turn, action: () => void): string | undefined {
   }
 }
 
-/** Writes the step where the change makes it another. It has had its turn, and needs its payload no more. */
+/** Updates the step if it changed, dropping its payload, which is no longer needed. */
 export function mark(turn: Turn, step: Step, change: Partial<Step>): void {
   const before = current(turn, step);
   const after = { ...withoutPayload(before), message: "", ...change };
   if (!equalValues(before, after)) write(turn, () => turn.tx.deploymentSteps.update(after));
 }
 
-/** Lets its update go on. False where that was not paused. */
+/** Resumes the service's update. Returns false if it was not paused. */
 export function resume(turn: Turn, service: WholeService): boolean {
   const { updateStatus: status } = service;
   if (isPaused(status)) write(turn, () => turn.tx.services.update({ ...service, updateStatus: resumed(status) }));

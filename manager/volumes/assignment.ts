@@ -1,5 +1,5 @@
-// What is recorded when the scheduler gives a task with named volumes its node: a first home, and on the task what its node has to check
-// and what the user has to know.
+// Computes what to record when a task with named volumes is assigned a node: a first home, the volumes that the node
+// must verify, and a warning for the user.
 
 import type { TaskVolumes } from "../../proto/gen/objects.ts";
 import type { WholeNode, WholeService, WholeTask, WholeVolumeCopy } from "../../proto/model/objects.ts";
@@ -30,7 +30,7 @@ export function assignVolumes(tx: WriteTx, task: WholeTask, node: WholeNode): Vo
   const placed = { service, task, node };
   const here = (use: VolumeUse): WholeVolumeCopy => copyOn(tx, node, use.name);
   const owned = uses.filter((use) => use.isOwner && !here(use).shared);
-  // An existing home moves only when the task has started: until then the move can be called off.
+  // An existing home moves only once the task has started, because the move can be cancelled until then.
   const moved = owned.filter(({ name }) => (ownHomeOf(tx, placed, name)?.nodeId ?? node.id) !== node.id);
   const first = owned.filter((use) => !moved.includes(use) && storedHomeOf(tx, service, use.name) === undefined);
   const required = waitsForVolumes(tx, service) ? uses.filter((use) => here(use).hasData || here(use).shared) : [];

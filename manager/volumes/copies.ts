@@ -1,4 +1,5 @@
-// Changes to the records of volume copies. Invariant: a service has at most one home for each volume name, and a home is never stale.
+// Updates the records of volume copies.
+// Invariant: a service has at most one home for each volume name, and a home is never stale.
 
 import { VolumeCopy } from "../../proto/gen/volumes.ts";
 import type { WholeNode, WholeVolumeCopy } from "../../proto/model/objects.ts";
@@ -14,7 +15,7 @@ export function copyId({ name, nodeId }: { readonly name: string; readonly nodeI
   return `${nodeId}.${name}`;
 }
 
-/** The stored record of the volume on this node, or a new one that is not stored yet. */
+/** Returns the stored record of the volume on this node, or a new unsaved one. */
 export function copyOn(tx: ReadTx, node: WholeNode, name: string): WholeVolumeCopy {
   const id = copyId({ name, nodeId: node.id });
   return tx.volumes.get(id) ?? withMeta(VolumeCopy.create({ id, name, nodeId: node.id, hostname: nodeTitle(node) }));
@@ -29,7 +30,7 @@ export function isPresent(tx: ReadTx, serviceName: string): boolean {
   return tx.services.byName(serviceName).some(({ pendingDelete }) => !pendingDelete);
 }
 
-/** Whether one of the services whose home it is still exists and may mount it. */
+/** Whether a service that has its home on this copy still exists and may mount it. */
 export function isHomeInUse(tx: ReadTx, { homeOf, name }: WholeVolumeCopy): boolean {
   return homeOf
     .flatMap((serviceName) => tx.services.byName(serviceName))
@@ -38,8 +39,8 @@ export function isHomeInUse(tx: ReadTx, { homeOf, name }: WholeVolumeCopy): bool
 }
 
 /**
- * The records to write so that `copy` is the home of these services. The former users of a copy follow the last service that leaves it.
- * A copy that is left as nobody's home becomes stale if it has data.
+ * Returns the records to write to make `copy` the home of these services. The former users of a copy follow the last
+ * service that leaves it. A copy that is no longer a home becomes stale if it has data.
  */
 export function withHome(tx: ReadTx, copy: WholeVolumeCopy, services: readonly string[]): readonly WholeVolumeCopy[] {
   const left = tx.volumes
@@ -56,8 +57,8 @@ export function withHome(tx: ReadTx, copy: WholeVolumeCopy, services: readonly s
 }
 
 /**
- * The records to write so that `copy` is nobody's home. It becomes stale, and so does every other copy of its name that has data and is no
- * home: a database that is reset starts empty, not on an older copy.
+ * Returns the records to write so that `copy` is no longer a home. It becomes stale, as does every other copy with data
+ * that is not a home, so that a reset database starts empty rather than on an older copy.
  */
 export function withoutHome(tx: ReadTx, copy: WholeVolumeCopy): readonly WholeVolumeCopy[] {
   const others = tx.volumes

@@ -1,5 +1,5 @@
-// The scheduler's filter for tasks with data: the nodes that have it, or under `empty` the best of the others, and none while an earlier
-// task may still write.
+// The scheduler's filter for tasks with data. It accepts the nodes that have the data or, with policy `empty`, the best
+// of the others. It accepts none while an earlier task may still write.
 
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import type { WholeService, WholeTask, WholeVolumeCopy } from "../../proto/model/objects.ts";
@@ -17,7 +17,9 @@ import { type VolumeUse, sharersOf, usesOf } from "./uses.ts";
 import { earlierWriters, waitingFor } from "./writers.ts";
 
 export interface VolumeFilter extends Filter {
-  /** Why the task finds no node, where its data is the cause; it takes the place of the usual count of refusals. */
+  /**
+   * Returns the reason if the task's data is why it has no node. This replaces the usual "no suitable node" message.
+   */
   readonly obstacle: () => string | undefined;
 }
 
@@ -30,12 +32,12 @@ interface Question {
   readonly filters: readonly Filter[];
 }
 
-/** Undefined for a task whose data does not restrict it. */
+/** Returns undefined if the task's data does not restrict its placement. */
 export function volumeFilter(asked: Omit<Question, "service">): VolumeFilter | undefined {
   const { tx, task } = asked;
   const service = tx.services.get(task.serviceId);
   if (service === undefined || task.spec.container.mounts.length === 0) return undefined;
-  // A task that is wanted READY can be prepared meanwhile; one that is wanted RUNNING would start as soon as it has a node.
+  // A task with desired state READY can be prepared meanwhile. One with RUNNING would start as soon as it has a node.
   const writer = earlierWriters(tx, service, task).find(
     ({ isUnattended }) => isUnattended || task.desiredState !== TaskState.READY,
   );
@@ -62,7 +64,7 @@ function nowhere(reason: string): VolumeFilter {
   };
 }
 
-/** Nodes that have all the required copies, and no stale copy of the other `uses`. */
+/** Accepts nodes that have all required copies and no stale copy of the other `uses`. */
 function onlyWithData(
   question: Question,
   { uses, requirements }: { readonly uses: readonly VolumeUse[]; readonly requirements: readonly Requirement[] },
@@ -98,7 +100,7 @@ function onlyWithData(
   };
 }
 
-/** Under `empty`: a node with the data takes the task now, or is about to. */
+/** With policy `empty`, whether a node with the data accepts the task now or is about to. */
 function isWorthWaiting({ tx, book, service, task, filters }: Question, requirements: readonly Requirement[]): boolean {
   const homes = (requirements[0]?.copies ?? []).flatMap(({ nodeId }) =>
     satisfies(requirements, nodeId) ? (book.get(nodeId) ?? []) : [],
@@ -119,7 +121,7 @@ function isWorthWaiting({ tx, book, service, task, filters }: Question, requirem
   });
 }
 
-/** For a task that is free to choose: each preference narrows the choice unless it would leave no node. */
+/** For a task that can go anywhere, each preference narrows the choice unless it would leave no node. */
 function preferred(
   question: Question,
   uses: readonly VolumeUse[],
@@ -134,7 +136,7 @@ function preferred(
       .filter((other) => wantsToRun(other.desiredState))
       .map(({ nodeId }) => nodeId),
   );
-  // An empty volume may have been created for the task on purpose, or be what a rejected task left.
+  // An empty volume may have been created for the task on purpose, or left behind by a rejected task.
   const tried = new Set(tx.tasks.bySlot(task).map(({ nodeId }) => nodeId));
   const hasCopy = (nodeId: string): boolean =>
     uses.some(({ isOwner, name }) => isOwner && tx.volumes.get(copyId({ name, nodeId })) !== undefined);

@@ -1,5 +1,6 @@
-// Keeps the homes of volumes true to the tasks: derives a home from a running task that has none, notes that a copy has data, moves a home
-// when a task has started elsewhere, and gives up one that was never used. It asks no node, so it works with workers of any version.
+// Reconciles volume homes with tasks: derives a missing home from a running task, records that a copy has data, moves a
+// home when a task has started elsewhere, and releases one that was never used. It queries no node, so it works with
+// workers of any version.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { VOLUME_HOMES } from "../../proto/model/features.ts";
@@ -13,7 +14,7 @@ import { copyId, copyOn, isHome, putCopies, withHome } from "./copies.ts";
 import { storedHomeOf } from "./requirements.ts";
 import { hasStarted, usesOf } from "./uses.ts";
 
-/** How often the pass asks whether the last manager has been upgraded; the store has no event for that. */
+/** Poll interval for the upgrade of the last manager, for which the store has no event. */
 const UPGRADE_CHECK_MS = 5_000;
 
 export class HomePass implements Pass {
@@ -48,7 +49,7 @@ export class HomePass implements Pass {
       return copies.length + this.#mark(tx.tasks.byNode(id));
     });
     const tasksSeen = visit(tx, this.#dirtyTasks, (id) => this.#task(tx, id, limit));
-    // Tasks first: a copy must not be given up before its task's start has been noted.
+    // Tasks come first, so that a copy is not released before its task's start is recorded.
     const copiesSeen = tasksSeen && visit(tx, this.#dirtyCopies, (id) => tidyCopy(tx, id, limit));
     return servicesSeen && nodesSeen && copiesSeen ? null : now;
   }
@@ -100,7 +101,7 @@ function changesOf(
   return becomesHome ? withHome(tx, { ...copy, hasData: true }, [service.spec.name]) : [];
 }
 
-/** The task has started, and the one that it replaces will not carry on in its place. */
+/** Whether the task has started and the task that it replaces will not continue instead. */
 function hasTakenOver(tx: ReadTx, task: WholeTask): boolean {
   const before = tx.tasks.get(task.replaces);
   const isAlone = before === undefined || !wantsToRun(before.desiredState);

@@ -1,5 +1,5 @@
-// Whether a task is on a copy that is no longer the right one, because an operator chose another or gave this one up, or has
-// set `wait` before the task could start without its data.
+// Detects a task that is on the wrong copy of a volume, because an operator chose another copy, forgot this one, or set
+// policy `wait` before the task could start without its data.
 
 import type { WholeService, WholeTask } from "../../proto/model/objects.ts";
 import type { ReadTx } from "../store/tx.ts";
@@ -16,10 +16,10 @@ export function isMisplaced(tx: ReadTx, service: WholeService, task: WholeTask):
     const home = isOwner ? storedHomeOf(tx, service, name) : undefined;
     if (home !== undefined) return home.nodeId !== task.nodeId;
     if (isOwner) return here?.stale === true;
-    // A reader follows when the home has left its copy, unless it was put there for want of a better node.
+    // A reader follows a home that has moved, unless it was placed here because no better node was available.
     const follows = requirementsOf(tx, service, task).some((each) => each.name === name && each.copies.some(isHome));
     return here?.stale === true && follows && (task.volumes?.warning ?? "") === "";
   });
-  // Under `empty` a successor that cannot reach the right copy would be no better off.
+  // With policy `empty`, moving is pointless if the successor cannot reach the right copy either.
   return isWrong && (waitsForVolumes(tx, service) || obstacleFor(tx, service, task) === undefined);
 }

@@ -1,4 +1,5 @@
-// Which services name a volume on a node, whether or not a task of theirs uses it now. Templates are filled in for that node.
+// Finds the services that reference a volume on a node, whether or not a task uses it now. Templates are expanded for
+// that node.
 
 import { isSwarmError } from "../../proto/base/errors.ts";
 import { type Mount, Mount_Type } from "../../proto/gen/specs.ts";
@@ -9,7 +10,7 @@ import { type TemplateFacts, fillIn, isTemplate } from "../../proto/model/task-t
 import { specsOf } from "../../proto/model/working-spec.ts";
 import type { ReadTx } from "../store/tx.ts";
 
-/** Stands for any slot while a template is filled in. */
+/** A placeholder for any slot number during template expansion. */
 const ANY_SLOT = "7391846205";
 
 type PlannedService = Pick<WholeService, "id" | "spec">;
@@ -24,7 +25,9 @@ export class VolumeNames {
   readonly #plain: ReadonlyMap<string, readonly Named[]>;
   readonly #templates: readonly Named[];
 
-  /** `mountsOf` chooses the mounts that count; all those of `planned` do. Services that are being removed name nothing. */
+  /**
+   * `mountsOf` selects the mounts that count. All mounts of `planned` count, and services being removed are ignored.
+   */
   constructor(
     tx: ReadTx,
     mountsOf: (service: WholeService) => readonly Mount[],
@@ -40,7 +43,7 @@ export class VolumeNames {
     this.#templates = named.filter(({ source }) => isTemplate(source));
   }
 
-  /** Returns a function from the name of a volume on this node to the sorted names of the services. */
+  /** Returns a function that maps a volume name on this node to the sorted names of its services. */
   on(node: Pick<WholeNode, "id"> & Partial<Pick<WholeNode, "description">>): (name: string) => readonly string[] {
     const { architecture = "", os = "" } = node.description?.platform ?? {};
     const hostname = node.description?.hostname ?? "";
@@ -48,7 +51,7 @@ export class VolumeNames {
     const tasks = Map.groupBy(this.#templates.length === 0 ? [] : this.#tx.tasks.byNode(node.id), (t) => t.serviceId);
     const patterns = this.#templates.map(({ service, source }) => {
       const Service = { ID: service.id, Name: service.spec.name, Labels: service.spec.labels };
-      // A name with a task's id is needed only while that task exists: no later task gets it.
+      // A name containing a task ID is needed only while that task exists, because no later task gets it.
       const own = (tasks.get(service.id) ?? []).map((task) => ({
         ID: task.id,
         Name: `${taskName(task)}.${task.id}`,
@@ -71,7 +74,7 @@ export function currentAndPreviousMounts(service: WholeService): readonly Mount[
   return specsOf(service).flatMap(({ task }) => task.container.mounts);
 }
 
-/** The services that stack deployments in progress are going to write, or would put back if they failed. */
+/** Returns the services that active stack deployments will write, or would restore on failure. */
 export function plannedServices(tx: ReadTx): readonly PlannedService[] {
   return [...tx.deployments.all()]
     .filter((deployment) => !hasEnded(deployment))
@@ -95,7 +98,7 @@ function filledIn(source: string, facts: TemplateFacts): readonly string[] {
   }
 }
 
-/** Whether the name consists of the parts, with one slot number between each two of them. */
+/** Whether the name consists of the parts joined by one slot number. */
 function isJoinedBySlot(name: string, parts: readonly string[]): boolean {
   const [first = ""] = parts;
   if (parts.length === 1) return name === first;

@@ -1,4 +1,4 @@
-// Why a task cannot get to its data, in a sentence that names the volume, the node and what an operator can do.
+// Explains why a task cannot reach its data, naming the volume, the node and the operator's options.
 
 import { shortList } from "../../proto/base/short-list.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
@@ -15,7 +15,7 @@ import { type TaskFacts, hasStarted, nextTaskOf } from "./uses.ts";
 
 const NODES_NAMED_MAX = 5;
 
-/** Whether the policy in force is `wait`. */
+/** Whether the effective policy is `wait`. */
 export function waitsForVolumes(tx: ReadTx, service: WholeService): boolean {
   return volumePolicyOf(tx.clusters.all()[0], service.spec) === "wait";
 }
@@ -28,12 +28,12 @@ export function isHeldByVolume(tx: ReadTx, service: WholeService, task: WholeTas
   return hasData && obstacleOf(tx, service, requirements) !== undefined;
 }
 
-/** As `obstacleOf`, for the task's own volumes. */
+/** Like `obstacleOf`, for the task's own volumes. */
 export function obstacleFor(tx: ReadTx, service: WholeService, task: TaskFacts): string | undefined {
   return obstacleOf(tx, service, requirementsOf(tx, service, task));
 }
 
-/** Undefined when a node with all the data takes new tasks of the service. What other tasks take of it is not looked at. */
+/** Returns undefined if a node with all the data accepts the service's tasks. Usage by other tasks is ignored. */
 export function obstacleOf(
   tx: ReadTx,
   service: WholeService,
@@ -74,7 +74,7 @@ function troubleOf(tx: ReadTx, service: WholeService, copy: WholeVolumeCopy): st
   return refusal === undefined ? undefined : `${where}, ${cannotTake(refusal)}`;
 }
 
-/** The node is too old or too small for the service's tasks. */
+/** Returns a rejection if the node is too old or too small for the service's tasks even when empty. */
 function refusalWhenEmpty(node: WholeNode, { spec: { task } }: WholeService): Refusal | undefined {
   const load = new NodeLoad(node, []);
   return recent(levelForTask(task))?.refusals(load)[0] ?? refusedByResources(load, task.reservations)[0];

@@ -1,4 +1,4 @@
-// What a node's report about its volumes changes in the records. Only what differs is written.
+// Applies a node's volume report to the stored records, writing only what differs.
 
 import type { ReportVolumesRequest, VolumeReport } from "../../proto/gen/volumes.ts";
 import { VOLUME_HOMES } from "../../proto/model/features.ts";
@@ -7,12 +7,12 @@ import { VOLUMES_MAX } from "../../proto/model/volume.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
 import { copyOn, isHome, putCopies, withoutHome } from "./copies.ts";
 
-/** Leaves room in a transaction for the cluster's own object. */
+/** Leaves room in a transaction for the cluster object. */
 const CHANGES_MAX = 190;
-/** Of one node: its volumes, and as many that it has lost. */
+/** The limit per node: its volumes, plus as many missing ones. */
 const RECORDS_MAX = 2 * VOLUMES_MAX;
 
-/** The reports of a page, and one for each recorded volume that a complete page leaves out. */
+/** Returns a page's reports, plus an absent report for each recorded volume that a complete page omits. */
 export function withAbsent(
   tx: ReadTx,
   nodeId: string,
@@ -29,8 +29,8 @@ export function withAbsent(
 }
 
 /**
- * Stores as many reports as fit into the transaction and returns the rest, for the next one. Returns undefined, and stores nothing,
- * while a manager is too old.
+ * Stores as many reports as fit in the transaction and returns the rest. While any manager is too old, stores nothing
+ * and returns undefined.
  */
 export function storeReports(
   tx: WriteTx,
@@ -47,7 +47,7 @@ export function storeReports(
   return [];
 }
 
-/** False if the transaction is full. The copy's own record is written last, so the report can be stored again. */
+/** Returns false if the transaction is full. The copy's own record is written last, so the report can be retried. */
 function storeReport(
   tx: WriteTx,
   { isFull, node }: { readonly isFull: boolean; readonly node: WholeNode },
@@ -75,14 +75,14 @@ function blank(copy: WholeVolumeCopy): WholeVolumeCopy {
 
 function present(copy: WholeVolumeCopy, { hasData, shared }: VolumeReport): WholeVolumeCopy {
   if (shared) return { ...copy, homeOf: [], stale: false, missing: false, reported: true, shared };
-  // An empty volume that something created under the same name is not the lost one.
+  // An empty volume recreated under the same name is not the lost one.
   const missing = copy.missing && copy.hasData && !hasData && isHome(copy);
   return { ...copy, hasData: copy.hasData || hasData, missing, reported: true, shared };
 }
 
 function absent(copy: WholeVolumeCopy, { removed }: VolumeReport): WholeVolumeCopy | undefined {
   if (removed || !isHome(copy)) return undefined;
-  // A record that was derived from a task may be ahead of the node, which has yet to create the volume.
+  // A record derived from a task may exist before the node has created the volume.
   return copy.reported ? { ...copy, missing: true } : copy;
 }
 

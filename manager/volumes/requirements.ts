@@ -1,4 +1,4 @@
-// On which copies of its volumes a task finds its data. Reads only.
+// Determines which copies of its volumes hold a task's data. Read-only.
 
 import type { WholeService, WholeVolumeCopy } from "../../proto/model/objects.ts";
 import { meetsPlacement } from "../placement/filters.ts";
@@ -8,13 +8,13 @@ import { type TaskFacts, type VolumeUse, hasStarted, usesOf } from "./uses.ts";
 
 export interface Requirement {
   readonly name: string;
-  /** Never empty. Any of them will do, unless it is ambiguous. */
+  /** Never empty. Any of them is acceptable unless the requirement is ambiguous. */
   readonly copies: readonly WholeVolumeCopy[];
-  /** Several copies have data and none is a home: only an operator knows which is right. */
+  /** Several copies have data and none is a home, so an operator must choose. */
   readonly isAmbiguous: boolean;
 }
 
-/** One for each volume that exists somewhere in a form that binds the task. */
+/** Returns one requirement for each volume whose existing copies restrict the task's placement. */
 export function requirementsOf(tx: ReadTx, service: WholeService, task: TaskFacts): readonly Requirement[] {
   return usesOf(service, task).flatMap((use) => {
     const own = use.isOwner ? ownHomeOf(tx, { service, task }, use.name) : undefined;
@@ -22,7 +22,6 @@ export function requirementsOf(tx: ReadTx, service: WholeService, task: TaskFact
   });
 }
 
-/** The stored home of the service's volume. */
 export function storedHomeOf(tx: ReadTx, { spec }: WholeService, name: string): WholeVolumeCopy | undefined {
   return tx.volumes.byName(name).find(({ homeOf }) => homeOf.includes(spec.name));
 }
@@ -49,7 +48,7 @@ function requirementWithoutHome(tx: ReadTx, service: WholeService, use: VolumeUs
   const all = tx.volumes.byName(use.name).toSorted((a, b) => (a.id < b.id ? -1 : 1));
   const allowed = all.filter(({ nodeId }) => mayRunOn(tx, service, nodeId));
   if (allowed.some(isHome)) return [amongHomes(tx, use, allowed.filter(isHome))];
-  // Constraints may keep services apart, each on a copy of its own. What a removed service left is this service's data.
+  // Constraints may keep services apart, each on its own copy. Data left by a removed service belongs to this one.
   const homes = all.filter(isHome);
   const isApart = homes.some(({ homeOf, nodeId }) =>
     homeOf
@@ -65,7 +64,7 @@ function requirementWithoutHome(tx: ReadTx, service: WholeService, use: VolumeUs
   return found.length === 0 ? [] : [{ name: use.name, copies: found, isAmbiguous: found.length > 1 }];
 }
 
-/** Homes that are in use come first. Of several that are not, nothing tells which has the newest data. */
+/** Prefers homes that are in use. Among several unused ones, there is no way to tell which has the newest data. */
 function amongHomes(tx: ReadTx, use: VolumeUse, homes: readonly WholeVolumeCopy[]): Requirement {
   const inUse = homes.filter((home) => isHomeInUse(tx, home));
   if (inUse.length > 0) return anyOf(use, inUse);

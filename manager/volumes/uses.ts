@@ -10,16 +10,19 @@ import type { ReadTx } from "../store/tx.ts";
 
 export interface VolumeUse {
   readonly name: string;
-  /** The task gives the volume a home. Read-only mounts and jobs do not: they only follow the home that another service has. */
+  /** The task gives the volume a home. Read-only mounts and jobs only follow another service's home. */
   readonly isOwner: boolean;
 }
 
-/** What the rules need of a task. A task that does not exist yet can be described too. */
+/** The task fields that the volume rules need, so that they also apply to a task that does not exist yet. */
 export type TaskFacts = Pick<WholeTask, "slot" | "spec" | "serviceId" | "serviceName" | "serviceLabels">;
 
 const STARTED: readonly TaskState[] = [TaskState.STARTING, TaskState.RUNNING, TaskState.COMPLETE, TaskState.FAILED];
 
-/** Each name once. Global services, and replicas that share a name, have one folder on each node and use none. */
+/**
+ * Lists each volume once. Global services, and replicas that share a volume name, have one directory per node and no
+ * uses.
+ */
 export function usesOf({ spec }: WholeService, task: TaskFacts): readonly VolumeUse[] {
   const { mounts } = task.spec.container;
   if (mounts.length === 0 || isGlobal(spec)) return [];
@@ -33,12 +36,12 @@ export function usesOf({ spec }: WholeService, task: TaskFacts): readonly Volume
   return [...owners].map(([name, isOwner]) => ({ name, isOwner }));
 }
 
-/** The task that the service would get for this slot now. */
+/** Describes the task that the service would now get for this slot. */
 export function nextTaskOf({ id, spec }: WholeService, slot: number): TaskFacts {
   return { slot, spec: spec.task, serviceId: id, serviceName: spec.name, serviceLabels: spec.labels };
 }
 
-/** The other services, jobs aside, whose task in this slot would use one of the volumes. */
+/** Returns the other services, except jobs, whose task in this slot would use one of the volumes. */
 export function sharersOf(tx: ReadTx, task: TaskFacts, uses: readonly VolumeUse[]): readonly WholeService[] {
   const isShared = ({ name }: VolumeUse): boolean => uses.some((use) => use.name === name);
   return tx.services.all().filter((other) => {
@@ -53,7 +56,7 @@ function isVolume({ type }: Mount): boolean {
   return type === Mount_Type.VOLUME;
 }
 
-/** Whether the task's program is known to have started, so that it may have written to its volumes. */
+/** Whether the task's process is known to have started, and so may have written to its volumes. */
 export function hasStarted({ runningAtMs, status }: WholeTask): boolean {
   return runningAtMs > 0 || STARTED.includes(status.state) || status.container?.exitCode !== undefined;
 }

@@ -1,4 +1,4 @@
-// What users are told about homes when they change a service or drain a node.
+// Warnings about volume homes, shown when a user changes a service or drains a node.
 
 import { Service } from "../../proto/gen/objects.ts";
 import {
@@ -19,10 +19,10 @@ import { hostOf, nodesOf, obstacleOf, useCommand, waitsForVolumes } from "./obst
 import { type Requirement, requirementsOf } from "./requirements.ts";
 import { type TaskFacts, nextTaskOf, sharersOf, usesOf } from "./uses.ts";
 
-/** Slots of one service that are looked at. */
+/** Maximum slots checked per service. */
 const SLOTS_MAX = 20;
 
-/** For a service as it is stored, or as it would be. */
+/** Accepts a stored or a proposed spec. */
 export function homeWarnings(view: ReadTx, spec: WholeServiceSpec): readonly string[] {
   if (spec.task.container.mounts.length === 0) return [];
   const stored = view.services.byName(spec.name).find(({ pendingDelete }) => !pendingDelete);
@@ -38,14 +38,15 @@ function unavailable(view: ReadTx, service: WholeService, task: TaskFacts): read
   );
   const obstacle = obstacleOf(view, service, requirements);
   if (obstacle === undefined) return [];
-  if (waitsForVolumes(view, service)) return [`new tasks of service ${service.spec.name} wait, because ${obstacle}`];
+  if (waitsForVolumes(view, service))
+    return [`new tasks of service ${service.spec.name} will wait, because ${obstacle}`];
   return requirements.map(
     ({ copies, name }) =>
       `the data of volume ${name} is on ${nodesOf(view, copies)}, and a new task of service ${service.spec.name} may start without it: use --on-volume-unavailable wait to prevent that`,
   );
 }
 
-/** Services that mount one name and do not get the same copy. */
+/** Warns about services that mount the same volume name but get different copies. */
 function apart(view: ReadTx, service: WholeService, task: TaskFacts): readonly string[] {
   return usesOf(service, task).flatMap((use) => {
     const own = nodesFor(view, { service, task }, use.name);
@@ -58,12 +59,12 @@ function apart(view: ReadTx, service: WholeService, task: TaskFacts): readonly s
     const homes = view.volumes.byName(use.name).filter(isHome);
     const where = homes.map((copy) => `${copy.homeOf.join(", ")} on ${hostOf(view, copy)}`).sort();
     return [
-      `services ${names.join(" and ")} mount volume ${use.name} on different nodes, so each has a copy of its own${where.length === 0 ? "" : ` (${where.join("; ")})`}: to share one, give them compatible constraints and run ${useCommand(use.name)}`,
+      `services ${names.join(" and ")} mount volume ${use.name} on different nodes, so each has its own copy${where.length === 0 ? "" : ` (${where.join("; ")})`}: to share one, give them compatible constraints and run ${useCommand(use.name)}`,
     ];
   });
 }
 
-/** Ids of the nodes on which the task may come to use the volume. */
+/** Returns the IDs of the nodes on which the task could use the volume. */
 function nodesFor(
   view: ReadTx,
   { service, task }: { readonly service: WholeService; readonly task: TaskFacts },
@@ -75,7 +76,7 @@ function nodesFor(
   return new Set(isShared ? [] : (copies?.map(({ nodeId }) => nodeId) ?? allowed.map(({ id }) => id)));
 }
 
-/** What a drain of the node means for the tasks whose data is on it, whether the node is drained already or not. */
+/** Describes the effect of a drain on the tasks whose data is on the node, whether or not it is already drained. */
 export function drainWarnings(view: ReadTx, node: WholeNode): readonly string[] {
   const tasks = view.tasks
     .byNode(node.id)

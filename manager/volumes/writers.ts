@@ -1,5 +1,6 @@
-// One writer at a time: which earlier tasks may still write to the data of a task, so that it must not start. There is no time limit on
-// this wait. A node that is down cannot say that its tasks have ended; they count as ended only for a task that starts elsewhere.
+// Enforces a single writer: finds earlier tasks that may still write to a task's data and so block its start, without a
+// time limit. A down node cannot report that its tasks have exited, so they count as exited only for a task that starts
+// elsewhere.
 
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import { type Mount, Mount_Type } from "../../proto/gen/specs.ts";
@@ -18,7 +19,7 @@ import { waitsForVolumes } from "./obstacle.ts";
 export interface Writer {
   readonly task: WholeTask;
   readonly node: WholeNode;
-  /** Its node is down, but the host answers: the daemon is gone and the container probably runs. */
+  /** The node is down but its host responds, so the daemon has stopped and the container is probably still running. */
   readonly isUnattended: boolean;
 }
 
@@ -40,8 +41,8 @@ export function earlierWriters(tx: ReadTx, service: WholeService, task: WholeTas
 }
 
 /**
- * Whether a task on a node that is down must not be given up, however long that lasts: under `wait`, because it is still wanted or its
- * host answers. Giving it up would let a successor start beside it.
+ * Whether a task on a down node must never be orphaned, which would let a successor start beside it. This applies with
+ * policy `wait` while the task should run or its host responds.
  */
 export function isAwaitedWriter(tx: ReadTx, task: WholeTask): boolean {
   const service = tx.services.get(task.serviceId);
@@ -51,28 +52,28 @@ export function isAwaitedWriter(tx: ReadTx, task: WholeTask): boolean {
   return isAwaitedHost(tx, service, node) || (wantsToRun(task.desiredState) && waitsForVolumes(tx, service));
 }
 
-/** Why a task waits for this writer. */
+/** Explains why a task is waiting for this writer. */
 export function waitingFor(tx: ReadTx, { isUnattended, node, task }: Writer): string {
   const host = nodeTitle(node);
   const mount = sharedMountOf(tx, task);
   if (!isUnattended || mount === undefined)
-    return `it waits for task ${taskName(task)} (${task.id}) to stop on ${host}: only one task at a time may write to its data`;
+    return `it is waiting for task ${taskName(task)} (${task.id}) to stop on ${host}: only one task at a time may write to its data`;
   const source = sourceIn(mount, task) || mount.target;
   const what = mount.type === Mount_Type.BIND ? `bind mount ${source}` : `volume ${source}`;
-  return `${what} may still be in use on ${host}, whose host answers although its daemon does not: start tsswarmd on ${host}, or make sure that the container has stopped and run "tsswarm node drain --force ${host}"`;
+  return `${what} may still be in use on ${host}, whose host responds although its daemon does not: start tsswarmd on ${host}, or make sure that the container has stopped and run "tsswarm node drain --force ${host}"`;
 }
 
-/** Only an order that the service states lets two tasks overlap. */
+/** Two tasks may overlap only if the service explicitly sets start-first. */
 function startsFirst(service: WholeService, { cause }: WholeTask): boolean {
   return (cause === UPDATE_CAUSE ? currentPlan(service) : planOf(service.spec.update)).startFirst;
 }
 
-/** With `drain --force` the operator vouches that the node's tasks have stopped. */
+/** With `drain --force`, the operator confirms that the node's tasks have stopped. */
 function isAwaitedHost(tx: ReadTx, service: WholeService, node: WholeNode): boolean {
   return node.status.hostAnswers === true && !isForceDrained(node) && waitsForVolumes(tx, service);
 }
 
-/** A task that is wanted READY has never been allowed to start. */
+/** A task with desired state READY has never been allowed to start. */
 function mayRun({ desiredState, status }: WholeTask): boolean {
   return status.state >= TaskState.ASSIGNED && !isEnded(status.state) && desiredState !== TaskState.READY;
 }
@@ -95,12 +96,12 @@ function candidatesOf(
   return [...own, ...removed.filter(sharesData)];
 }
 
-/** Mounts that have a key in common may reach the same files. */
+/** Mounts that share a key may access the same files. */
 function keysOf(mount: Mount, task: WholeTask): readonly string[] {
   return [sourceIn(mount, task), mount.volumeOptions["device"] ?? ""].filter((key) => key !== "");
 }
 
-/** A volume is also shared storage when it was created with a `device` on the node and the service only names it. */
+/** A volume is also shared storage if it was created with a `device` on the node and the service only names it. */
 function sharedMountOf(tx: ReadTx, task: WholeTask): Mount | undefined {
   return dataMountsOf(task.spec.container.mounts).find(
     (mount) =>

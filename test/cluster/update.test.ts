@@ -114,7 +114,7 @@ test("a canary waits for its promotion", async () => {
   await lab.create("bird", "--replicas", "3", ...QUICK, DEMO);
   await lab.untilRunning("bird", 3);
   const shown = await lab.run("service", "update", "--canary", "1", "--image", NEW, "bird");
-  assert.match(shown, /^canary: update paused after its canary of 1 task: go on with "service promote bird"/m);
+  assert.match(shown, /^canary: update paused after its canary of 1 task: continue with "service promote bird"/m);
   assert.deepEqual(images(await lab.untilRunning("bird", 3)), [DEMO, DEMO, NEW]);
   const refused = await lab.tsswarm("m1", ["service", "resume", "bird"]);
   assert.equal(refused.code, 1);

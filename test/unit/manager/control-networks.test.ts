@@ -302,10 +302,7 @@ test("pools of the cluster's own are what subnets come from", async () => {
     }
     assert.throws(
       () => allot(tx, spec("d"), poolsOf(tx)),
-      refusal(
-        "ResourceExhausted",
-        /10\.40\.0\.0\/22 in parts of \/23, 10\.50\.0\.0\/24 in parts of \/24 are all in use/,
-      ),
+      refusal("ResourceExhausted", /10\.40\.0\.0\/22 in \/23 subnets, 10\.50\.0\.0\/24 in \/24 subnets are all in use/),
     );
   });
   assert.deepEqual(subnets, ["10.40.0.0/23", "10.40.2.0/23", "10.50.0.0/24"]);

@@ -339,7 +339,7 @@ test("a run that is due while the one before it goes on is skipped, takes its pl
     return { concurrency, running: fake.running("s1").length, iteration, skipped, message };
   });
   const [forbid, replace, allow] = outcomes;
-  assert.match(forbid?.message ?? "", /^the run of 2023-\S+ was skipped: the one before it has not ended$/);
+  assert.match(forbid?.message ?? "", /^the run of 2023-\S+ was skipped: the previous run is still active$/);
   assert.deepEqual(forbid, {
     ...forbid,
     concurrency: CronSchedule_Concurrency.FORBID,
@@ -364,7 +364,7 @@ test("runs that nobody began in time are counted; the last of them still begins 
     work(fake);
     const status = fake.service("s1").jobStatus;
     assert.equal(status?.iteration, begins ? 1 : 0);
-    assert.equal(status.message, `${begins ? 2 : 3} runs were missed while no manager led`);
+    assert.equal(status.message, `${begins ? 2 : 3} runs were missed while the cluster had no leader`);
     assert.equal(status.skipped, begins ? 0 : 3);
     assert.equal(status.nextRunAtMs, due + 3 * FIVE);
   }

@@ -289,7 +289,7 @@ test("an update waits at the slot whose new task finds no place, and says why", 
   assert.equal(fake.running("s1").filter((task) => good.includes(task.id)).length, 3);
   const { updateStatus } = fake.service("s1");
   assert.equal(updateStatus?.state, UpdateStatus_State.UPDATING);
-  assert.match(updateStatus.message, /^update in progress: web\.1 does not run yet: no suitable node \(/);
+  assert.match(updateStatus.message, /^update in progress: web\.1 is not running yet: no suitable node \(/);
   fake.updateService("s1", reserve(0));
   fake.settle();
   assert.equal(fake.running("s1").length, 3);

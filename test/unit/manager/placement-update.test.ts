@@ -64,7 +64,7 @@ test("a constraint that no node meets costs no task", () => {
   fake.newLeader();
   for (let round = 0; round < 20; round += 1) if (!fake.run()) fake.step();
   assert.equal(fake.running("s1").length, 3, "a new leader takes none down");
-  assert.match(fake.service("s1").updateStatus?.message ?? "", /web\.\d does not run yet: no suitable node \(/);
+  assert.match(fake.service("s1").updateStatus?.message ?? "", /web\.\d is not running yet: no suitable node \(/);
   fake.updateService("s1", constrained());
   fake.settle();
   assert.equal(fake.running("s1").length, 3);

@@ -102,7 +102,8 @@ test("people are told the moves before they are made, and why a service is not m
   fake.scale("s1", 5);
   await assert.rejects(rebalance(deps, { refs: ["s1"], maxMoves: 0, dryRun: false }, context), {
     code: "FailedPrecondition",
-    message: "service s1 cannot be rebalanced: 4 of its 5 tasks run, or some are moved already; wait until all do",
+    message:
+      "service s1 cannot be rebalanced: 4 of its 5 tasks are running, or a move is in progress; wait until all are running",
   });
 });
 

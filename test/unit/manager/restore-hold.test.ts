@@ -94,7 +94,7 @@ test("no slot gets a task before every node has reported; then a restarted task 
   const restarted = younger(saved(cluster, "web"), "young");
   report(cluster, "n1", []);
   assert.deepEqual(live(cluster, "web"), []);
-  assert.match(waitsFor(cluster, "web"), /waits for a report of the tasks on host-n2/);
+  assert.match(waitsFor(cluster, "web"), /is waiting for a task report from host-n2/);
   report(cluster, "n2", [restarted]);
   assert.deepEqual(live(cluster, "web"), ["young"]);
   assert.equal(holdOf(cluster.view), undefined);
@@ -118,7 +118,7 @@ test("a changed task is kept through a change of leader, an empty slot starts, a
   cluster.stubborn.add("web");
   await applyRestore(cluster.store);
   cluster.settle();
-  assert.match(waitsFor(cluster, "web"), /waits for task young on host-n1 to stop/);
+  assert.match(waitsFor(cluster, "web"), /is waiting for task young on host-n1 to stop/);
   cluster.stubborn.clear();
   cluster.settle();
   assert.deepEqual(slots(), [

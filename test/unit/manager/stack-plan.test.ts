@@ -255,7 +255,7 @@ test("managers that come back after the deadline begin nothing more", async () =
   await cluster.deploy(stack(service("web")));
   await cluster.send(stack(service("web", { image: "good:2" })));
   cluster.fake.nowMs += 86_400_000;
-  assert.equal(cluster.finish().reason, "not done after 10m0s: service web: it has not begun");
+  assert.equal(cluster.finish().reason, "not done after 10m0s: service web: it has not started");
   assert.equal(cluster.service("web").specVersion, 1);
 });
 

@@ -340,7 +340,7 @@ test("a slot whose new task does not run in time fails the update, and the messa
   assert.equal(status(fake).state, UpdateStatus_State.PAUSED);
   assert.match(
     status(fake).message,
-    /^update paused because task web\.1 \(\w+\) does not run 1m0s after it was made: no suitable node \(/,
+    /^update paused because task web\.1 \(\w+\) is not running 1m0s after it was created: no suitable node \(/,
   );
 });
 
@@ -365,7 +365,7 @@ test("an image that takes long is no failure while more of it comes", () => {
   }
   fake.nowMs += 1_000;
   fake.run();
-  assert.match(status(fake).message, /nothing more came for 1m0s: it is pulling the image: 7MB of 9MB$/);
+  assert.match(status(fake).message, /has made no progress for 1m0s: it is pulling the image: 7MB of 9MB$/);
 });
 
 test("without a progress deadline an update waits for ever", () => {
@@ -388,7 +388,7 @@ test("a canary gets the new spec and the others wait until it is promoted", () =
   assert.equal(status(fake).state, UpdateStatus_State.PAUSED);
   assert.equal(
     status(fake).message,
-    'update paused after its canary of 2 tasks: go on with "service promote web", or back with "service rollback web"',
+    'update paused after its canary of 2 tasks: continue with "service promote web", or revert with "service rollback web"',
   );
   fake.commit((tx) => {
     const service = fake.service("s1");

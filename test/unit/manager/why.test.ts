@@ -74,7 +74,7 @@ test("every filter that refuses a node says so in figures, and the nearest nodes
         hostname: "host-n2",
         accepted: false,
         refusals: [
-          "the node takes no new tasks: its availability is pause",
+          "the node accepts no new tasks: its availability is pause",
           "constraint node.labels.zone==a is not met: the node has none",
         ],
       },

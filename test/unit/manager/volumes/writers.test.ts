@@ -178,7 +178,7 @@ for (const [name, release] of Object.entries(RELEASES))
     cluster.lose(task.nodeId, true);
     cluster.settle();
     assert.equal(cluster.first("db").id, task.id);
-    assert.match(cluster.reasonOf("db"), /^volume share may still be in use on host-., whose host answers/);
+    assert.match(cluster.reasonOf("db"), /^volume share may still be in use on host-., whose host responds/);
     cluster.exempt.add("db");
     release(cluster, task.nodeId);
     cluster.settle();
