@@ -45,6 +45,13 @@ const LAYERS: readonly Layer[] = [
     forbidden: [CLOCK, RANDOM],
   },
   {
+    name: "proto/fields",
+    files: /^proto\/fields\//,
+    may: /^proto\/(gen|model|base|parse)\//,
+    packages: NONE,
+    forbidden: PURE,
+  },
+  {
     name: "proto/rpc",
     files: /^proto\/rpc\//,
     may: /^proto\//,
@@ -214,14 +221,14 @@ const LAYERS: readonly Layer[] = [
   {
     name: "deploy/docker",
     files: /^deploy\/docker\//,
-    may: /^proto\/(gen|model|base|parse)\//,
+    may: /^proto\/(gen|model|base|parse|fields)\//,
     packages: NONE,
     forbidden: PURE,
   },
   {
     name: "deploy/compose",
     files: /^deploy\/compose\//,
-    may: /^proto\/(gen|model|base|parse)\//,
+    may: /^proto\/(gen|model|base|parse|fields)\//,
     packages: /^(yaml|node:path|node:net)$/,
     forbidden: PURE,
   },

@@ -2,6 +2,8 @@
 
 import { type Command, Option } from "commander";
 import { SwarmError } from "../../proto/base/errors.ts";
+import { parseInteger } from "../../proto/base/integer.ts";
+import { parsePair } from "../../proto/fields/text-forms.ts";
 import type { Filter } from "../../proto/gen/control.ts";
 import { requestFilters } from "../../proto/model/filters.ts";
 import { parseEnvFile } from "../../proto/parse/env-file.ts";
@@ -26,14 +28,7 @@ export function wholeNumber(
   text: string,
   range: { readonly flag: string; readonly min: number; readonly max: number },
 ): number {
-  const value = Number(text);
-  if (!/^-?\d+$/.test(text) || value < range.min || value > range.max) {
-    throw new SwarmError(
-      "InvalidArgument",
-      `invalid value "${text}" for ${range.flag}: it must be a whole number from ${range.min} to ${range.max}`,
-    );
-  }
-  return value;
+  return parseInteger(text, range.flag, range);
 }
 
 /** `collect`, for --filter. Throws InvalidArgument for what is no KEY=VALUE. */
@@ -56,15 +51,7 @@ export function filtersOf(given: readonly string[] | undefined): readonly Filter
 
 /** KEY=VALUE (or KEY alone, which is empty) as an object; a later one wins. */
 export function labelsOf(given: readonly string[] | undefined): Record<string, string> {
-  const labels: Record<string, string> = {};
-  for (const text of given ?? []) {
-    const at = text.indexOf("=");
-    const key = at < 0 ? text : text.slice(0, at);
-    if (key === "")
-      throw new SwarmError("InvalidArgument", `invalid label "${text}": the key is empty; it must be KEY=VALUE`);
-    labels[key] = at < 0 ? "" : text.slice(at + 1);
-  }
-  return labels;
+  return Object.fromEntries((given ?? []).map(parsePair));
 }
 
 /** KEY=VALUE entries of --env; KEY alone takes the value from this shell and is left out when that has none. */

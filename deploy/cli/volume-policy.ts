@@ -1,6 +1,7 @@
 // The flag --on-volume-unavailable, which services and the cluster share: its values, and the check that the daemon knows it.
 
 import { SwarmError } from "../../proto/base/errors.ts";
+import { parseWord } from "../../proto/fields/text-forms.ts";
 import type { ServiceSpec, VolumePolicy } from "../../proto/gen/specs.ts";
 import { VOLUME_POLICY } from "../../proto/model/features.ts";
 import { levelOfVersion, releaseOf } from "../../proto/model/levels.ts";
@@ -11,15 +12,13 @@ type PolicyName = keyof typeof VOLUME_POLICIES;
 
 export const VOLUME_POLICY_FLAG = "--on-volume-unavailable <string>";
 export const CLUSTER_POLICIES: readonly PolicyName[] = ["wait", "empty"];
-export const SERVICE_POLICIES: readonly PolicyName[] = [...CLUSTER_POLICIES, "default"];
 
 /** Throws InvalidArgument for a word that is not among `choices`. */
 export function parseVolumePolicy(text: string, choices: readonly PolicyName[]): VolumePolicy {
-  const name = choices.find((choice) => choice === text.toLowerCase());
-  if (name !== undefined) return VOLUME_POLICIES[name];
-  throw new SwarmError(
-    "InvalidArgument",
-    `invalid --on-volume-unavailable "${text}": it must be one of ${choices.join(", ")}`,
+  return parseWord(
+    text,
+    "--on-volume-unavailable",
+    Object.fromEntries(choices.map((name) => [name, VOLUME_POLICIES[name]])),
   );
 }
 

@@ -1,5 +1,6 @@
 // The model: a compose file in its long forms, with its variables filled in. Merging, printing and the making of a stack work on it.
-// Keys are the file's. Durations are texts as Go prints them, sizes the number of bytes as a text. Keys that are only printed are not listed.
+// Keys are the file's. Durations are texts as Go prints them, sizes the number of bytes as a text. Keys that are only printed, or only read through
+// the field table, need not be listed.
 
 import type { Named, Placed } from "./place.ts";
 
@@ -21,16 +22,16 @@ export type Model = Said<{
 export type Include = Said<{ path: Texts; env_file: Texts; project_directory: string }>;
 
 export type Service = Said<
-  Record<"image" | "hostname" | "user" | "working_dir" | "restart" | "stop_signal" | "stop_grace_period", string> &
+  Record<"image" | "restart" | "stop_grace_period", string> &
     Record<
       "network_mode" | "platform" | "runtime" | "cpus" | "mem_limit" | "mem_reservation" | "memswap_limit",
       string
     > &
-    Record<"cap_add" | "cap_drop" | "dns" | "dns_opt" | "dns_search" | "extra_hosts" | "group_add", Texts> &
+    Record<"cap_add" | "cap_drop" | "extra_hosts", Texts> &
     Record<"profiles" | "security_opt" | "tmpfs" | "volumes_from", Texts> &
-    Record<"mem_swappiness" | "oom_score_adj" | "pids_limit" | "scale", number> &
-    Record<"init" | "read_only" | "tty" | "x-pre-deploy", boolean> & {
-      "x-tsswarm": Said<{ on_volume_unavailable: "wait" | "empty" | "default" }>;
+    Record<"pids_limit" | "scale", number> & {
+      "x-pre-deploy": boolean;
+      "x-tsswarm": Extension;
       build: Build;
       provider: unknown;
       command: Texts | null;
@@ -50,11 +51,16 @@ export type Service = Said<
       ports: readonly Port[];
       secrets: readonly FileUse[];
       configs: readonly FileUse[];
-      sysctls: Named<string>;
       ulimits: Named<Ulimit>;
       volumes: readonly ServiceMount[];
     }
 >;
+
+/** The values of x-tsswarm, as written. */
+export type Extension = Named<
+  ExtensionScalar | readonly ExtensionScalar[] | Named<readonly ExtensionScalar[]> | undefined
+>;
+export type ExtensionScalar = string | number;
 
 export type Attachment = Said<{ aliases: Texts; ipv4_address: string }>;
 export type Dependency = Said<{
@@ -108,8 +114,6 @@ export type Deploy = Said<{
   mode: string;
   replicas: number;
   labels: Named<string>;
-  update_config: Update;
-  rollback_config: Update;
   resources: Said<{ limits: Amounts; reservations: Amounts }>;
   restart_policy: Said<{ condition: string; delay: string; max_attempts: number; window: string }>;
   placement: Said<{
@@ -117,12 +121,7 @@ export type Deploy = Said<{
     preferences: readonly Said<{ spread: string }>[];
     max_replicas_per_node: number;
   }>;
-  endpoint_mode: string;
 }>;
-
-export type Update = Said<
-  Record<"delay" | "failure_action" | "monitor" | "order", string> & { parallelism: number; max_failure_ratio: number }
->;
 
 type Amounts = Said<{
   cpus: string;

@@ -1,21 +1,17 @@
 // A service's mode and, of a job, how far it is, in the JSON shape of Docker's Engine API. The schedule is a field that Docker does not
 // have. Pure.
 
-import type { JobStatus } from "../../proto/gen/objects.ts";
-import { type CronSchedule, CronSchedule_Concurrency } from "../../proto/gen/specs.ts";
 import { never } from "../../proto/base/assert.ts";
+import { SCHEDULE } from "../../proto/fields/mode.ts";
+import { typeOf } from "../../proto/fields/values.ts";
+import type { JobStatus } from "../../proto/gen/objects.ts";
+import type { CronSchedule, CronSchedule_Concurrency } from "../../proto/gen/specs.ts";
 import type { WholeServiceSpec } from "../../proto/model/objects.ts";
 import { maxConcurrentOf } from "../../proto/model/service-mode.ts";
 import { type Json, compact, isoTime } from "./json.ts";
 
-const POLICIES: Readonly<Record<CronSchedule_Concurrency, string>> = {
-  [CronSchedule_Concurrency.FORBID]: "forbid",
-  [CronSchedule_Concurrency.REPLACE]: "replace",
-  [CronSchedule_Concurrency.ALLOW]: "allow",
-};
-
 export function policyName(policy: CronSchedule_Concurrency): string {
-  return POLICIES[policy];
+  return typeOf(SCHEDULE.rows.concurrency).print(policy);
 }
 
 export function modeJson(spec: WholeServiceSpec): Json {
@@ -52,10 +48,10 @@ export function jobStatusJson(status: JobStatus): Json {
   return {
     JobIteration: { Index: status.iteration },
     LastExecution: isoTime(status.startedAtMs),
-    ...(compact({
+    ...compact({
       NextRun: isoTime(status.nextRunAtMs),
       Skipped: status.skipped,
       Message: status.message,
-    }) as Record<string, Json>),
+    }),
   };
 }

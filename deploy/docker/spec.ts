@@ -1,29 +1,28 @@
 // A service's spec in the JSON shape of Docker's Engine API, which `inspect` prints and scripts read. Pure; absent and zero
 // fields are left out as Docker does.
 
+import { CONTAINER } from "../../proto/fields/container.ts";
+import { PLACEMENT } from "../../proto/fields/placement.ts";
+import { LIMITS, RESERVATIONS } from "../../proto/fields/resources.ts";
+import { RESTART } from "../../proto/fields/restart.ts";
+import { ROLLBACK } from "../../proto/fields/rollback.ts";
+import { ENDPOINT, SERVICE, TASK } from "../../proto/fields/service.ts";
+import { UPDATE } from "../../proto/fields/update.ts";
 import {
   type ContainerSpec,
   type DisconnectPolicy,
   DisconnectPolicy_Action,
   type EndpointSpec,
-  EndpointSpec_Mode,
   type GenericResource,
   type Mount,
   Mount_Type,
   type NetworkAttachmentConfig,
   type Placement,
-  Placement_Strategy,
   type PortConfig,
   PortConfig_PublishMode,
   type Resources,
-  type RestartPolicy,
-  RestartPolicy_Condition,
   type UpdateConfig,
 } from "../../proto/gen/specs.ts";
-import { referencesJson } from "./file-references.ts";
-import { healthcheckJson } from "./health.ts";
-import { type Json, compact } from "./json.ts";
-import { modeJson } from "./mode.ts";
 import { DEFAULTS } from "../../proto/model/defaults.ts";
 import type { WholeServiceSpec, WholeTaskSpec } from "../../proto/model/objects.ts";
 import { protocolName } from "../../proto/model/port.ts";
@@ -31,16 +30,14 @@ import { imageText } from "../../proto/model/service-image.ts";
 import { isJob } from "../../proto/model/service-mode.ts";
 import { volumePolicyOf } from "../../proto/model/storage.ts";
 import { swapOf } from "../../proto/model/swap.ts";
-import { failureActionName, orderWord, planOf } from "../../proto/model/update-plan.ts";
 import { setsVolumePolicy } from "../../proto/model/volume-policy.ts";
+import { messageJson } from "./field-json.ts";
+import { referencesJson } from "./file-references.ts";
+import { healthcheckJson } from "./health.ts";
+import { type Json, type JsonEntries, compact } from "./json.ts";
+import { modeJson } from "./mode.ts";
 
 const NS_PER_MS = 1_000_000;
-
-const CONDITION: Readonly<Record<RestartPolicy_Condition, string>> = {
-  [RestartPolicy_Condition.ANY]: "any",
-  [RestartPolicy_Condition.ON_FAILURE]: "on-failure",
-  [RestartPolicy_Condition.NONE]: "none",
-};
 
 export function portJson(port: PortConfig): Json {
   return compact({
@@ -52,8 +49,8 @@ export function portJson(port: PortConfig): Json {
   });
 }
 
-export function endpointSpecJson({ mode, ports }: EndpointSpec): Json {
-  return compact({ Mode: mode === EndpointSpec_Mode.DNSRR ? "dnsrr" : "vip", Ports: ports.map(portJson) });
+export function endpointSpecJson(endpoint: EndpointSpec): Json {
+  return messageJson(ENDPOINT, endpoint, { ports: compact({ Ports: endpoint.ports.map(portJson) }) });
 }
 
 /** Addresses is a field that Docker does not have. */
@@ -62,40 +59,38 @@ function placeJson({ addresses, aliases, target }: NetworkAttachmentConfig): Jso
 }
 
 export function serviceSpecJson(spec: WholeServiceSpec): Json {
-  return {
-    Name: spec.name,
-    Labels: spec.labels,
-    TaskTemplate: taskSpecJson(spec.task),
-    Mode: modeJson(spec),
-    ...(isJob(spec)
-      ? {}
-      : { UpdateConfig: updateConfigJson(spec.update), RollbackConfig: updateConfigJson(spec.rollback) }),
-    ...disconnectJson(spec.onDisconnect),
-    ...(setsVolumePolicy(spec) ? { OnVolumeUnavailable: volumePolicyOf(undefined, spec) } : {}),
-    ...(spec.minAvailable === undefined ? {} : { MinAvailable: spec.minAvailable }),
-    ...(spec.rebalance?.automatic === true
-      ? { Rebalance: compact({ Automatic: true, MovesPerMinute: spec.rebalance.movesPerMinute }) }
-      : {}),
-    EndpointSpec: endpointSpecJson(spec.endpoint),
-  };
+  const { rebalance, rollback, update } = spec;
+  return messageJson(SERVICE, spec, {
+    task: { TaskTemplate: taskSpecJson(spec.task) },
+    mode: { Mode: modeJson(spec) },
+    update: isJob(spec) ? {} : { UpdateConfig: messageJson(UPDATE, update, parallelismJson(update)) },
+    rollback: isJob(spec) ? {} : { RollbackConfig: messageJson(ROLLBACK, rollback, parallelismJson(rollback)) },
+    onDisconnect: disconnectJson(spec.onDisconnect),
+    onVolumeUnavailable: setsVolumePolicy(spec) ? { OnVolumeUnavailable: volumePolicyOf(undefined, spec) } : {},
+    rebalance:
+      rebalance?.automatic === true
+        ? { Rebalance: compact({ Automatic: true, MovesPerMinute: rebalance.movesPerMinute }) }
+        : {},
+    endpoint: { EndpointSpec: endpointSpecJson(spec.endpoint) },
+  });
 }
 
 export function taskSpecJson(spec: WholeTaskSpec): Json {
-  const swapBytes = swapOf(spec.limits);
-  return {
-    ContainerSpec: containerJson(spec.container),
-    Resources: {
-      Limits: resourcesJson(spec.limits),
-      Reservations: resourcesJson(spec.reservations),
-      ...(swapBytes === undefined ? {} : { SwapBytes: swapBytes }),
-      ...(spec.limits.memorySwappiness === undefined ? {} : { MemorySwappiness: spec.limits.memorySwappiness }),
+  const { container, limits, networks, reservations } = spec;
+  return messageJson(TASK, spec, {
+    container: { ContainerSpec: containerJson(container) },
+    limits: { "Resources.Limits": messageJson(LIMITS, limits, countsJson(limits)) },
+    reservations: {
+      "Resources.Reservations": messageJson(RESERVATIONS, reservations, countsJson(reservations)),
+      // Docker has these two limits, and the log driver below, outside the messages that store them here.
+      "Resources.SwapBytes": swapOf(limits),
+      "Resources.MemorySwappiness": limits.memorySwappiness,
     },
-    RestartPolicy: restartJson(spec.restart),
-    Placement: placementJson(spec.placement),
-    ForceUpdate: spec.forceUpdate,
-    ...logDriverJson(spec.container),
-    ...(spec.networks.length === 0 ? {} : { Networks: spec.networks.map(placeJson) }),
-  };
+    restart: { RestartPolicy: messageJson(RESTART, spec.restart, {}) },
+    placement: { Placement: placementJson(spec.placement) },
+    forceUpdate: { ForceUpdate: spec.forceUpdate, ...logDriverJson(container) },
+    networks: compact({ Networks: networks.map(placeJson) }),
+  });
 }
 
 /** Absent where nothing was asked for. */
@@ -104,28 +99,12 @@ function logDriverJson({ logDriver, logOptions }: ContainerSpec): Readonly<Recor
   return { LogDriver: { Name: logDriver === "" ? "json-file" : logDriver, Options: logOptions } };
 }
 
-/** With a deadline that docker does not have; 0 is none. */
-function updateConfigJson(config: UpdateConfig): Json {
-  const plan = planOf(config);
-  const { progressDeadlineMs: deadlineMs } = plan;
-  return {
-    Parallelism: plan.parallelism === Infinity ? 0 : plan.parallelism,
-    Delay: plan.delayMs * NS_PER_MS,
-    FailureAction: failureActionName(plan.failureAction),
-    Monitor: plan.monitorMs * NS_PER_MS,
-    MaxFailureRatio: plan.maxFailureRatio,
-    Order: orderWord(plan),
-    ProgressDeadline: deadlineMs === Infinity ? 0 : deadlineMs * NS_PER_MS,
-  };
+function parallelismJson({ parallelism = DEFAULTS.updateParallelism }: UpdateConfig): { parallelism: JsonEntries } {
+  return { parallelism: { Parallelism: parallelism } };
 }
 
-function resourcesJson(resources: Resources): Json {
-  return compact({
-    NanoCPUs: resources.nanoCpus,
-    MemoryBytes: resources.memoryBytes,
-    Pids: resources.pids,
-    GenericResources: genericJson(resources.generic),
-  });
+function countsJson({ generic, pids }: Resources): Record<"generic" | "pids", JsonEntries> {
+  return { pids: compact({ Pids: pids }), generic: compact({ GenericResources: genericJson(generic) }) };
 }
 
 /** A number of something, or single ones by name, as nodes declare and tasks hold them. */
@@ -137,17 +116,14 @@ export function genericJson(generic: readonly GenericResource[]): readonly Json[
   );
 }
 
-/** Strategy and Affinities are fields that Docker does not have. */
 function placementJson(placement: Placement): Json {
-  return compact({
-    Constraints: placement.constraints,
-    Preferences: placement.preferences.map(({ spread }) => ({ Spread: { SpreadDescriptor: spread } })),
-    MaxReplicas: placement.maxReplicasPerNode,
-    Platforms: (placement.platforms.length > 0 ? placement.platforms : placement.imagePlatforms).map(
-      ({ architecture, os }) => compact({ Architecture: architecture, OS: os }),
-    ),
-    Strategy: placement.strategy === Placement_Strategy.BINPACK ? "binpack" : undefined,
-    Affinities: placement.affinities,
+  const { imagePlatforms, platforms, preferences } = placement;
+  const listed = (list: Placement["platforms"]): JsonEntries =>
+    compact({ Platforms: list.map(({ architecture, os }) => compact({ Architecture: architecture, OS: os })) });
+  return messageJson(PLACEMENT, placement, {
+    preferences: compact({ Preferences: preferences.map(({ spread }) => ({ Spread: { SpreadDescriptor: spread } })) }),
+    platforms: listed(platforms),
+    imagePlatforms: platforms.length > 0 ? {} : listed(imagePlatforms),
   });
 }
 
@@ -157,50 +133,16 @@ function disconnectJson({ action, replaceAfterMs }: DisconnectPolicy): Readonly<
   return replaceAfterMs === 0 ? {} : { OnDisconnect: { Action: "replace", ReplaceAfter: replaceAfterMs * NS_PER_MS } };
 }
 
-/** MaxDelay is a field that docker does not have. */
-function restartJson(policy: RestartPolicy): Json {
-  return {
-    Condition: CONDITION[policy.condition],
-    Delay: (policy.delayMs ?? DEFAULTS.restartDelayMs) * NS_PER_MS,
-    MaxAttempts: policy.maxAttempts,
-    ...(policy.windowMs > 0 ? { Window: policy.windowMs * NS_PER_MS } : {}),
-    ...(policy.maxDelayMs === undefined ? {} : { MaxDelay: policy.maxDelayMs * NS_PER_MS }),
-  };
-}
-
 function containerJson(container: ContainerSpec): Json {
-  return compact({
-    Image: imageText(container),
-    Labels: container.labels,
-    Command: container.command,
-    Args: container.args,
-    Hostname: container.hostname,
-    Env: container.env,
-    Dir: container.dir,
-    User: container.user,
-    Groups: container.groups,
-    TTY: container.tty,
-    Init: container.init,
-    OomScoreAdj: container.oomScoreAdj,
-    ReadOnly: container.readOnly,
-    Mounts: container.mounts.map(mountJson),
-    Secrets: referencesJson(container.secrets, "Secret"),
-    Configs: referencesJson(container.configs, "Config"),
-    StopSignal: container.stopSignal,
-    StopGracePeriod: (container.stopGraceMs ?? DEFAULTS.stopGraceMs) * NS_PER_MS,
-    Healthcheck: healthcheckJson(container.healthcheck),
-    Hosts: container.hosts,
-    DNSConfig: compact({
-      Nameservers: container.dnsServers,
-      Search: container.dnsSearch,
-      Options: container.dnsOptions,
-    }),
-    CapabilityAdd: container.capabilityAdd,
-    CapabilityDrop: container.capabilityDrop,
-    Ulimits: container.ulimits.map((limit) => ({ Name: limit.name, Hard: limit.hard, Soft: limit.soft })),
-    Sysctls: container.sysctls,
-    Privileges: container.noNewPrivileges ? { NoNewPrivileges: true } : undefined,
+  const json = messageJson(CONTAINER, container, {
+    image: { Image: imageText(container) },
+    mounts: { Mounts: container.mounts.map(mountJson) },
+    secrets: { Secrets: referencesJson(container.secrets, "Secret") },
+    configs: { Configs: referencesJson(container.configs, "Config") },
+    healthcheck: { Healthcheck: healthcheckJson(container.healthcheck) },
+    ulimits: { Ulimits: container.ulimits.map((limit) => ({ Name: limit.name, Hard: limit.hard, Soft: limit.soft })) },
   });
+  return compact(json);
 }
 
 export function mountJson(mount: Mount): Json {

@@ -8,7 +8,10 @@ import type { ContainerSpec } from "../gen/specs.ts";
 export const REDIS_DRIVER = "redis";
 /** "local" keeps what "json-file" keeps, in the same form. */
 export const LOG_DRIVERS: readonly string[] = ["json-file", "local", "none", REDIS_DRIVER];
-export const LOG_OPTIONS: readonly string[] = ["max-size", "max-file"];
+const LOG_OPTIONS: readonly string[] = ["max-size", "max-file"];
+const DOCKER_ONLY_OPTIONS = ["compress", "tag", "mode", "max-buffer-size", "labels-regex", "env-regex"];
+/** `logs --details` reads these from a standalone container's create request, so they are not part of its spec. */
+const DETAIL_OPTIONS = ["labels", "env"];
 const SIZE_BYTES = { default: 10_485_760, min: 65_536, max: 2 ** 40 } as const;
 const FILES = { default: 5, max: 1_000 } as const;
 
@@ -42,8 +45,50 @@ export function logBounds({ logDriver, logOptions }: Spec): LogBounds | undefine
   };
 }
 
-/** Files and scripts that were written for Docker ask for sizes such as 10k: they get the least that there is. */
-export function withLeastSize(options: Spec["logOptions"]): Spec["logOptions"] {
+export interface IgnoredLogSetting {
+  /** Undefined for the driver. */
+  readonly option?: string;
+  readonly warning: string;
+}
+
+/**
+ * The log settings to store for a service, for every front end. Scripts and stack files written for Docker often name a driver or an
+ * option that tsswarm lacks. The service runs the same without it, so it is dropped with a warning.
+ */
+export function serviceLogConfig({ logDriver, logOptions }: Spec): {
+  readonly config: Spec;
+  readonly ignored: readonly IgnoredLogSetting[];
+} {
+  if (logDriver !== "" && !LOG_DRIVERS.includes(logDriver)) {
+    const warning = `log driver ${logDriver} is ignored: the output stays on the nodes, for service logs`;
+    return { config: { logDriver: "", logOptions: {} }, ignored: [{ warning }] };
+  }
+  const isOff = logDriver === "none";
+  const reason = isOff ? "log driver none takes no options" : `only ${LOG_OPTIONS.join(" and ")} are supported`;
+  const dropped = Object.keys(logOptions).filter((option) => isOff || !LOG_OPTIONS.includes(option));
+  return {
+    config: { logDriver, logOptions: usableOptions(logOptions, dropped) },
+    ignored: dropped.map((option) => ({ option, warning: `log option ${option} is ignored: ${reason}` })),
+  };
+}
+
+/**
+ * The same for a standalone container, and the options that were dropped. Docker validates a container's log settings when it is
+ * created, so only options that its json-file driver accepts are dropped. Throws InvalidArgument for the others.
+ */
+export function containerLogConfig({ logDriver, logOptions }: Spec): {
+  readonly config: Spec;
+  readonly ignored: readonly string[];
+} {
+  const ignored = DOCKER_ONLY_OPTIONS.filter((option) => Object.hasOwn(logOptions, option));
+  const config = { logDriver, logOptions: usableOptions(logOptions, [...ignored, ...DETAIL_OPTIONS]) };
+  logBounds(config);
+  return { config, ignored };
+}
+
+/** Docker accepts sizes such as 10k, which are raised to the minimum here. */
+function usableOptions(all: Spec["logOptions"], dropped: readonly string[]): Spec["logOptions"] {
+  const options = Object.fromEntries(Object.entries(all).filter(([option]) => !dropped.includes(option)));
   const size = options["max-size"] ?? "";
   const isSmall = /^[1-9]\d{0,4}k?b?$/i.test(size) && parseBytes(size) < SIZE_BYTES.min;
   return isSmall ? { ...options, "max-size": String(SIZE_BYTES.min) } : options;

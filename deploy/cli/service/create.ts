@@ -3,18 +3,20 @@
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { systemRandom } from "../../../proto/base/random.ts";
 import { ContainerSpec, ServiceSpec, TaskSpec } from "../../../proto/gen/specs.ts";
-import { wholeServiceSpec } from "../../../proto/model/objects.ts";
+import { type WholeServiceSpec, wholeServiceSpec } from "../../../proto/model/objects.ts";
+import { randomName } from "../../../proto/model/random-name.ts";
 import { withPinned } from "../../../proto/model/service-image.ts";
 import { type Context, print, warn } from "../context.ts";
-import { checkVolumePolicyKnown } from "../volume-policy.ts";
-import { type Given, applyFlags } from "./flags.ts";
-import { modeNamed } from "./flags-mode.ts";
 import { loginsToSend } from "../registry/cluster-logins.ts";
+import { checkVolumePolicyKnown } from "../volume-policy.ts";
+import type { Given } from "./flag-types.ts";
+import { withSupportedLogs } from "./flags-container.ts";
+import { modeNamed } from "./flags-mode.ts";
+import { applyFlags } from "./flags.ts";
 import { applyListFlags } from "./list-flags.ts";
 import { imageVolumesOf, pinnedImage } from "./pinned-image.ts";
 import { showPlan } from "./plan.ts";
 import { converge } from "./progress.ts";
-import { randomName } from "../../../proto/model/random-name.ts";
 
 /** The spec that a command line asks for. Pure but for --env-file. Throws InvalidArgument. */
 export function createSpec(request: {
@@ -22,7 +24,7 @@ export function createSpec(request: {
   readonly args: readonly string[];
   readonly given: Given;
   readonly shell: Context["env"];
-}): ServiceSpec {
+}): WholeServiceSpec {
   const { image, args, given, shell } = request;
   const { mode, name } = given;
   const bare = wholeServiceSpec(
@@ -42,7 +44,8 @@ export async function createService(
   const { given } = request;
   if (given["name"] === "")
     throw new SwarmError("InvalidArgument", "--name must not be empty; leave it out for a name made up");
-  const bare = createSpec({ ...request, shell: context.env });
+  const { spec: bare, warnings: ignored } = withSupportedLogs(createSpec({ ...request, shell: context.env }), given);
+  for (const warning of ignored) warn(context, warning);
   await checkVolumePolicyKnown(context, [bare]);
   const pinned = await pinnedImage(context, { image: request.image, given });
   const spec = withPinned(bare, pinned);

@@ -1,10 +1,11 @@
 // `--secret` and `--config` of a service: NAME, or source=NAME,target=PATH,uid=N,gid=N,mode=0440.
 
+import { csvFields } from "../../../proto/base/csv.ts";
 import { invalid } from "../../../proto/base/errors.ts";
+import { CONTAINER } from "../../../proto/fields/container.ts";
 import { FileReference } from "../../../proto/gen/specs.ts";
 import { type FileNoun, targetPath } from "../../../proto/model/files.ts";
-import { csvFields } from "../../../proto/base/csv.ts";
-import type { ListFlag } from "./list-flags.ts";
+import type { ListFlag } from "./flag-types.ts";
 
 export function fileFlag(noun: FileNoun): ListFlag<FileReference> {
   return {
@@ -15,10 +16,7 @@ export function fileFlag(noun: FileNoun): ListFlag<FileReference> {
     removedBy: "its name",
     parse: (text) => [parseFileReference(text)],
     get: (spec) => spec.task.container[`${noun}s`],
-    set: (spec, items) => ({
-      ...spec,
-      task: { ...spec.task, container: { ...spec.task.container, [`${noun}s`]: items } },
-    }),
+    set: (spec, items) => CONTAINER.set(spec, { [`${noun}s`]: items }),
     // Two at one target are left for the managers to refuse.
     key: (reference) => `${reference.name.toLowerCase()}:${targetPath(noun, reference)}`,
     matches: ({ name }, text) => name.toLowerCase() === text.toLowerCase(),

@@ -1,29 +1,12 @@
-// Flags of services that say on which networks they are and how their names lead to their tasks.
+// The --network flag of services, and the mapping between the names and the ids of their networks.
 
+import { csvFields } from "../../../proto/base/csv.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
-import { EndpointSpec_Mode, NetworkAttachmentConfig } from "../../../proto/gen/specs.ts";
+import { NetworkAttachmentConfig } from "../../../proto/gen/specs.ts";
 import type { WholeServiceSpec } from "../../../proto/model/objects.ts";
 import { gather } from "../../../proto/rpc/pages.ts";
 import type { Context } from "../context.ts";
-import { csvFields } from "../../../proto/base/csv.ts";
-import type { Flag, Given } from "./flags.ts";
-import type { ListFlag } from "./list-flags.ts";
-
-const MODES: Readonly<Record<string, EndpointSpec_Mode>> = {
-  vip: EndpointSpec_Mode.VIP,
-  dnsrr: EndpointSpec_Mode.DNSRR,
-};
-
-export const ENDPOINT_MODE: Flag = {
-  flag: "--endpoint-mode <string>",
-  help: 'Endpoint mode (vip or dnsrr) (default "vip")',
-  set: (spec, value) => {
-    const mode = MODES[value.toLowerCase()];
-    if (mode === undefined)
-      throw new SwarmError("InvalidArgument", `invalid --endpoint-mode "${value}": it must be vip or dnsrr`);
-    return { ...spec, endpoint: { ...spec.endpoint, mode } };
-  },
-};
+import type { Given, ListFlag } from "./flag-types.ts";
 
 export const NETWORKS: ListFlag<NetworkAttachmentConfig> = {
   name: "network",

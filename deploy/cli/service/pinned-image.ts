@@ -9,7 +9,7 @@ import { pinnedImageOf } from "../../../proto/model/service-image.ts";
 import { VOLUMES_LOOKUP_MS, type VolumesLookup, lookUpImageVolumes } from "../../../proto/rpc/image-volumes.ts";
 import { type Context, warn } from "../context.ts";
 import { storedLogin } from "../registry/stored-login.ts";
-import type { Given } from "./flags.ts";
+import type { Given } from "./flag-types.ts";
 
 /** An empty digest: the name decides on each node. */
 export type Pinned = Omit<ResolveImageResponse, "warning">;

@@ -1,20 +1,24 @@
 // `tsswarm service update`.
 
 import { SwarmError } from "../../../proto/base/errors.ts";
+import { CONTAINER } from "../../../proto/fields/container.ts";
+import { parseWord } from "../../../proto/fields/text-forms.ts";
 import type { PlanServiceRequest } from "../../../proto/gen/control.ts";
-import type { ServiceSpec } from "../../../proto/gen/specs.ts";
 import { registryOfImage } from "../../../proto/model/image-reference.ts";
 import { type WholeService, type WholeServiceSpec, wholeService } from "../../../proto/model/objects.ts";
 import { imageText, withPinned } from "../../../proto/model/service-image.ts";
+import { VOLUME_POLICIES } from "../../../proto/model/volume-policy.ts";
 import { splitWords } from "../../../proto/parse/words.ts";
 import { type Context, print, warn } from "../context.ts";
 import { wholeNumber } from "../options.ts";
 import { loginsToSend } from "../registry/cluster-logins.ts";
 import { storedLogin } from "../registry/stored-login.ts";
-import { SERVICE_POLICIES, checkVolumePolicyKnown, parseVolumePolicy } from "../volume-policy.ts";
+import { checkVolumePolicyKnown } from "../volume-policy.ts";
 import { changeService } from "./change.ts";
+import type { Given } from "./flag-types.ts";
+import { withSupportedLogs } from "./flags-container.ts";
 import { withNetworkIds } from "./flags-network.ts";
-import { type Given, applyFlags, inContainer } from "./flags.ts";
+import { applyFlags } from "./flags.ts";
 import { applyListFlags, missingRemovals } from "./list-flags.ts";
 import { type Pinned, askForVolumes, imageVolumesOf, newlyPinned } from "./pinned-image.ts";
 import { showPlan } from "./plan.ts";
@@ -25,11 +29,11 @@ import { rollbackService, waitFor } from "./rollback.ts";
 const WITH_ROLLBACK: readonly string[] = ["rollback", "detach", "quiet"];
 
 /** The spec after the flags. Pure. Throws InvalidArgument. */
-export function updatedSpec(spec: WholeServiceSpec, given: Given, shell: Context["env"]): ServiceSpec {
+export function updatedSpec(spec: WholeServiceSpec, given: Given, shell: Context["env"]): WholeServiceSpec {
   let changed = applyListFlags(applyFlags(spec, given), given, shell);
   const { image, args } = given;
-  if (typeof image === "string") changed = inContainer(() => ({ image }))(changed, "");
-  if (typeof args === "string") changed = inContainer(() => ({ args: splitWords(args) }))(changed, "");
+  if (typeof image === "string") changed = CONTAINER.set(changed, { image });
+  if (typeof args === "string") changed = CONTAINER.set(changed, { args: splitWords(args) });
   if (given["force"] !== true) return changed;
   return { ...changed, task: { ...changed.task, forceUpdate: changed.task.forceUpdate + 1 } };
 }
@@ -39,7 +43,9 @@ export async function updateService(context: Context, ref: string, asked: Given)
   if (given["rollback"] === true) return goBack(context, ref, given);
   const { onVolumeUnavailable: policy } = given;
   if (typeof policy === "string")
-    await checkVolumePolicyKnown(context, [{ onVolumeUnavailable: parseVolumePolicy(policy, SERVICE_POLICIES) }]);
+    await checkVolumePolicyKnown(context, [
+      { onVolumeUnavailable: parseWord(policy, "--on-volume-unavailable", VOLUME_POLICIES) },
+    ]);
   if (given["plan"] === true) return planUpdate(context, ref, given);
   const canary = canaryOf(given);
   const [login] =
@@ -85,7 +91,8 @@ async function requestFor(
   before: WholeServiceSpec,
   { given, pinned }: { readonly given: Given; readonly pinned: Pinned | undefined },
 ): Promise<Pick<PlanServiceRequest, "spec" | "imageVolumes">> {
-  const updated = updatedSpec(before, given, context.env);
+  const { spec: updated, warnings } = withSupportedLogs(updatedSpec(before, given, context.env), given);
+  for (const warning of warnings) warn(context, warning);
   const spec = pinned === undefined ? updated : withPinned(updated, pinned);
   const { container } = before.task;
   const domain = registryOfImage(container.image);

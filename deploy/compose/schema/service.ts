@@ -1,5 +1,5 @@
 // The keys of a service, in the order in which they are printed: those of `docker stack`, then those that only Compose has.
-// A new key also needs a use in stack/, or a line in stack/unsupported.ts.
+// A new key also needs a row in the field table (proto/fields), a use in stack/, or a line in stack/unsupported.ts.
 
 import type { Service } from "../types.ts";
 import { build } from "./build.ts";
@@ -25,7 +25,6 @@ import {
   flag,
   integer,
   labels,
-  oneOf,
   quantity,
   size,
   text,
@@ -35,6 +34,7 @@ import {
   variables,
   word,
 } from "./values.ts";
+import { xTsswarm } from "./x-tsswarm.ts";
 
 /** What no service here can have, so that its form does not matter. */
 const unread = composeOnly(anything);
@@ -102,7 +102,7 @@ const KEYS = {
   volumes: list(mount),
   working_dir: text,
   "x-pre-deploy": flag,
-  "x-tsswarm": orNull(fields({ on_volume_unavailable: oneOf("wait", "empty", "default") })),
+  "x-tsswarm": orNull(xTsswarm),
   cpus: composeOnly(quantity),
   dns_opt: composeOnly(texts),
   extends: composeOnly(shortFor("service", fields({ service: text, file: text }))),

@@ -2,48 +2,37 @@
 // from the one command to the other restarts nothing.
 
 import { capabilityName } from "../../../proto/base/capabilities.ts";
-import { ContainerSpec, HealthConfig } from "../../../proto/gen/specs.ts";
-import { DEFAULTS } from "../../../proto/model/defaults.ts";
+import { CONTAINER } from "../../../proto/fields/container.ts";
+import { HEALTH } from "../../../proto/fields/health.ts";
+import type { ContainerSpec, HealthConfig } from "../../../proto/gen/specs.ts";
 import { familiarReference, parseImageReference } from "../../../proto/model/image-reference.ts";
-import { LOG_DRIVERS, LOG_OPTIONS, withLeastSize } from "../../../proto/model/log-driver.ts";
-import { mapNamed, placeOf, refusal, sortedBy, within } from "../place.ts";
-import { durationMs } from "../text/duration.ts";
+import { serviceLogConfig } from "../../../proto/model/log-driver.ts";
+import { placeOf, refusal, sortedBy, within } from "../place.ts";
 import type { Service } from "../types.ts";
+import { messageOf } from "./field-values.ts";
 import { fileReferences } from "./files.ts";
 import { mountsOf } from "./mounts.ts";
-import { type Scope, isSaid, make, stackLabels, unless } from "./scope.ts";
+import { type Scope, stackLabels } from "./scope.ts";
 import { hasNoNewPrivileges } from "./unsupported.ts";
 
 export function containerOf(key: string, service: Service, scope: Scope): ContainerSpec {
   const variables = Object.entries(service.environment ?? {});
-  return make(ContainerSpec, {
+  return messageOf(CONTAINER, service, {
     image: imageOf(key, service),
     ...programOf(service, scope),
-    hostname: service.hostname,
     env: variables.map(([name, value]) => (value === null ? name : `${name}=${value}`)).sort(),
     labels: stackLabels(scope, service.labels),
-    dir: service.working_dir,
-    user: service.user,
-    groups: service.group_add,
-    tty: service.tty,
-    init: service.init,
-    readOnly: service.read_only,
     noNewPrivileges: hasNoNewPrivileges(service),
     ...capabilitiesOf(service),
     mounts: mountsOf(service, scope),
     secrets: fileReferences("secret", service, scope),
     configs: fileReferences("config", service, scope),
-    stopSignal: service.stop_signal,
-    stopGraceMs: unless([DEFAULTS.stopGraceMs], durationMs(service.stop_grace_period)),
-    hosts: service.extra_hosts?.map((entry) => entry.replace(/^([^:]*):(.*)$/s, "$2 $1")),
-    dnsServers: service.dns,
-    dnsSearch: service.dns_search,
-    dnsOptions: service.dns_opt,
-    sysctls: service.sysctls,
+    hosts: (service.extra_hosts ?? []).map((entry) => entry.replace(/^([^:]*):(.*)$/s, "$2 $1")),
     ulimits: sortedBy(Object.entries(service.ulimits ?? {}), ([name]) => name).map(([name, limit]) =>
-      typeof limit === "number" ? { name, soft: limit, hard: limit } : { name, soft: limit.soft, hard: limit.hard },
+      typeof limit === "number"
+        ? { name, soft: limit, hard: limit }
+        : { name, soft: limit.soft ?? 0, hard: limit.hard ?? 0 },
     ),
-    oomScoreAdj: unless([0], service.oom_score_adj),
     healthcheck: healthOf(service),
     ...loggingOf(service, scope),
   });
@@ -86,33 +75,15 @@ function capabilitiesOf(service: Service): Pick<ContainerSpec, "capabilityAdd" |
   return { capabilityAdd, capabilityDrop: names("cap_drop").filter((name) => !capabilityAdd.includes(name)) };
 }
 
-/** Zero leaves it to the image, as in Docker. */
-function healthOf({ healthcheck: check }: Service): HealthConfig | undefined {
-  if (check === undefined) return undefined;
-  if (check.disable === true) return make(HealthConfig, { test: ["NONE"] });
-  return make(HealthConfig, {
-    test: check.test,
-    intervalMs: unless([0], durationMs(check.interval)),
-    timeoutMs: unless([0], durationMs(check.timeout)),
-    startPeriodMs: unless([0], durationMs(check.start_period)),
-    startIntervalMs: unless([0], durationMs(check.start_interval)),
-    retries: unless([0], check.retries),
-  });
+function healthOf(service: Service): HealthConfig | undefined {
+  if (service.healthcheck === undefined) return undefined;
+  return service.healthcheck.disable === true ? { ...HEALTH.empty, test: ["NONE"] } : messageOf(HEALTH, service, {});
 }
 
-function loggingOf({ logging = {} }: Service, { notes }: Scope): Partial<ContainerSpec> {
+function loggingOf({ logging = {} }: Service, { notes }: Scope): Pick<ContainerSpec, "logDriver" | "logOptions"> {
   const { driver = "", options = {} } = logging;
-  if (isSaid(driver) && !LOG_DRIVERS.includes(driver)) {
-    notes.add(
-      placeOf(logging, "driver"),
-      `log driver ${driver} is ignored: the output stays on the nodes, for service logs`,
-    );
-    return {};
-  }
-  const logOptions = mapNamed(driver === "none" ? {} : options, (value, key) => {
-    if (LOG_OPTIONS.includes(key)) return value;
-    notes.add(placeOf(options, key), `log option ${key} is ignored: there are ${LOG_OPTIONS.join(", ")}`);
-    return undefined;
-  });
-  return { logDriver: driver, logOptions: withLeastSize(logOptions) };
+  const { config, ignored } = serviceLogConfig({ logDriver: driver, logOptions: options });
+  for (const { option, warning } of ignored)
+    notes.add(option === undefined ? placeOf(logging, "driver") : placeOf(options, option), warning);
+  return config;
 }

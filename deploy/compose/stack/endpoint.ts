@@ -1,9 +1,9 @@
 // A service's published ports as a spec. A port that the file keeps to one address is refused: Docker would open it to everybody,
 // with a warning.
 
+import { ENDPOINT } from "../../../proto/fields/service.ts";
 import {
-  EndpointSpec,
-  EndpointSpec_Mode,
+  type EndpointSpec,
   PortConfig,
   PortConfig_Protocol,
   PortConfig_PublishMode,
@@ -11,18 +11,18 @@ import {
 import { placeOf, refusal, sortedBy } from "../place.ts";
 import { namesAddress } from "../schema/ports.ts";
 import type { Port, Service } from "../types.ts";
+import { messageOf } from "./field-values.ts";
 import { type Scope, choice, make } from "./scope.ts";
 
 const PROTOCOLS = { tcp: PortConfig_Protocol.TCP, udp: PortConfig_Protocol.UDP, sctp: PortConfig_Protocol.SCTP };
 const PUBLISH_MODES = { ingress: PortConfig_PublishMode.INGRESS, host: PortConfig_PublishMode.HOST };
-const MODES = { vip: EndpointSpec_Mode.VIP, dnsrr: EndpointSpec_Mode.DNSRR };
 
-export function endpointOf({ ports = [], deploy = {} }: Service, scope: Scope): EndpointSpec {
+export function endpointOf(service: Service, scope: Scope): EndpointSpec {
+  const { ports = [] } = service;
   // "0.0.0.0:80:80" and "[::]:80:80" are one port here.
   const once = new Map(ports.map((port) => portOf(port, scope)).map((port) => [JSON.stringify(port), port]));
-  return make(EndpointSpec, {
+  return messageOf(ENDPOINT, service, {
     ports: sortedBy([...once.values()], ({ publishedPort }) => publishedPort),
-    mode: choice(deploy, "endpoint_mode", MODES),
   });
 }
 

@@ -2,22 +2,27 @@
 // that mean the same (`scale`, `cpus`, `mem_limit`, `restart`) count where `deploy` is silent.
 
 import { parseCpus } from "../../../proto/base/units.ts";
+import { PLACEMENT } from "../../../proto/fields/placement.ts";
+import { LIMITS, RESERVATIONS } from "../../../proto/fields/resources.ts";
+import { RESTART } from "../../../proto/fields/restart.ts";
+import { ROLLBACK } from "../../../proto/fields/rollback.ts";
+import { UPDATE } from "../../../proto/fields/update.ts";
+import { typeOf } from "../../../proto/fields/values.ts";
 import {
-  Placement,
-  Resources,
-  RestartPolicy,
+  type Placement,
+  type Resources,
+  type RestartPolicy,
   RestartPolicy_Condition as Condition,
   type ServiceSpec,
-  UpdateConfig,
-  UpdateConfig_FailureAction as Action,
-  UpdateConfig_Order as Order,
+  type UpdateConfig,
 } from "../../../proto/gen/specs.ts";
 import { architectureOf } from "../../../proto/model/architecture.ts";
 import { DEFAULTS } from "../../../proto/model/defaults.ts";
 import { type Placed, placeOf, refusal, within } from "../place.ts";
 import { durationMs } from "../text/duration.ts";
-import type { Service, Update } from "../types.ts";
-import { choice, make, unless } from "./scope.ts";
+import type { Service } from "../types.ts";
+import { messageOf } from "./field-values.ts";
+import { choice } from "./scope.ts";
 
 const MODES = {
   replicated: { isGlobal: false, isJob: false },
@@ -25,15 +30,13 @@ const MODES = {
   "replicated-job": { isGlobal: false, isJob: true },
   "global-job": { isGlobal: true, isJob: true },
 };
-const CONDITIONS = { any: Condition.ANY, "on-failure": Condition.ON_FAILURE, none: Condition.NONE };
+const CONDITIONS = typeOf(RESTART.rows.condition).words as Readonly<Record<string, Condition>>;
 const RESTARTS = {
   no: Condition.NONE,
   always: Condition.ANY,
   "unless-stopped": Condition.ANY,
   "on-failure": Condition.ON_FAILURE,
 };
-const ACTIONS = { pause: Action.PAUSE, continue: Action.CONTINUE, rollback: Action.ROLLBACK };
-const ORDERS = { "stop-first": Order.STOP_FIRST, "start-first": Order.START_FIRST };
 
 /** `isAwaited`: others wait for its end, which makes it a job. */
 export function modeOf({ deploy = {}, scale }: Service, isAwaited: boolean): NonNullable<ServiceSpec["mode"]> {
@@ -56,19 +59,18 @@ export function resourcesOf(service: Service): { readonly limits: Resources; rea
   const { limits = {}, reservations = {} } = service.deploy?.resources ?? {};
   const swap = Number(service.memswap_limit ?? 0);
   return {
-    limits: make(Resources, {
-      nanoCpus: cpusOf(limits) ?? cpusOf(service),
+    limits: messageOf(LIMITS, service, {
+      nanoCpus: cpusOf(limits) ?? cpusOf(service) ?? 0,
       memoryBytes: Math.max(0, Number(limits.memory ?? service.mem_limit ?? 0)),
       pids: Math.max(0, limits.pids ?? service.pids_limit ?? 0),
       memorySwapBytes: swap === 0 ? undefined : swap,
-      memorySwappiness: service.mem_swappiness,
     }),
-    reservations: make(Resources, {
-      nanoCpus: cpusOf(reservations),
+    reservations: messageOf(RESERVATIONS, service, {
       memoryBytes: Number(reservations.memory ?? service.mem_reservation ?? 0),
-      generic: reservations.generic_resources?.map(({ discrete_resource_spec: each }) => ({
-        kind: each?.kind,
-        count: each?.value,
+      generic: (reservations.generic_resources ?? []).map(({ discrete_resource_spec: each }) => ({
+        kind: each?.kind ?? "",
+        count: each?.value ?? 0,
+        names: [],
       })),
     }),
   };
@@ -82,43 +84,34 @@ function cpusOf(mapping: Placed & { readonly cpus?: string | undefined }): numbe
 /** A job that others wait for is tried once, unless the file says otherwise. */
 export function restartOf(service: Service, isAwaited: boolean): RestartPolicy {
   const policy = service.deploy?.restart_policy;
-  if (policy !== undefined)
-    return make(RestartPolicy, {
-      condition: choice({ ...policy, condition: policy.condition?.replace("_", "-") }, "condition", CONDITIONS),
-      delayMs: unless([DEFAULTS.restartDelayMs], durationMs(policy.delay)),
-      maxAttempts: policy.max_attempts,
-      windowMs: durationMs(policy.window),
-    });
+  if (policy !== undefined) {
+    const condition = choice({ ...policy, condition: policy.condition?.replace("_", "-") }, "condition", CONDITIONS);
+    return messageOf(RESTART, service, { condition: condition ?? Condition.ANY });
+  }
   const [, restart = service.restart, attempts = "0"] = /^(on-failure):(\d{1,9})$/.exec(service.restart ?? "") ?? [];
   const condition =
     choice({ ...service, restart }, "restart", RESTARTS) ?? (isAwaited ? Condition.NONE : Condition.ANY);
-  return make(RestartPolicy, { condition, maxAttempts: Number(attempts) });
+  return messageOf(RESTART, service, { condition, maxAttempts: Number(attempts) });
 }
 
-/** No key sets the progress deadline: it grows where the file's times to stop and to start would take most of it. */
-export function updateOf({ healthcheck, stop_grace_period: grace }: Service, update: Update = {}): UpdateConfig {
-  const slowMs = (durationMs(grace) ?? 0) + (durationMs(healthcheck?.start_period) ?? 0);
-  return make(UpdateConfig, {
-    progressDeadlineMs: slowMs > DEFAULTS.progressDeadlineMs / 2 ? DEFAULTS.progressDeadlineMs + slowMs : undefined,
-    parallelism: unless([DEFAULTS.updateParallelism], update.parallelism),
-    delayMs: durationMs(update.delay),
-    monitorMs: unless([0, DEFAULTS.updateMonitorMs], durationMs(update.monitor)),
-    failureAction: choice(update, "failure_action", ACTIONS),
-    maxFailureRatio: update.max_failure_ratio,
-    order: choice(update, "order", ORDERS),
-  });
+/** Unless x-tsswarm sets the progress deadline, it grows when the stop grace period and the start period would take most of it. */
+export function updatesOf(service: Service): Record<"update" | "rollback", UpdateConfig> {
+  const slowMs = (durationMs(service.stop_grace_period) ?? 0) + (durationMs(service.healthcheck?.start_period) ?? 0);
+  const deadline =
+    slowMs > DEFAULTS.progressDeadlineMs / 2 ? { progressDeadlineMs: DEFAULTS.progressDeadlineMs + slowMs } : {};
+  return { update: messageOf(UPDATE, service, deadline), rollback: messageOf(ROLLBACK, service, deadline) };
 }
 
-export function placementOf({ deploy, platform = "" }: Service, isGlobal: boolean): Placement {
-  const { constraints, preferences, max_replicas_per_node: most } = deploy?.placement ?? {};
+export function placementOf(service: Service, isGlobal: boolean): Placement {
+  const { deploy, platform = "" } = service;
+  const { preferences = [], max_replicas_per_node: most = 0 } = deploy?.placement ?? {};
   const [os, architecture = ""] = (
     platform.includes("/") || platform === "linux" ? platform : `linux/${platform}`
   ).split("/");
-  return make(Placement, {
-    constraints,
-    preferences: preferences?.map(({ spread }) => ({ spread })),
+  return messageOf(PLACEMENT, service, {
+    preferences: preferences.map(({ spread = "" }) => ({ spread })),
     // A global service has one task a node, which is within every such bound.
     maxReplicasPerNode: isGlobal ? 0 : most,
-    platforms: architecture === "" ? [] : [{ os, architecture: architectureOf(architecture) }],
+    platforms: architecture === "" ? [] : [{ os: os ?? "", architecture: architectureOf(architecture) }],
   });
 }

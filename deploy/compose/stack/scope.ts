@@ -37,11 +37,6 @@ export function choice<K extends string, T>(
   return meaning;
 }
 
-/** A default is stored as "not said", as by Docker's API here, so that spelling it out restarts nothing. */
-export function unless(usual: readonly number[], value: number | undefined): number | undefined {
-  return value === undefined || usual.includes(value) ? undefined : value;
-}
-
 /** Whether a value asks for anything. */
 export function isSaid(value: unknown): boolean {
   return typeof value === "object" && value !== null ? Object.keys(value).length > 0 : Boolean(value);

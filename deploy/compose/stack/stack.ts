@@ -1,9 +1,10 @@
 // A project as the spec of a stack, with the names, labels and defaults that `docker stack deploy` gives. It asks no cluster: images are
 // not pinned, and whether external things exist is for the managers to say.
 
-import { ServiceSpec } from "../../../proto/gen/specs.ts";
+import { SERVICE, TASK } from "../../../proto/fields/service.ts";
+import { type ServiceSpec, VolumePolicy } from "../../../proto/gen/specs.ts";
 import { StackSpec } from "../../../proto/gen/stacks.ts";
-import { VOLUME_POLICIES } from "../../../proto/model/volume-policy.ts";
+import { wholeServiceSpec } from "../../../proto/model/objects.ts";
 import type { Project } from "../load.ts";
 import { Notes } from "../notes.ts";
 import { sortedBy } from "../place.ts";
@@ -12,12 +13,14 @@ import type { Service } from "../types.ts";
 import { type ServiceBuild, asBuilt, buildsOf } from "./builds.ts";
 import { containerOf } from "./container.ts";
 import { endpointOf } from "./endpoint.ts";
+import { messageOf } from "./field-values.ts";
 import { stackFiles } from "./files.ts";
 import { networkSpecs, placesOf } from "./networks.ts";
 import { awaitedServices, dependencies } from "./order.ts";
-import { modeOf, placementOf, resourcesOf, restartOf, updateOf } from "./policies.ts";
+import { modeOf, placementOf, resourcesOf, restartOf, updatesOf } from "./policies.ts";
 import { type Scope, fullName, ignore, make, stackLabels } from "./scope.ts";
 import { noteUnsupported } from "./unsupported.ts";
+import { withExtension } from "./x-tsswarm.ts";
 
 const IMAGE_LABEL = "com.docker.stack.image";
 
@@ -58,21 +61,21 @@ function serviceSpec(
   const isJob = mode.$case.endsWith("Job");
   const runsAgain = "a job is not updated, but run again";
   if (isJob) ignore(scope, deploy, { update_config: runsAgain, rollback_config: runsAgain });
-  return make(ServiceSpec, {
+  const spec = messageOf(SERVICE, service, {
     name: fullName(scope, key),
-    labels: { ...stackLabels(scope, deploy.labels), [IMAGE_LABEL]: service.image },
+    labels: { ...stackLabels(scope, deploy.labels), [IMAGE_LABEL]: service.image ?? "" },
     mode,
-    task: {
+    task: messageOf(TASK, service, {
       container,
       ...resourcesOf(service),
       restart: restartOf(service, isAwaited),
       placement: placementOf(service, mode.$case.startsWith("global")),
       networks: placesOf({ key, service, isReplicated: mode.$case === "replicated" }, scope),
-    },
+    }),
     // Never absent, which would keep what the service has.
-    onVolumeUnavailable: VOLUME_POLICIES[service["x-tsswarm"]?.on_volume_unavailable ?? "default"],
+    onVolumeUnavailable: VolumePolicy.DEFAULT,
     endpoint: endpointOf(service, scope),
-    update: isJob ? updateOf({}) : updateOf(service, deploy.update_config),
-    rollback: isJob ? updateOf({}) : updateOf(service, deploy.rollback_config),
+    ...updatesOf(isJob ? {} : service),
   });
+  return withExtension(wholeServiceSpec(spec), service, scope);
 }

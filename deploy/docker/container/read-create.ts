@@ -4,7 +4,7 @@
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { type ContainerConfig, MachineOptions, RestartRule } from "../../../proto/gen/containers.ts";
 import { ContainerSpec, Resources } from "../../../proto/gen/specs.ts";
-import { logBounds, withLeastSize } from "../../../proto/model/log-driver.ts";
+import { containerLogConfig } from "../../../proto/model/log-driver.ts";
 import type { Fields } from "../fields.ts";
 import { type Asked, readAsked } from "./asked.ts";
 import { readIsolation, readSecurity } from "./read-isolation.ts";
@@ -23,9 +23,6 @@ export interface Creation {
   readonly warnings: readonly string[];
 }
 
-/** `logs --details` shows them. */
-const DETAIL_LOG_OPTIONS = ["labels", "env"];
-const IGNORED_LOG_OPTIONS = ["compress", "tag", "mode", "max-buffer-size", "labels-regex", "env-regex"];
 const NETWORKS_MAX = 256;
 
 export function readCreation(body: Fields): Creation {
@@ -41,7 +38,7 @@ export function readCreation(body: Fields): Creation {
     autoRemove: host.boolean("AutoRemove"),
     description: JSON.stringify(asked),
   };
-  for (const key of IGNORED_LOG_OPTIONS) if (key in asked.logOptions) warnings.push(discarded(`the log option ${key}`));
+  warnings.push(...readLogConfig(host).ignored.map((key) => discarded(`the log option ${key}`)));
   return { config: withLimits(config, host), asked, mac: body.string("MacAddress"), warnings };
 }
 
@@ -55,7 +52,7 @@ function readContainer(body: Fields): Pick<Creation["config"], "container" | "op
     ...ContainerSpec.create(),
     ...readProcess(body),
     ...readNames(body),
-    ...readLogConfig(host.object("LogConfig")),
+    ...readLogConfig(host).config,
     image,
     mounts,
     noNewPrivileges,
@@ -87,10 +84,7 @@ function readNetworks(body: Fields): Pick<ContainerConfig, "networkMode" | "plac
   return { networkMode, places, ports: readPorts(host) };
 }
 
-function readLogConfig(given: Fields): Pick<ContainerSpec, "logDriver" | "logOptions"> {
-  const options = Object.entries(given.stringMap("Config"));
-  const kept = options.filter(([key]) => !DETAIL_LOG_OPTIONS.includes(key) && !IGNORED_LOG_OPTIONS.includes(key));
-  const config = { logDriver: given.string("Type"), logOptions: withLeastSize(Object.fromEntries(kept)) };
-  logBounds(config);
-  return config;
+function readLogConfig(host: Fields): ReturnType<typeof containerLogConfig> {
+  const log = host.object("LogConfig");
+  return containerLogConfig({ logDriver: log.string("Type"), logOptions: log.stringMap("Config") });
 }

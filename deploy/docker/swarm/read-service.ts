@@ -1,34 +1,27 @@
 // A service's spec from Docker's JSON. Pure; the managers check what it says. It reads Docker's fields alone: an update leaves what is
 // not read here as it is.
 
-import {
-  type EndpointSpec,
-  EndpointSpec_Mode,
-  type PortConfig,
-  PortConfig_Protocol,
-  PortConfig_PublishMode,
-  ServiceSpec,
-  UpdateConfig,
-  UpdateConfig_FailureAction,
-  UpdateConfig_Order,
-} from "../../../proto/gen/specs.ts";
+import { ROLLBACK } from "../../../proto/fields/rollback.ts";
+import { ENDPOINT, SERVICE } from "../../../proto/fields/service.ts";
+import { UPDATE } from "../../../proto/fields/update.ts";
+import { type PortConfig, PortConfig_Protocol, PortConfig_PublishMode } from "../../../proto/gen/specs.ts";
 import { DEFAULTS } from "../../../proto/model/defaults.ts";
 import { type WholeServiceSpec, wholeServiceSpec } from "../../../proto/model/objects.ts";
+import { readMessage } from "../field-json.ts";
 import type { Fields } from "../fields.ts";
 import { readTaskSpec } from "./read-task.ts";
 import { UINT32, unlessDefault } from "./read-values.ts";
 
 /** Throws InvalidArgument, naming the field. */
 export function readServiceSpec(service: Fields): WholeServiceSpec {
+  const endpoint = service.object("EndpointSpec");
   return wholeServiceSpec(
-    ServiceSpec.create({
-      name: service.string("Name"),
-      labels: service.stringMap("Labels"),
+    readMessage(SERVICE, service, {
       task: readTaskSpec(service),
       mode: readMode(service),
-      update: readUpdateConfig(service, "UpdateConfig"),
-      rollback: readUpdateConfig(service, "RollbackConfig"),
-      endpoint: readEndpoint(service.object("EndpointSpec")),
+      update: readMessage(UPDATE, service.object("UpdateConfig"), readParallelism(service, "UpdateConfig")),
+      rollback: readMessage(ROLLBACK, service.object("RollbackConfig"), readParallelism(service, "RollbackConfig")),
+      endpoint: readMessage(ENDPOINT, endpoint, { ports: endpoint.objects("Ports").map(readPort) }),
     }),
   );
 }
@@ -51,27 +44,10 @@ function readMode(service: Fields): WholeServiceSpec["mode"] {
   };
 }
 
-function readUpdateConfig(service: Fields, key: string): UpdateConfig | undefined {
-  if (!service.has(key)) return undefined;
-  const config = service.object(key);
-  const { CONTINUE, PAUSE, ROLLBACK } = UpdateConfig_FailureAction;
-  const { START_FIRST, STOP_FIRST } = UpdateConfig_Order;
-  return UpdateConfig.create({
-    parallelism: unlessDefault(config.integer("Parallelism", UINT32), DEFAULTS.updateParallelism),
-    delayMs: config.durationMs("Delay"),
-    monitorMs: unlessDefault(config.durationMs("Monitor") || DEFAULTS.updateMonitorMs, DEFAULTS.updateMonitorMs),
-    failureAction: config.choice("FailureAction", { "": PAUSE, pause: PAUSE, continue: CONTINUE, rollback: ROLLBACK }),
-    maxFailureRatio: config.number("MaxFailureRatio"),
-    order: config.choice("Order", { "": undefined, "stop-first": STOP_FIRST, "start-first": START_FIRST }),
-  });
-}
-
-function readEndpoint(endpoint: Fields): EndpointSpec {
-  const { DNSRR, VIP } = EndpointSpec_Mode;
-  return {
-    mode: endpoint.choice("Mode", { "": VIP, vip: VIP, dnsrr: DNSRR }),
-    ports: endpoint.objects("Ports").map(readPort),
-  };
+/** In a config that is present, a missing Parallelism is 0 (all tasks at once), as in Docker. */
+function readParallelism(service: Fields, key: string): { readonly parallelism: number | undefined } {
+  if (!service.has(key)) return { parallelism: undefined };
+  return { parallelism: unlessDefault(service.object(key).integer("Parallelism", UINT32), DEFAULTS.updateParallelism) };
 }
 
 function readPort(port: Fields): PortConfig {

@@ -86,7 +86,7 @@ test("a flag that the mode does not have is refused in Docker's words", () => {
   for (const mode of ["replicated", "global"]) refused({ mode, schedule: "@daily" }, schedule);
   const zone = "--schedule-time-zone can only be used with a schedule: give one with --schedule";
   refused({ mode: "replicated-job", scheduleTimeZone: "Europe/Berlin" }, zone);
-  const policy = 'invalid --concurrency-policy "queue": it must be one of forbid, replace, allow';
+  const policy = 'invalid value "queue" for --concurrency-policy: it must be one of forbid, replace, allow';
   refused({ ...CRON, concurrencyPolicy: "queue" }, policy);
 });
 

@@ -78,7 +78,10 @@ test("a service is put on networks in the short form and the long one, and taken
   ]);
   assert.throws(() => parseNetwork("alias=db"), /the name of the network is missing/);
   assert.throws(() => parseNetwork("name=a,color=red"), /invalid field key color; there are name, alias and ip/);
-  assert.throws(() => service({ endpointMode: "lvs" }), /invalid --endpoint-mode "lvs": it must be vip or dnsrr/);
+  assert.throws(
+    () => service({ endpointMode: "lvs" }),
+    /invalid value "lvs" for --endpoint-mode: it must be one of vip, dnsrr/,
+  );
 });
 
 test("each flag of create and update is there once", () => {

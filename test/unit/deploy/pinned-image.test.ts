@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Context } from "../../../deploy/cli/context.ts";
 import { createService } from "../../../deploy/cli/service/create.ts";
-import type { Given } from "../../../deploy/cli/service/flags.ts";
+import type { Given } from "../../../deploy/cli/service/flag-types.ts";
 import { updateService } from "../../../deploy/cli/service/update.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { ResolveImageResponse } from "../../../proto/gen/local.ts";

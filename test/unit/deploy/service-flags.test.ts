@@ -130,7 +130,7 @@ test("placement flags set their fields, and update adds and takes away", () => {
   assert.deepEqual(task.placement.affinities, ["service.labels.tier!=web"]);
   assert.deepEqual(task.reservations.generic, [{ kind: "fpga", count: 1, names: [] }]);
   for (const [given, message] of [
-    [{ strategy: "random" }, /"random": it must be spread or binpack/],
+    [{ strategy: "random" }, /"random" for --strategy: it must be one of spread, binpack/],
     [{ placementPref: ["node.labels.zone"] }, /"node\.labels\.zone": it must have the form spread=KEY/],
     [{ placementPref: ["spread=zone"] }, /"zone": it must be spread=node\.labels\.NAME/],
     [{ platform: ["linux/arm64/v8"] }, /"linux\/arm64\/v8": it must have the form OS\[\/ARCHITECTURE\]/],
@@ -150,7 +150,7 @@ test("an update without flags changes nothing", () => {
 test("bad values are refused with the flag or field, the value and what would be valid", () => {
   assert.throws(() => spec({ replicas: "many" }), { message: /"many" for --replicas: it must be a whole number/ });
   assert.throws(() => spec({ restartCondition: "sometimes" }), {
-    message: /"sometimes": only none, on-failure and any/,
+    message: /"sometimes" for --restart-condition: it must be one of any, on-failure, none/,
   });
   assert.throws(() => spec({ limitMemory: "lots" }), { code: "InvalidArgument", message: /lots/ });
   assert.throws(() => spec({ ulimit: ["nofile"] }), { message: /NAME=SOFT\[:HARD\]/ });

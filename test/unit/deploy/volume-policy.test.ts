@@ -48,7 +48,10 @@ test("an update keeps a service's policy unless it names one, and default is sto
     control.createService({ spec: { ...spec({ name: "c" }), onVolumeUnavailable: 7 as VolumePolicy } }, LOCAL),
     refusal("InvalidArgument", /on_volume_unavailable.*default, wait, empty/),
   );
-  assert.throws(() => spec({ onVolumeUnavailable: "move" }), /"move": it must be one of wait, empty, default/);
+  assert.throws(
+    () => spec({ onVolumeUnavailable: "move" }),
+    /"move" for --on-volume-unavailable: it must be one of wait, empty, default/,
+  );
 });
 
 test("an update keeps the cluster's policy unless it names one", async () => {
@@ -99,7 +102,10 @@ test("a stack file sets the policy, returns to the cluster's without the key, an
 
 test("x-tsswarm is printed, and a mistake in it is an error", () => {
   assert.deepEqual(printedWeb(WAITING_FILE), { "x-tsswarm": { on_volume_unavailable: "wait" } });
-  assert.throws(() => shop(web("x-tsswarm: {on_volume_unavailable: move}")), /must be one of the following: "wait"/);
+  assert.throws(
+    () => shop(web("x-tsswarm: {on_volume_unavailable: move}")),
+    /"move" for on_volume_unavailable: it must be one of wait, empty, default/,
+  );
   assert.throws(() => shop(web("x-tsswarm: {on-volume: wait}")), /Additional property on-volume is not allowed/);
   assert.throws(() => shop(web("deploy: {x-tsswarm: {on_volume_unavailable: wait}}")), /must be a key of the service/);
 });

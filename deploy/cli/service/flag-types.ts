@@ -1,0 +1,44 @@
+// The kinds of flags of `service create` and `service update`.
+
+import type { WholeServiceSpec } from "../../../proto/model/objects.ts";
+
+/** The parsed flags, as commander returns them: values by camel-cased long name. */
+export type Given = Readonly<Record<string, unknown>>;
+
+export type Verb = "create" | "update";
+
+export type Shell = Readonly<Record<string, string | undefined>>;
+
+/** A flag that sets one value. Without a `<value>` it is a switch, whose value is "true" or "false". */
+export interface Flag {
+  /** In commander's syntax: "--limit-cpu <decimal>". */
+  readonly flag: string;
+  readonly help: string;
+  /** The values that the shell completes. */
+  readonly choices?: readonly string[] | undefined;
+  readonly set: (spec: WholeServiceSpec, value: string) => WholeServiceSpec;
+}
+
+/** A repeatable flag: `--env` at create, `--env-add` and `--env-rm` at update. */
+export interface ListFlag<T = unknown> {
+  readonly name: string;
+  readonly short?: string | undefined;
+  readonly help: string;
+  /** Names one item, with its article: "a published port". */
+  readonly one: string;
+  /** What -rm takes, if that is not the whole item: "its target port". */
+  readonly removedBy?: string;
+  /** The value's type in the help. Default: "list". */
+  readonly type?: string;
+  parse(text: string, shell: Shell): readonly T[];
+  get(spec: WholeServiceSpec): readonly T[];
+  set(spec: WholeServiceSpec, items: readonly T[]): WholeServiceSpec;
+  /** An item replaces an earlier one with the same key. */
+  key(item: T): string;
+  /** Whether -rm's value names the item. By default the value is the key. */
+  matches?(item: T, text: string): boolean;
+  /** Tried when `matches` finds no item. */
+  matchesElse?(item: T, text: string): boolean;
+  /** Throws InvalidArgument for a value that -rm cannot take. */
+  checkRemoval?(text: string): void;
+}

@@ -1,0 +1,60 @@
+// The field table for a task's placement. table.ts explains the columns.
+
+import { Placement } from "../gen/specs.ts";
+import type { Section } from "./table.ts";
+import { inTask } from "./task-part.ts";
+
+const PLACEMENT_ROWS = {
+  constraints: {
+    type: "strings",
+    flag: "custom",
+    docker: "Constraints",
+    compose: "deploy.placement.constraints",
+    pretty: "Constraints",
+  },
+  preferences: { flag: "custom", docker: "custom", compose: "custom", pretty: "custom" },
+  maxReplicasPerNode: {
+    type: "integer",
+    flag: "--replicas-max-per-node <uint>",
+    help: "Maximum number of tasks per node (default 0 = unlimited)",
+    docker: "MaxReplicas",
+    compose: "custom",
+    pretty: "Max Replicas Per Node",
+  },
+  platforms: {
+    type: "platforms",
+    flag: "--platform <list>",
+    help: "Platform that nodes must have (os/arch)",
+    item: "a platform that nodes may have (os/arch)",
+    docker: "custom",
+    compose: "x-tsswarm.platform",
+    pretty: "Platforms",
+  },
+  // The image lookup sets it. Docker's JSON has one list for both kinds of platforms.
+  imagePlatforms: { flag: null, docker: "custom", compose: null, pretty: null },
+  strategy: {
+    type: "strategy",
+    flag: "--strategy <string>",
+    help: 'How tasks are placed on nodes ("spread", "binpack") (default "spread")',
+    docker: "Strategy",
+    outputOnly: true,
+    compose: "x-tsswarm.strategy",
+    pretty: "Strategy",
+  },
+  affinities: {
+    type: "affinities",
+    flag: "--affinity <list>",
+    help: "Services wanted beside it, or not (service==NAME, service!=NAME, service.labels.KEY==VALUE)",
+    item: "a service wanted beside it, or not (service==NAME, service!=NAME)",
+    docker: "Affinities",
+    outputOnly: true,
+    compose: "x-tsswarm.affinity",
+    pretty: "Affinities",
+  },
+} as const;
+
+export const PLACEMENT: Section<Placement, typeof PLACEMENT_ROWS> = {
+  rows: PLACEMENT_ROWS,
+  empty: Placement.create(),
+  ...inTask("placement"),
+};

@@ -1,0 +1,105 @@
+// The field table for the top level of a service spec, its task template and its endpoint. table.ts explains the columns.
+
+import { EndpointSpec, ServiceSpec, TaskSpec } from "../gen/specs.ts";
+import { wholeServiceSpec, wholeTaskSpec } from "../model/objects.ts";
+import type { Section } from "./table.ts";
+
+const SERVICE_ROWS = {
+  name: { type: "string", flag: "custom", docker: "Name", always: true, compose: "custom", pretty: "Name" },
+  labels: {
+    type: "map",
+    flag: "-l, --label <list>",
+    help: "Service labels",
+    item: "a service label",
+    docker: "Labels",
+    always: true,
+    compose: "custom",
+    pretty: "custom",
+  },
+  task: "nested",
+  mode: { flag: "custom", docker: "custom", compose: "custom", pretty: "custom" },
+  update: "nested",
+  rollback: "nested",
+  onDisconnect: {
+    type: "disconnectPolicy",
+    flag: "--on-disconnect <string>",
+    help: 'Tasks of a node that is down ("replace", "keep", "replace-after=DURATION") (default "replace")',
+    docker: "custom",
+    outputOnly: true,
+    compose: "x-tsswarm.on_disconnect",
+    pretty: "custom",
+  },
+  onVolumeUnavailable: {
+    type: "volumePolicy",
+    flag: "--on-volume-unavailable <string>",
+    help: 'What a task does when the node with its volume is unavailable ("wait", "empty", or "default" for the cluster\'s setting)',
+    docker: "custom",
+    outputOnly: true,
+    compose: "x-tsswarm.on_volume_unavailable",
+    pretty: "custom",
+  },
+  minAvailable: {
+    type: "integer",
+    range: [0, 100_000],
+    flag: "--min-available <uint>",
+    help: "Tasks that run on while others are moved stop-first (default: all but one batch of an update)",
+    docker: "MinAvailable",
+    outputOnly: true,
+    compose: "x-tsswarm.min_available",
+    pretty: "Min available",
+  },
+  rebalance: {
+    type: "rebalancePolicy",
+    flag: "--rebalance <string>",
+    help: 'Move tasks to nodes that have fewer without being asked ("off", "auto", "auto=MOVES" a minute) (default "off")',
+    docker: "custom",
+    outputOnly: true,
+    compose: "x-tsswarm.rebalance",
+    pretty: "custom",
+  },
+  endpoint: "nested",
+} as const;
+
+const TASK_ROWS = {
+  container: "nested",
+  limits: "nested",
+  reservations: "nested",
+  restart: "nested",
+  placement: "nested",
+  forceUpdate: { flag: "custom", docker: "custom", compose: null, pretty: null },
+  networks: { flag: "custom", docker: "custom", compose: "custom", pretty: "custom" },
+} as const;
+
+const ENDPOINT_ROWS = {
+  mode: {
+    type: "endpointMode",
+    flag: "--endpoint-mode <string>",
+    help: 'Endpoint mode (vip or dnsrr) (default "vip")',
+    docker: "Mode",
+    always: true,
+    compose: "deploy.endpoint_mode",
+    pretty: "custom",
+  },
+  ports: { flag: "custom", docker: "custom", compose: "custom", pretty: "custom" },
+} as const;
+
+export const SERVICE: Section<ServiceSpec, typeof SERVICE_ROWS> = {
+  rows: SERVICE_ROWS,
+  empty: ServiceSpec.create(),
+  get: (spec) => spec,
+  set: (spec, change) => wholeServiceSpec({ ...spec, ...change }),
+};
+
+export const TASK: Section<TaskSpec, typeof TASK_ROWS> = {
+  rows: TASK_ROWS,
+  empty: TaskSpec.create(),
+  get: (spec) => spec.task,
+  set: (spec, change) => ({ ...spec, task: wholeTaskSpec({ ...spec.task, ...change }) }),
+};
+
+export const ENDPOINT: Section<EndpointSpec, typeof ENDPOINT_ROWS> = {
+  rows: ENDPOINT_ROWS,
+  empty: EndpointSpec.create(),
+  get: (spec) => spec.endpoint,
+  set: (spec, change) => ({ ...spec, endpoint: { ...spec.endpoint, ...change } }),
+};
