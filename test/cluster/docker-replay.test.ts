@@ -37,8 +37,8 @@ describe("raw answers of POST /build", () => {
   testEachFile("build/api", (file) => checkRawBuild(api, file));
 });
 
-test("each wanted difference has its reason in the list of limits", () => {
-  const page = readFileSync(new URL("../../docs/LIMITS.md", import.meta.url), "utf8");
+test("each wanted difference has its reason in the API reference", () => {
+  const page = readFileSync(new URL("../../docs/reference/docker-api.md", import.meta.url), "utf8");
   assert.deepEqual(
     Object.keys(WANTED).filter((reason) => !page.includes(reason)),
     [],

@@ -67,7 +67,7 @@ function startTlsRedis(more: readonly string[] = [], isSentinel = false): Promis
 
 describe("with a real Redis", { concurrency: true }, () => {
   test("the setting is tried, reaches the nodes, is changed and removed live, and its password is nowhere", async () => {
-    const manual = readFileSync(new URL("../../docs/REDIS.md", import.meta.url), "utf8");
+    const manual = readFileSync(new URL("../../docs/guide/redis.md", import.meta.url), "utf8");
     const user = /^ +(user tsswarm .*)/m.exec(manual)?.[1]?.replace("PASSWORD", "hush-hush") ?? "";
     const [plain, tls] = await Promise.all([startRedis(machine), startTlsRedis([user])]);
     const set = (input: string, ...flags: string[]): Promise<Ran> =>

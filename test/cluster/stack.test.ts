@@ -10,7 +10,7 @@ const FILE = ["-c", `${lab.scratch}/shop.yml`, "shop"];
 const setPassword = (text: string): Promise<void> => writeFile(`${lab.scratch}/db_password.txt`, text);
 const running = (): Promise<string> => lab.run("stack", "ps", "-q", "-f", "desired-state=running", "shop");
 
-await copyFile(new URL("../../docs/shop.yml", import.meta.url), `${lab.scratch}/shop.yml`);
+await copyFile(new URL("../../docs/examples/shop.yml", import.meta.url), `${lab.scratch}/shop.yml`);
 await setPassword("first");
 
 test("a stack is deployed in its order, is listed, and answers", async () => {

@@ -1,5 +1,5 @@
 // Every form of name, asked of tsswarm and of a real dockerd in swarm mode that run the same stack. Where the two differ on purpose, the
-// row has Docker's answer too, and docs/NETWORKS.md gives the reason.
+// row has Docker's answer too, and docs/guide/from-swarm.md gives the reason.
 
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";

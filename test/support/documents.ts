@@ -1,4 +1,4 @@
-// The project's pages as what they claim: their links, the commands they show, the files they name.
+// Parses the project's Markdown pages into links, headings, inline code and shell commands.
 
 import { readSources } from "./source-tree.ts";
 
@@ -6,9 +6,9 @@ export interface Page {
   /** Relative to the root. */
   readonly path: string;
   readonly text: string;
-  /** Blocks of code, without their indentation or fence. */
+  /** Code blocks, without their indentation or fence. */
   readonly blocks: readonly string[];
-  /** The text without them. */
+  /** The text outside code blocks. */
   readonly prose: string;
 }
 
@@ -45,12 +45,12 @@ function splitCode(text: string): Pick<Page, "blocks" | "prose"> {
   return { blocks: blocks.map((lines) => lines.join("\n").trim()), prose: prose.join("\n") };
 }
 
-/** Where the links of a page lead, those to other sites left out. */
+/** Returns a page's link targets, except external URLs. */
 export function linksOf({ prose }: Page): readonly string[] {
   return [...prose.matchAll(/\]\(([^)\s]+)\)/g)].map(([, to = ""]) => to).filter((to) => !/^[a-z]+:/.test(to));
 }
 
-/** The names by which a page's headings are linked to: "## The `why` command" is "#the-why-command". */
+/** Returns the anchors of a page's headings: "## The `why` command" is "#the-why-command". */
 export function anchorsOf({ prose }: Page): readonly string[] {
   return [...prose.matchAll(/^#+ (.+)$/gm)].map(([, title = ""]) =>
     title
@@ -60,14 +60,14 @@ export function anchorsOf({ prose }: Page): readonly string[] {
   );
 }
 
-/** What stands between backticks in the prose. */
+/** Returns the inline code spans. */
 export function codeWordsOf({ prose }: Page): readonly string[] {
   return [...prose.matchAll(/`([^`]+)`/g)].map(([, code = ""]) => code.replaceAll("\n", " "));
 }
 
 /**
- * The commands of a block as words, as a shell would read them: quotes, `\` at the end of a line, comments, pipes, `$(...)`. In a block that
- * shows a terminal only the lines behind "$ " are commands. What a here-document holds is none.
+ * Splits a block into commands and arguments as a shell would, skipping here-documents. In a terminal transcript,
+ * only lines that start with "$ " are commands.
  */
 export function commandsOf(block: string): readonly (readonly string[])[] {
   const lines = block

@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { ROOT } from "./source-tree.ts";
 
-export const METRICS_PAGE: string = readFileSync(join(ROOT, "docs/METRICS.md"), "utf8");
+export const METRICS_PAGE: string = readFileSync(join(ROOT, "docs/reference/metrics.md"), "utf8");
 
 /** The names in the first column of its tables. */
 export const DOCUMENTED: readonly string[] = (METRICS_PAGE.match(/^\| [^|]+/gm) ?? []).flatMap(

@@ -1,4 +1,4 @@
-// What is not replayed, and where our answers are meant to differ from the recorded ones. docs/LIMITS.md has each reason.
+// What is not replayed, and where our answers are meant to differ from the recorded ones. docs/reference/docker-api.md has each reason.
 
 import { type Exchange, callOf } from "./recordings.ts";
 
@@ -13,26 +13,22 @@ export const WANTED: Readonly<Record<string, readonly RegExp[]>> = {
   "the root certificate cannot be rotated": [
     /^s28_swarm_ca_rot(_d)? (POST \S+ status 501|GET \/swarm \S+ForceRotate: absent)/,
   ],
-  "an image that was loaded or tagged here has a digest without a registry": [
-    / GET \/distribution\/(busybox|nginx)\S+ status 200, not 500/,
-  ],
-  "nothing is pushed before the image is found": [/^push .* \[\]\.status: absent/],
-  "the routing mesh needs no virtual address": [
-    /^s28_(service_(?!logs)|svc_|task_logs2).*\.Endpoint\.VirtualIPs: absent/,
-  ],
+  "local images have a digest without a registry": [/ GET \/distribution\/(busybox|nginx)\S+ status 200, not 500/],
+  "the image is looked up before the push starts": [/^push .* \[\]\.status: absent/],
+  "the routing mesh needs no virtual IP": [/^s28_(service_(?!logs)|svc_|task_logs2).*\.Endpoint\.VirtualIPs: absent/],
   "an update that changes nothing is not stored": [/^s28_(stack_\w+|service_logs|task_logs) .*\.PreviousSpec: absent/],
-  "a network is made and removed in one step": [
+  "networks are created and removed in one step": [
     /^s28_stack_rm_wait (GET \/networks \S+ no item|DELETE \S+ status 404, not 500)/,
     /^s28_events .*\.Action: "(create|remove)", not "update"/,
   ],
-  "networks have no IPAM drivers, and one `host` serves containers and services": [
+  "there are no IPAM drivers, and containers and services share one `host` network": [
     /\.IPAM\.Options: null/,
     /\.Labels\.com\.docker\.swarm\.predefined: absent/,
   ],
-  "there is no runc, containerd or storage plug-in": [
+  "there is no runc, containerd or storage plugin": [
     / \[\]\.(Runtimes\.\S+|DriverStatus\[\]|GraphDriver\.Data\.\w+Dir): /,
   ],
-  "Docker has dropped them too": [
+  "Docker has also removed them": [
     /^(?!s28_(?!join )).*\.(KernelMemory(TCP)?|BridgeNfIp6?tables|AllowNondistributable\w+|BuilderSize): absent/,
   ],
   "a terminal always has a size": [/^(run_it|exec_t) .* no line "terminal stty: /],

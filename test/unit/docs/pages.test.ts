@@ -1,4 +1,4 @@
-// What the pages say is there: the pages they link to, the commands and flags they show, the scripts and files they name.
+// Checks the documentation's links, commands, flags, npm scripts, file names and terms against the repository.
 
 import assert from "node:assert/strict";
 import { existsSync, readFileSync } from "node:fs";
@@ -13,8 +13,8 @@ import { ROOT, projectFiles } from "../../support/source-tree.ts";
 
 const pages = readPages();
 
-/** With all its verbs, which are read here and never run. */
-async function wholeProgram(): Promise<Command> {
+/** Loads every subcommand. The tests parse command lines but never run them. */
+async function loadProgram(): Promise<Command> {
   const program = createProgram();
   const context = { signal: new AbortController().signal } as Context;
   for (const noun of NOUNS) {
@@ -25,8 +25,8 @@ async function wholeProgram(): Promise<Command> {
   return program;
 }
 
-/** Why `tsswarm` would not take these words. */
-function refusalOf(program: Command, words: readonly string[]): string | undefined {
+/** Returns the error that `tsswarm` would print for these arguments, if any. */
+function usageErrorOf(program: Command, words: readonly string[]): string | undefined {
   try {
     readCommandLine(program, words);
     return undefined;
@@ -41,12 +41,12 @@ function withInner(words: readonly string[]): readonly (readonly string[])[] {
   return inner < 0 ? [words] : [words, words.slice(inner)];
 }
 
-test("links between pages lead to a page, and to a heading on it", () => {
+test("links point to existing pages and headings", () => {
   const broken = pages.flatMap((page) =>
     linksOf(page).flatMap((link) => {
       const [to = "", anchor] = link.split("#");
       const path = to === "" ? page.path : normalize(join(dirname(page.path), to));
-      if (!existsSync(join(ROOT, path))) return [`${page.path}: ${link} is not there`];
+      if (!existsSync(join(ROOT, path))) return [`${page.path}: ${link} does not exist`];
       const target = pages.find((each) => each.path === path);
       const isThere = anchor === undefined || (target !== undefined && anchorsOf(target).includes(anchor));
       return isThere ? [] : [`${page.path}: ${path} has no heading for #${anchor}`];
@@ -70,8 +70,8 @@ test("each page under docs/ can be reached from the README", () => {
   );
 });
 
-test("tsswarm takes each command that a page shows, or the page shows how it is refused", async () => {
-  const program = await wholeProgram();
+test("tsswarm accepts each documented command, unless the page shows its error", async () => {
+  const program = await loadProgram();
   let count = 0;
   const refused = pages.flatMap(({ path, blocks }) =>
     blocks.flatMap((block) =>
@@ -80,7 +80,7 @@ test("tsswarm takes each command that a page shows, or the page shows how it is 
         .flatMap(withInner)
         .flatMap((words) => {
           count += 1;
-          const refusal = refusalOf(program, words.slice(1));
+          const refusal = usageErrorOf(program, words.slice(1));
           return refusal === undefined || block.includes(refusal) ? [] : [`${path}: ${words.join(" ")}: ${refusal}`];
         }),
     ),
@@ -102,15 +102,46 @@ test("npm has each script that a page names", () => {
   assert.deepEqual(missing, []);
 });
 
-test("files of the project that a page names are there", () => {
+const SOURCE_FILE = /^[\w*][\w.*-]*(\/[\w.*-]+)*\.(ts|mjs|c|h|proto|sh|service|md)$/;
+const SOURCE_TREE = /^(proto|native|manager|agent|deploy|test|docs)\/([\w.*/-]*[*/])?$/;
+
+/** Returns the files, directories and globs among `words` that match nothing. A file can be named by the end of its path. */
+function missingPaths(words: readonly string[], files: readonly string[]): readonly string[] {
+  return words.filter((word) => {
+    const glob = word.replaceAll(".", "\\.").replace(/\*\*\/?|\*/g, (stars) => (stars === "*" ? "[^/]*" : ".*"));
+    const source = SOURCE_FILE.test(word) ? `(^|/)${glob}$` : SOURCE_TREE.test(word) ? `^${glob}` : undefined;
+    if (source === undefined) return false;
+    const pattern = new RegExp(source);
+    return !files.some((file) => pattern.test(file));
+  });
+}
+
+test("the files, directories and globs that a page names exist", () => {
   const files = projectFiles().filter((path) => existsSync(join(ROOT, path)));
-  const missing = pages.flatMap((page) =>
-    codeWordsOf(page)
-      .filter((word) => /^\w[\w.-]*(\/[\w.-]+)*\.(ts|mjs|c|h|proto|sh|service|md)$/.test(word))
-      .filter((word) => !files.some((file) => file === word || file.endsWith(`/${word}`)))
-      .map((word) => `${page.path}: ${word}`),
-  );
+  const missing = pages.flatMap((page) => {
+    const inCommands = page.blocks.flatMap(commandsOf).flatMap((words) => (words[0] === "node" ? words : []));
+    return missingPaths([...codeWordsOf(page), ...inCommands], files).map((word) => `${page.path}: ${word}`);
+  });
   assert.deepEqual(missing, []);
+});
+
+test("a path or glob that matches no file is reported", () => {
+  const files = ["native/tar/tar-reader.ts"];
+  const found = ["tar-reader.ts", "native/tar/tar-*.ts", "native/**/*.ts", "native/tar/", "native/*/tar-*", "a/b"];
+  const stale = ["reader.ts", "native/tar-*", "native/tar*.ts", "native/archive/", "test/**"];
+  assert.deepEqual(missingPaths([...found, ...stale], files), stale);
+});
+
+/** Words from the style guide's list of terms to avoid that have no ordinary use in these pages. */
+const RETIRED =
+  /\b(figures|anew|mend(s|ed)?|folders?|doors?|people's|way out|led to|in force|control groups?|verbs?|nouns?|is no \w+:)(?!\w)/gi;
+
+test("pages use no retired terms", () => {
+  const used = pages.flatMap(({ path, prose }) => {
+    const text = prose.replace(/^### Preferred terms$.*?^(?=## )/ms, "").replace(/`[^`]*`/g, "");
+    return (text.match(RETIRED) ?? []).map((term) => `${path}: ${term}`);
+  });
+  assert.deepEqual(used, []);
 });
 
 test("commands are found in a block as a shell would run them", () => {

@@ -75,7 +75,7 @@ test("the signature is that of the test vector of Standard Webhooks", () => {
 });
 
 test("the manual's example takes our messages, and none that is changed, old or unsigned", async () => {
-  const page = readFileSync(new URL("../../../docs/ALERTS.md", import.meta.url), "utf8");
+  const page = readFileSync(new URL("../../../docs/guide/alerts.md", import.meta.url), "utf8");
   const code = encodeURIComponent(/```js\n(.*?)```/s.exec(page)?.[1] ?? "");
   const { verify } = (await import(`data:text/javascript,${code}`)) as { verify: (...args: unknown[]) => boolean };
   const signed = (atMs: number): object => signedHeaders({ id: "1", body: "é" }, SECRET, atMs);
