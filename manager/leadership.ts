@@ -4,7 +4,7 @@
 import { abortable, childOf, type ChildAbort } from "../proto/base/abort.ts";
 import type { Clock } from "../proto/base/clock.ts";
 import { SwarmError } from "../proto/base/errors.ts";
-import { nodeName } from "./control/node-name.ts";
+import { nodeName } from "../proto/model/node-name.ts";
 import type { GroupLog } from "./group-log.ts";
 import type { Leading } from "./leading.ts";
 import { noLeader } from "./no-leader.ts";

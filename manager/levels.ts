@@ -4,7 +4,7 @@
 
 import type { Feature } from "../proto/model/features.ts";
 import { type Program, levelOfVersion, releaseOf } from "../proto/model/levels.ts";
-import { nodeName } from "./control/node-name.ts";
+import { nodeName } from "../proto/model/node-name.ts";
 import type { GroupLog, MemberView } from "./group-log.ts";
 import type { LevelGate } from "./store/level-gate.ts";
 import type { Store } from "./store/store.ts";

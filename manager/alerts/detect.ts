@@ -3,12 +3,12 @@
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
+import { nodeName } from "../../proto/model/node-name.ts";
 import type { WholeTask } from "../../proto/model/objects.ts";
 import { DeploymentState } from "../../proto/model/stack.ts";
 import { TaskState, isFailed, wantsToRun } from "../../proto/model/task-state.ts";
 import { isPaused, isUnderWay, stoppedByFailures } from "../../proto/model/update-plan.ts";
 import type { AlertEvent } from "../../proto/model/webhook.ts";
-import { nodeName } from "../control/node-name.ts";
 import { CANCELLED_BY, IS_REMOVING, deploymentOf } from "../control/stack/deployments.ts";
 import { LEFT_MESSAGE } from "../dispatcher/node-life.ts";
 import { exitedEarly } from "../orchestrator/restart-policy.ts";

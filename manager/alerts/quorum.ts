@@ -3,7 +3,7 @@
 import { createHash } from "node:crypto";
 import type { Clock, UnixMs } from "../../proto/base/clock.ts";
 import { Alert } from "../../proto/gen/alerts.ts";
-import { nodeName } from "../control/node-name.ts";
+import { nodeName } from "../../proto/model/node-name.ts";
 import type { GroupLog } from "../group-log.ts";
 import { noLeader } from "../no-leader.ts";
 import type { Store } from "../store/store.ts";

@@ -1,13 +1,14 @@
 // Chooses addresses for a task, service or node. It only reads: an address is taken when the object is written.
 
 import { parseAddress, printAddress, printCidr } from "../../proto/base/ip.ts";
-import { type NetworkAttachment, NodeStatus_State, type Task } from "../../proto/gen/objects.ts";
+import type { NetworkAttachment, Task } from "../../proto/gen/objects.ts";
 import type { VirtualAddress } from "../../proto/gen/networks.ts";
 import { EndpointSpec_Mode, type NetworkAttachmentConfig } from "../../proto/gen/specs.ts";
 import type { WholeNetwork, WholeService, WholeTask } from "../../proto/model/objects.ts";
 import { taskName } from "../../proto/model/task-name.ts";
 import { TaskState, isEnded, wantsToRun } from "../../proto/model/task-state.ts";
 import { predecessorOf, sharedAddressNetworks } from "../placement/standby.ts";
+import { isOnDownNode } from "../store/lookups.ts";
 import type { ReadTx } from "../store/tx.ts";
 import type { AddressBook } from "./address-book.ts";
 import type { AddressSet } from "./address-set.ts";
@@ -77,9 +78,8 @@ function isAt(set: AddressSet, wish: string | undefined): (address: string) => b
 }
 
 /** Whether the task should stop and its node is down. Its successor may then take the slot's static address. */
-function isGivenUp(tx: ReadTx, { desiredState, nodeId, status }: WholeTask): boolean {
-  if (wantsToRun(desiredState) || isEnded(status.state)) return false;
-  return tx.nodes.get(nodeId)?.status.state === NodeStatus_State.DOWN;
+function isGivenUp(tx: ReadTx, task: WholeTask): boolean {
+  return !wantsToRun(task.desiredState) && !isEnded(task.status.state) && isOnDownNode(tx, task);
 }
 
 /** Returns one virtual IP per subnet of each network, keeping those that the service already has. */

@@ -5,9 +5,9 @@ import type { Clock } from "../../proto/base/clock.ts";
 import { SwarmError, errorText } from "../../proto/base/errors.ts";
 import { Merge } from "../../proto/base/merge.ts";
 import type { StreamFrame, StreamOpen } from "../../proto/gen/streams.ts";
+import { nodeName } from "../../proto/model/node-name.ts";
 import type { WholeNode } from "../../proto/model/objects.ts";
 import type { TaskStreams } from "./exec.ts";
-import { nodeName } from "./node-name.ts";
 
 export interface AskDeps {
   readonly streams: TaskStreams;

@@ -1,10 +1,10 @@
 // Describes the caller of an RPC, for revisions and history.
 
 import { never } from "../../proto/base/assert.ts";
+import { nodeName } from "../../proto/model/node-name.ts";
 import type { CallContext } from "../../proto/rpc/caller.ts";
 import type { ReadTx } from "../store/tx.ts";
 import type { MemberFacts } from "./members.ts";
-import { nodeName } from "./node-name.ts";
 
 /** Returns "alice on m1" for a call on a manager's socket, or "node w1 (ID)" for a call with a node certificate. */
 export function authorOf(

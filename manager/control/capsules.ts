@@ -6,12 +6,12 @@ import type { CapsulesMessage, CapsulesRequest, NodeCapsule } from "../../proto/
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import type { StreamFrame } from "../../proto/gen/streams.ts";
 import { type Archive, NO_ARCHIVE } from "../../proto/model/archive.ts";
+import { nodeName } from "../../proto/model/node-name.ts";
 import type { WholeNode } from "../../proto/model/objects.ts";
 import type { CallContext } from "../../proto/rpc/caller.ts";
 import type { Store } from "../store/store.ts";
 import { archivedCapsules } from "./archived/capsules.ts";
 import { type AskDeps, askEach, askNode } from "./ask-nodes.ts";
-import { nodeName } from "./node-name.ts";
 import { findNode } from "./nodes.ts";
 
 export interface CapsulesDeps extends AskDeps {

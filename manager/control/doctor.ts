@@ -10,6 +10,7 @@ import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import type { HeardNode, HostProbe, PathProbe, ProbeReady } from "../../proto/gen/streams.ts";
 import { humanDuration } from "../../proto/base/units.ts";
 import { DEFAULTS } from "../../proto/model/defaults.ts";
+import { nodeName } from "../../proto/model/node-name.ts";
 import type { WholeNode } from "../../proto/model/objects.ts";
 import type { Store } from "../store/store.ts";
 import { dataPathPort, findingsOf } from "./doctor-findings.ts";
@@ -26,7 +27,6 @@ import {
 import type { TaskStreams } from "./exec.ts";
 import { type ImageGates, gatesToTry } from "./image-gates.ts";
 import type { MemberFacts } from "./members.ts";
-import { nodeName } from "./node-name.ts";
 import { compareText } from "./text.ts";
 
 export interface DoctorDeps {

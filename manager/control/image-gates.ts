@@ -1,9 +1,9 @@
 // Reports on the servers through which nodes share images, for node listings and `network doctor`.
 
 import { type DoctorFinding, DoctorFinding_Severity } from "../../proto/gen/control.ts";
+import { nodeName } from "../../proto/model/node-name.ts";
 import type { WholeNode } from "../../proto/model/objects.ts";
 import type { MeasuredNode } from "./doctor-measure.ts";
-import { nodeName } from "./node-name.ts";
 import { compareText } from "./text.ts";
 
 export interface ImageGates {

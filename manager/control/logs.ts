@@ -11,9 +11,11 @@ import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import type { StreamFrame, StreamOpen } from "../../proto/gen/streams.ts";
 import { type Archive, NO_ARCHIVE } from "../../proto/model/archive.ts";
 import { hourOf } from "../../proto/model/archived-logs.ts";
+import { nodeName } from "../../proto/model/node-name.ts";
 import type { WholeTask } from "../../proto/model/objects.ts";
 import type { CallContext } from "../../proto/rpc/caller.ts";
 import { taskName } from "../../proto/model/task-name.ts";
+import { isOnDownNode } from "../store/lookups.ts";
 import type { Store } from "../store/store.ts";
 import { ArchivedLogs, type ListedTask } from "./archived/logs.ts";
 import { JoinedLog, type Lines, type LogsFrom } from "./archived/task-log.ts";
@@ -22,7 +24,6 @@ import { committedChanges } from "./changes.ts";
 import type { TaskStreams } from "./exec.ts";
 import { type Wanted, hasLogs, isArchived, wantedTasks } from "./logs-wanted.ts";
 import { type Later, mergeByTime } from "./merge-by-time.ts";
-import { nodeName } from "./node-name.ts";
 
 /** Maximum streams read and merged at once when not following. */
 const TOGETHER_MAX = 256;
@@ -215,7 +216,7 @@ class TaskLogs {
     const seen = isArchived(task) ? this.#join(task, tail) : new Seen({ tail, sinceMs: this.#request.sinceMs });
     // An interruption is reported once, until lines arrive again.
     for (let isTold = this.#down.has(task.nodeId); ;) {
-      let isBroken = this.#deps.store.view().nodes.get(task.nodeId)?.status.state === NodeStatus_State.DOWN;
+      let isBroken = isOnDownNode(this.#deps.store.view(), task);
       for await (const message of this.#read(task, { ...seen.from(), follow: true })) {
         const lines = seen.fresh(message.lines);
         if (message.warning === "" && lines.length === 0) continue;

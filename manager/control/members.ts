@@ -3,8 +3,8 @@
 
 import { type Node, ManagerStatus_Reachability } from "../../proto/gen/objects.ts";
 import { NodeRole } from "../../proto/gen/specs.ts";
+import { nodeName } from "../../proto/model/node-name.ts";
 import type { WholeNode } from "../../proto/model/objects.ts";
-import { nodeName } from "./node-name.ts";
 
 export interface MemberFacts {
   readonly nodeId: string;

@@ -3,8 +3,8 @@
 import { shortList } from "../../proto/base/short-list.ts";
 import { NodeRole } from "../../proto/gen/specs.ts";
 import { levelOfVersion, releaseOf } from "../../proto/model/levels.ts";
+import { nodeName } from "../../proto/model/node-name.ts";
 import type { WholeNode } from "../../proto/model/objects.ts";
-import { nodeName } from "./node-name.ts";
 
 /** Maximum nodes listed by name. The rest are counted. */
 const NAMES_MAX = 5;

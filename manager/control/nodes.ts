@@ -10,6 +10,7 @@ import type {
 } from "../../proto/gen/control.ts";
 import { Node, NodeStatus_State } from "../../proto/gen/objects.ts";
 import { NodeRole } from "../../proto/gen/specs.ts";
+import { nodeName } from "../../proto/model/node-name.ts";
 import type { WholeNode } from "../../proto/model/objects.ts";
 import type { Store } from "../store/store.ts";
 import type { ReadTx } from "../store/tx.ts";
@@ -18,7 +19,6 @@ import { type FilterTable, byLabels, compileFilters, oneOf } from "../../proto/m
 import { pagesOf } from "../../proto/rpc/pages.ts";
 import { type ImageGates, gateWarnings } from "./image-gates.ts";
 import { mixedVersions } from "./mixed-versions.ts";
-import { nodeName } from "./node-name.ts";
 import { programPorts } from "./program-ports.ts";
 import { resolve } from "./resolve.ts";
 import { restoreWarnings } from "./restore.ts";

@@ -2,13 +2,13 @@
 
 import type { PlanDrainRequest, PlanServiceResponse } from "../../proto/gen/control.ts";
 import { NodeSpec_Availability } from "../../proto/gen/specs.ts";
+import { nodeName } from "../../proto/model/node-name.ts";
 import type { WholeNode, WholeTask } from "../../proto/model/objects.ts";
 import { TaskState, isEnded, wantsToRun } from "../../proto/model/task-state.ts";
 import type { CallContext } from "../../proto/rpc/caller.ts";
 import { slotKey } from "../store/slot-name.ts";
 import type { Store } from "../store/store.ts";
 import { drainWarnings } from "../volumes/warnings.ts";
-import { nodeName } from "./node-name.ts";
 import { findNode } from "./nodes.ts";
 import { plannedTasks } from "./planned-tasks.ts";
 import { checkNumber } from "./validate.ts";

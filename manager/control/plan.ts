@@ -13,6 +13,7 @@ import { wantsToRun } from "../../proto/model/task-state.ts";
 import { withKeptVolumePolicy } from "../../proto/model/volume-policy.ts";
 import { volumeObstacleOf, volumeWarningOf } from "../../proto/model/volume-wait.ts";
 import type { CallContext } from "../../proto/rpc/caller.ts";
+import { liveServiceNamed } from "../store/lookups.ts";
 import type { Store } from "../store/store.ts";
 import { withFileVersions } from "./files/references.ts";
 import { checkHostSysctls } from "./host-sysctls.ts";
@@ -39,7 +40,7 @@ export async function planService(
   const before = request.id === "" ? undefined : findService(view, request.id);
   const asked = withFileVersions(view, withKeptVolumePolicy(checkedSpec(request), before?.spec), before?.spec);
   const spec = withNetworkIds(view, withKeptDigest(asked, { before: before?.spec, isResolved: true }));
-  if (before === undefined && view.services.byName(spec.name).some(({ pendingDelete }) => !pendingDelete))
+  if (before === undefined && liveServiceNamed(view, spec.name) !== undefined)
     throw new SwarmError(
       "AlreadyExists",
       `name conflicts with an existing object: service ${spec.name} already exists`,

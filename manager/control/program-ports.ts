@@ -1,9 +1,9 @@
 // Lists the published ports that nodes report as already in use by a host process.
 
 import type { ProgramPort } from "../../proto/gen/control.ts";
+import { nodeName } from "../../proto/model/node-name.ts";
 import { isIngressPort, portsInForce, printPort } from "../../proto/model/port.ts";
 import type { ReadTx } from "../store/tx.ts";
-import { nodeName } from "./node-name.ts";
 import { compareText } from "./text.ts";
 
 const NODES_MAX = 20;

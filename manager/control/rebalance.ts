@@ -4,6 +4,7 @@ import type { Clock } from "../../proto/base/clock.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
 import type { RebalanceRequest, RebalanceResponse, TaskMove } from "../../proto/gen/control.ts";
 import { movesStopFirst } from "../../proto/model/move-plan.ts";
+import { nodeName } from "../../proto/model/node-name.ts";
 import type { WholeService } from "../../proto/model/objects.ts";
 import { staysWithData } from "../../proto/model/storage.ts";
 import { taskName } from "../../proto/model/task-name.ts";
@@ -12,7 +13,6 @@ import { LoadBook } from "../placement/load-book.ts";
 import { type Move, immovable, planMoves } from "../placement/rebalance.ts";
 import type { Store } from "../store/store.ts";
 import type { ReadTx } from "../store/tx.ts";
-import { nodeName } from "./node-name.ts";
 import { findService } from "./services.ts";
 import { refused } from "./validate.ts";
 

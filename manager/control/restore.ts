@@ -2,6 +2,7 @@
 
 import { type RestoreDifference, RestoreStatus, type ServiceWithoutSecrets } from "../../proto/gen/restore.ts";
 import { FILE_NOUNS, versionId } from "../../proto/model/files.ts";
+import { nodeName } from "../../proto/model/node-name.ts";
 import type { WholeTask, WholeTaskSpec } from "../../proto/model/objects.ts";
 import {
   APPLY_COMMAND,
@@ -17,7 +18,6 @@ import { isEnded, taskStateName, wantsToRun } from "../../proto/model/task-state
 import type { Store } from "../store/store.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { equalValues } from "./equal.ts";
-import { nodeName } from "./node-name.ts";
 import { compareText } from "./text.ts";
 
 const LISTED_MAX = 1_000;

@@ -7,12 +7,12 @@ import { SendImageMessage, type SendImageRequest } from "../../proto/gen/control
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import type { ImageOpen } from "../../proto/gen/streams.ts";
 import { familiarReference, parseImageReference } from "../../proto/model/image-reference.ts";
+import { nodeName } from "../../proto/model/node-name.ts";
 import type { WholeNode } from "../../proto/model/objects.ts";
 import type { CallContext } from "../../proto/rpc/caller.ts";
 import type { Store } from "../store/store.ts";
 import { silence } from "./ask-nodes.ts";
 import type { TaskStreams } from "./exec.ts";
-import { nodeName } from "./node-name.ts";
 import { findNode } from "./nodes.ts";
 import { refused } from "./validate.ts";
 

@@ -1,10 +1,10 @@
 // Counts the running, desired and completed tasks of a service, as Docker does for `service ls`.
 
 import type { ServiceWithCounts } from "../../proto/gen/control.ts";
-import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import type { WholeService, WholeTask } from "../../proto/model/objects.ts";
 import { isJob, maxConcurrentOf, replicasOf } from "../../proto/model/service-mode.ts";
 import { TaskState, isEnded, isServing, wantsToRun } from "../../proto/model/task-state.ts";
+import { isOnDownNode } from "../store/lookups.ts";
 import type { ReadTx } from "../store/tx.ts";
 
 export function serviceWithCounts(view: ReadTx, service: WholeService): ServiceWithCounts {
@@ -31,5 +31,5 @@ function completed({ jobStatus }: WholeService, tasks: readonly WholeTask[]): nu
 
 /** The task is running, should be running, and its node is not known to be down. */
 function countsAsRunning(view: ReadTx, task: WholeTask): boolean {
-  return isServing(task) && view.nodes.get(task.nodeId)?.status.state !== NodeStatus_State.DOWN;
+  return isServing(task) && !isOnDownNode(view, task);
 }

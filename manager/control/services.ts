@@ -23,6 +23,7 @@ import { isIngressPort } from "../../proto/model/port.ts";
 import { SERVICE_MODES, modeOf, replicasOf } from "../../proto/model/service-mode.ts";
 import { withKeptVolumePolicy } from "../../proto/model/volume-policy.ts";
 import type { CallContext } from "../../proto/rpc/caller.ts";
+import { liveService, liveServiceNamed } from "../store/lookups.ts";
 import { addRevision, revisionsOf } from "../store/revisions.ts";
 import type { Store } from "../store/store.ts";
 import type { ReadTx } from "../store/tx.ts";
@@ -67,7 +68,7 @@ export async function createService(
       tx,
       withNetworkIds(tx, withKeptDigest(withFileVersions(tx, asked), { before: undefined, isResolved: true })),
     );
-    if (tx.services.byName(spec.name).some(isLive))
+    if (liveServiceNamed(tx, spec.name) !== undefined)
       throw new SwarmError(
         "AlreadyExists",
         `name conflicts with an existing object: service ${spec.name} already exists`,
@@ -99,8 +100,8 @@ export function* listRevisions(view: ReadTx, { ref }: RefRequest): Generator<Lis
 export function findService(view: ReadTx, ref: string): WholeService {
   return resolve(ref, {
     noun: "service",
-    byId: (id) => [view.services.get(id)].find(isLive),
-    byName: (name) => view.services.byName(name).filter(isLive),
+    byId: (id) => liveService(view, id),
+    byName: (name) => [liveServiceNamed(view, name) ?? []].flat(),
     all: () => live(view),
   });
 }
@@ -148,11 +149,7 @@ function hostPortWarnings(spec: WholeServiceSpec): string[] {
 }
 
 function live(view: ReadTx): WholeService[] {
-  return [...view.services.all()].filter(isLive);
-}
-
-function isLive(service: WholeService | undefined): service is WholeService {
-  return service !== undefined && !service.pendingDelete;
+  return view.services.all().filter(({ pendingDelete }) => !pendingDelete);
 }
 
 const FILTERS: FilterTable<WholeService> = {

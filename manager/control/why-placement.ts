@@ -1,12 +1,12 @@
 // The part of `tsswarm why` for an unscheduled task: each node's verdict, and changes that would let it be placed.
 
 import type { WhyTask } from "../../proto/gen/control.ts";
+import { nodeName } from "../../proto/model/node-name.ts";
 import type { WholeTask } from "../../proto/model/objects.ts";
 import { taskName } from "../../proto/model/task-name.ts";
 import { UPDATE_CAUSE, isRollback } from "../../proto/model/update-plan.ts";
 import { acceptsAll, filtersFor } from "../placement/filters.ts";
 import type { LoadBook } from "../placement/load-book.ts";
-import { nodeTitle } from "../placement/refusals.ts";
 import { predecessorOf, stopsBefore } from "../placement/standby.ts";
 import { verdictsOf } from "../placement/verdicts.ts";
 import { wishOf } from "../placement/wish.ts";
@@ -45,7 +45,7 @@ export function startFirstAdvice(
   if (refusals.length === 0 || !book.without(predecessor, () => acceptsAll(filters, load))) return undefined;
   const flag = isRollback(service.updateStatus) ? "--rollback-order" : "--update-order";
   return {
-    reason: `start-first cannot start it while the old ${taskName(predecessor)} runs on ${nodeTitle(load.node)} (${refusals.join("; ")}), and no other node accepts it: use stop-first`,
+    reason: `start-first cannot start it while the old ${taskName(predecessor)} runs on ${nodeName(load.node)} (${refusals.join("; ")}), and no other node accepts it: use stop-first`,
     remedies: [`run "tsswarm service update ${flag} stop-first ${service.spec.name}"`, ...remedies],
   };
 }

@@ -4,6 +4,7 @@
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { printDuration } from "../../proto/base/units.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
+import { nodeName } from "../../proto/model/node-name.ts";
 import type { WholeTask } from "../../proto/model/objects.ts";
 import { isPulling } from "../../proto/model/pulling.ts";
 import { APPLY_COMMAND } from "../../proto/model/restore.ts";
@@ -12,7 +13,6 @@ import { TaskState, isEnded, taskStateName, wantsToRun } from "../../proto/model
 import { predecessorOf } from "../placement/standby.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { earlierWriters, waitingFor } from "../volumes/writers.ts";
-import { nodeName } from "./node-name.ts";
 
 export function reasonFor(view: ReadTx, task: WholeTask, now: UnixMs): string {
   const { state, error, message } = task.status;

@@ -4,6 +4,7 @@
 import type { Clock } from "../../proto/base/clock.ts";
 import { isSwarmError } from "../../proto/base/errors.ts";
 import type { RefRequest, WhyResponse, WhyTask } from "../../proto/gen/control.ts";
+import { nodeName } from "../../proto/model/node-name.ts";
 import type { WholeService, WholeTask } from "../../proto/model/objects.ts";
 import { isPerSlot } from "../../proto/model/storage.ts";
 import { TaskState, isFailed, wantsToRun } from "../../proto/model/task-state.ts";
@@ -14,7 +15,6 @@ import { givesWayTo } from "../placement/standby.ts";
 import type { Store } from "../store/store.ts";
 import { slotKey } from "../store/slot-name.ts";
 import type { ReadTx } from "../store/tx.ts";
-import { nodeName } from "./node-name.ts";
 import { notFound } from "./resolve.ts";
 import { findService } from "./services.ts";
 import { findTask } from "./tasks.ts";

@@ -6,6 +6,7 @@ import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import { NodeRole } from "../../proto/gen/specs.ts";
 import type { ImageNeed } from "../../proto/model/image-needs.ts";
 import { repositoryOfImage } from "../../proto/model/image-reference.ts";
+import { nodeName } from "../../proto/model/node-name.ts";
 import type { WholeNode } from "../../proto/model/objects.ts";
 import { imageDigestOf } from "../../proto/model/service-image.ts";
 import { TaskState } from "../../proto/model/task-state.ts";
@@ -100,7 +101,7 @@ function isDown({ status }: WholeNode): boolean {
 }
 
 function onlyOn(nodes: readonly WholeNode[]): string {
-  const names = nodes.map(({ description, id, spec }) => description.hostname || spec.name || id).sort();
+  const names = nodes.map(nodeName).sort();
   const list = shortList(names, NAMES_MAX);
   return names.length === 1 ? `only ${list} has it, and ${list} is down` : `only ${list} have it, and they are down`;
 }

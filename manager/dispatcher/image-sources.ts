@@ -11,6 +11,7 @@ import type {
   TellImagesRequest,
 } from "../../proto/gen/blobs.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
+import { nodeName } from "../../proto/model/node-name.ts";
 import type { WholeNode } from "../../proto/model/objects.ts";
 import { imageDigestOf } from "../../proto/model/service-image.ts";
 import { isEnded, wantsToRun } from "../../proto/model/task-state.ts";
@@ -139,7 +140,7 @@ export class ImageSources {
       sources: found.flatMap((nodeId) => {
         const node = nodes.get(nodeId);
         const addr = node === undefined ? undefined : this.addressOf(node);
-        return node === undefined || addr === undefined ? [] : [{ nodeId, nodeName: nameOf(node), addr }];
+        return node === undefined || addr === undefined ? [] : [{ nodeId, nodeName: nodeName(node), addr }];
       }),
     };
   }
@@ -182,8 +183,4 @@ function checkDigest(digest: string): void {
 
 function architectureOf({ description }: WholeNode): string {
   return description.platform?.architecture ?? "";
-}
-
-function nameOf({ description, id, spec }: WholeNode): string {
-  return description.hostname || spec.name || id;
 }

@@ -9,12 +9,12 @@ import {
   DeploymentStep_State,
   Deployment_State,
 } from "../../proto/gen/stacks.ts";
+import { nodeName } from "../../proto/model/node-name.ts";
 import type { WholeFile } from "../../proto/model/objects.ts";
 import { imageText } from "../../proto/model/service-image.ts";
 import { STACK_LABEL } from "../../proto/model/stack.ts";
 import { taskName } from "../../proto/model/task-name.ts";
 import { taskStateName } from "../../proto/model/task-state.ts";
-import { nodeName } from "../control/node-name.ts";
 import type { Kind, Objects } from "../store/kinds.ts";
 
 /** What is undefined or empty is left out. */

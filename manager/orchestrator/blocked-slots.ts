@@ -1,9 +1,9 @@
 // Finds slots that cannot run a new task of any version. An update skips them, so that they do not block the others.
 
-import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import { NodeSpec_Availability } from "../../proto/gen/specs.ts";
 import type { WholeTask } from "../../proto/model/objects.ts";
 import { TaskState, isFailed, isServing } from "../../proto/model/task-state.ts";
+import { isOnDownNode } from "../store/lookups.ts";
 import type { ReadTx } from "../store/tx.ts";
 import type { Slot } from "./slots.ts";
 
@@ -38,10 +38,5 @@ export function isOnFullDisk(tx: ReadTx, { nodeId }: WholeTask): boolean {
 /** Whether the task's node is paused, drained or down. A node that has yet to report to a new leader does not count. */
 export function isOnClosedNode(tx: ReadTx, task: WholeTask): boolean {
   const availability = tx.nodes.get(task.nodeId)?.spec.availability ?? NodeSpec_Availability.ACTIVE;
-  return availability !== NodeSpec_Availability.ACTIVE || !isReachable(tx, task);
-}
-
-/** Tasks on a down node belong to another pass, which replaces them or waits for the node. */
-export function isReachable(tx: ReadTx, task: WholeTask): boolean {
-  return tx.nodes.get(task.nodeId)?.status.state !== NodeStatus_State.DOWN;
+  return availability !== NodeSpec_Availability.ACTIVE || isOnDownNode(tx, task);
 }

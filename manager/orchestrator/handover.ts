@@ -11,6 +11,7 @@ import { UPDATE_CAUSE, currentPlan, isPaused, isUnderWay } from "../../proto/mod
 import { type NewId, type Pass, type StepResult, earlier, visit } from "../pass.ts";
 import { predecessorOf, stopsBefore, stopsUnprepared } from "../placement/standby.ts";
 import type { StoreEvent } from "../store/events.ts";
+import { isOnDownNode } from "../store/lookups.ts";
 import { slotKey } from "../store/slot-name.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
 import { isHeldByVolume } from "../volumes/obstacle.ts";
@@ -93,7 +94,7 @@ function isPrepared(tx: ReadTx, { service, standby, outgoing }: Handover): boole
 
 /** Whether the service can do without one more task. */
 function mayStopNow(tx: ReadTx, { service, standby, outgoing }: Handover): boolean {
-  if (tx.nodes.get(outgoing.nodeId)?.status.state === NodeStatus_State.DOWN) return true;
+  if (isOnDownNode(tx, outgoing)) return true;
   if (standby.cause === DRAIN_CAUSE) return maySpare(tx, service);
   if (standby.cause !== UPDATE_CAUSE) return true;
   return !isPaused(service.updateStatus) && isWithinParallelism(tx, service, standby);
@@ -113,8 +114,6 @@ function isWithinParallelism(tx: ReadTx, service: WholeService, standby: WholeTa
     .byService(service.id)
     .filter((task) => task.cause === UPDATE_CAUSE && task.replaces !== "" && wantsToRun(task.desiredState))
     .filter((task) => task.status.state < TaskState.RUNNING && predecessorOf(tx, task) === undefined)
-    .filter(
-      (task) => !givenUp.has(slotLabel(task)) && tx.nodes.get(task.nodeId)?.status.state !== NodeStatus_State.DOWN,
-    );
+    .filter((task) => !givenUp.has(slotLabel(task)) && !isOnDownNode(tx, task));
   return down.length < parallelism;
 }

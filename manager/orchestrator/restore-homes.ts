@@ -5,6 +5,7 @@ import { VOLUME_HOMES } from "../../proto/model/features.ts";
 import type { WholeService, WholeTask } from "../../proto/model/objects.ts";
 import { holdOf, keptTasks, mayMoveHome } from "../../proto/model/restore.ts";
 import { TaskState, isEnded, wantsToRun } from "../../proto/model/task-state.ts";
+import { liveServiceNamed } from "../store/lookups.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
 import { copyOn, putCopies, withHome } from "../volumes/copies.ts";
 import { hasStarted, usesOf } from "../volumes/uses.ts";
@@ -19,7 +20,7 @@ export function followKeptTasks(tx: WriteTx, limit: number): boolean {
     const isRecreated = task.volumes?.movesHome === true && tx.services.get(task.serviceId) === undefined;
     if (!isRecreated && !mayMoveHome(task)) continue;
     const node = tx.nodes.get(task.nodeId);
-    const service = tx.services.byName(task.serviceName).find(({ pendingDelete }) => !pendingDelete);
+    const service = liveServiceNamed(tx, task.serviceName);
     const names = service === undefined || !tx.allows(VOLUME_HOMES) ? [] : lastWrittenBy(tx, task, { service, kept });
     const copies = (node === undefined ? [] : names.map((name) => copyOn(tx, node, name)))
       .filter(({ shared }) => !shared)

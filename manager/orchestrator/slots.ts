@@ -3,10 +3,10 @@
 // Invariant: a slot has at most one desired task, plus at most the task that it replaces, which keeps running until its
 // successor runs.
 
-import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import type { WholeService, WholeTask } from "../../proto/model/objects.ts";
 import { restartPolicyOf } from "../../proto/model/service-mode.ts";
 import { TaskState, isEnded, wantsToRun } from "../../proto/model/task-state.ts";
+import { isOnDownNode } from "../store/lookups.ts";
 import { type SlotName, slotKey } from "../store/slot-name.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { mayRestart } from "./restart-policy.ts";
@@ -86,5 +86,5 @@ export function isOver(tx: ReadTx, task: WholeTask): boolean {
 
 /** Whether others can stop waiting for the task to exit. A down node reports nothing until it returns. */
 export function isOutOfTheWay(tx: ReadTx, task: WholeTask): boolean {
-  return isOver(tx, task) || tx.nodes.get(task.nodeId)?.status.state === NodeStatus_State.DOWN;
+  return isOver(tx, task) || isOnDownNode(tx, task);
 }

@@ -11,8 +11,9 @@ import { type UpdatePlan, currentPlan } from "../../proto/model/update-plan.ts";
 import { workingSpecOf } from "../../proto/model/working-spec.ts";
 import { earlier } from "../pass.ts";
 import { sameButPlacement } from "../placement/task-version.ts";
+import { isOnDownNode } from "../store/lookups.ts";
 import type { ReadTx } from "../store/tx.ts";
-import { blockedSlots, isOnClosedNode, isOnFullDisk, isReachable } from "./blocked-slots.ts";
+import { blockedSlots, isOnClosedNode, isOnFullDisk } from "./blocked-slots.ts";
 import { isReturning } from "./new-task.ts";
 import { isOutdated } from "./outdated.ts";
 import { type Slot, wasAssigned } from "./slots.ts";
@@ -76,7 +77,7 @@ export function lookAt(
   for (const slot of slots) {
     // A global task starts when its node returns, and the other nodes do not wait for that.
     const isAway =
-      isGlobal(service.spec) && slot.current.status.state < TaskState.RUNNING && !isReachable(tx, slot.current);
+      isGlobal(service.spec) && slot.current.status.state < TaskState.RUNNING && isOnDownNode(tx, slot.current);
     const failure = isAway ? undefined : failureOf(slot, { service, plan, now });
     const isKnown = known.has(slotLabel(slot.current));
     if (failure !== undefined && !isKnown) {
@@ -86,7 +87,8 @@ export function lookAt(
     if (isOutdated(tx, slot.current, service)) {
       if (isReturning(tx, slot, service)) view.returning.push(slot);
       else if (isKnown ? isDueAgain(slot, service) : failure === undefined) {
-        if (isReachable(tx, slot.current)) view.outdated.push(slot);
+        // Another pass replaces a task on a down node, or waits for the node.
+        if (!isOnDownNode(tx, slot.current)) view.outdated.push(slot);
       } else view.waiting.push(taskName(slot.current));
       continue;
     }

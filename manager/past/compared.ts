@@ -2,11 +2,11 @@
 
 import { type Meta, NodeStatus_State } from "../../proto/gen/objects.ts";
 import { NodeRole, NodeSpec_Availability } from "../../proto/gen/specs.ts";
+import { nodeName } from "../../proto/model/node-name.ts";
 import type { WholeFile, WholeServiceSpec } from "../../proto/model/objects.ts";
 import { fieldDifferences, specDifferences } from "../../proto/model/spec-diff.ts";
 import { equalValues } from "../control/equal.ts";
 import { isHidden } from "../control/shown.ts";
-import { nodeName } from "../control/node-name.ts";
 import { wordOf } from "../events/outlines.ts";
 import type { Kind, Objects } from "../store/kinds.ts";
 import type { ReadTx } from "../store/tx.ts";

@@ -6,6 +6,7 @@ import { NodeSpec_Availability, type Platform, type PortConfig, type Resources }
 import type { Affinity } from "../../proto/model/affinity.ts";
 import { type Constraint, shownValue } from "../../proto/model/constraint.ts";
 import { releaseOf } from "../../proto/model/levels.ts";
+import { nodeName } from "../../proto/model/node-name.ts";
 import type { WholeNode, WholeTask } from "../../proto/model/objects.ts";
 import { printPort } from "../../proto/model/port.ts";
 import { taskName } from "../../proto/model/task-name.ts";
@@ -17,17 +18,12 @@ export interface Refusal {
   readonly remedy: string;
 }
 
-/** What messages call a node. */
-export function nodeTitle(node: WholeNode): string {
-  return node.description.hostname || node.spec.name || node.id;
-}
-
 export function refusedByOwner(nodeId: string): Refusal {
   return { sentence: `the task belongs to node ${nodeId}`, remedy: `wait for node ${nodeId}` };
 }
 
 export function refusedByState(node: WholeNode): Refusal {
-  const name = nodeTitle(node);
+  const name = nodeName(node);
   if (node.status.state === NodeStatus_State.DOWN)
     return { sentence: `the node is down${because(node)}`, remedy: `bring node ${name} back` };
   if (node.status.state !== NodeStatus_State.READY)
@@ -47,7 +43,7 @@ export function refusedByLevel(node: WholeNode, level: number): Refusal {
   const runs = node.description.engineVersion || "an older version";
   return {
     sentence: `the task needs tsswarm ${releaseOf(level)} or later: the node runs ${runs}`,
-    remedy: `upgrade node ${nodeTitle(node)}`,
+    remedy: `upgrade node ${nodeName(node)}`,
   };
 }
 
@@ -59,7 +55,7 @@ export function refusedByConstraint(node: WholeNode, constraint: Constraint): Re
   const isLabel = subject.kind === "nodeLabel" && constraint.equal;
   return {
     sentence: `constraint ${text} is not met: the node ${found}`,
-    remedy: isLabel ? `${remedy} or label node ${nodeTitle(node)} with ${subject.label}=${constraint.value}` : remedy,
+    remedy: isLabel ? `${remedy} or label node ${nodeName(node)} with ${subject.label}=${constraint.value}` : remedy,
   };
 }
 
@@ -81,7 +77,7 @@ function platformText({ os, architecture }: Platform): string {
 
 /** Returns an empty list if everything fits. */
 export function refusedByResources(load: NodeLoad, { nanoCpus, memoryBytes, generic }: Resources): readonly Refusal[] {
-  const name = nodeTitle(load.node);
+  const name = nodeName(load.node);
   const print = String;
   const kinds = [
     { what: "cpu", needs: nanoCpus, room: load.cpus, print: printCpus, unit: " cpu", flag: "--reserve-cpu" },
@@ -118,7 +114,7 @@ export function refusedByPort(load: NodeLoad, port: PortConfig): readonly Refusa
   return [
     {
       sentence: `host port ${printPort(port)} is held by ${name}`,
-      remedy: `publish a port other than ${port.publishedPort}, or stop ${name} on ${nodeTitle(load.node)}`,
+      remedy: `publish a port other than ${port.publishedPort}, or stop ${name} on ${nodeName(load.node)}`,
     },
   ];
 }

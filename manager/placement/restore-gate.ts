@@ -2,8 +2,9 @@
 // place. If that is unknown, a task with data waits and one without starts.
 
 import { shortList } from "../../proto/base/short-list.ts";
-import { NodeStatus_State, type RestoreHold } from "../../proto/gen/objects.ts";
+import type { RestoreHold } from "../../proto/gen/objects.ts";
 import type { Mount } from "../../proto/gen/specs.ts";
+import { nodeName } from "../../proto/model/node-name.ts";
 import type { WholeNode, WholeService, WholeTask } from "../../proto/model/objects.ts";
 import { isIngressPort } from "../../proto/model/port.ts";
 import {
@@ -19,9 +20,9 @@ import { isGlobal, isJob } from "../../proto/model/service-mode.ts";
 import { dataMountsOf, exclusiveMounts, isPerSlot, isSingleReplica } from "../../proto/model/storage.ts";
 import { TaskState, isEnded, wantsToRun } from "../../proto/model/task-state.ts";
 import type { StoreEvent } from "../store/events.ts";
+import { isOnDownNode } from "../store/lookups.ts";
 import { isSameSlot } from "../store/slot-name.ts";
 import type { ReadTx } from "../store/tx.ts";
-import { nodeTitle } from "./refusals.ts";
 
 const NAMED_MAX = 3;
 
@@ -50,7 +51,7 @@ export class RestoreGate {
     this.#hold = hold;
     this.#down = down;
     if (awaited.length > 0)
-      this.awaitedNodes = `the restore is waiting for a task report from ${named(awaited.map(nodeTitle))}`;
+      this.awaitedNodes = `the restore is waiting for a task report from ${named(awaited.map(nodeName))}`;
   }
 
   /** Undefined unless a restore is held. */
@@ -66,7 +67,7 @@ export class RestoreGate {
     this.#areHomesPending ??= keptTasks(this.#view).some(mayMoveHome);
     if (hasData && this.#areHomesPending) return "the restore is determining where volumes were last used";
     this.#live ??= keptTasks(this.#view).filter(({ status }) => !isEnded(status.state));
-    const live = this.#live.filter((kept) => hasData || !this.#isDown(kept.nodeId));
+    const live = this.#live.filter((kept) => hasData || !isOnDownNode(this.#view, kept));
     const rival = live.find((kept) => this.#competes(kept, { task, service }));
     if (rival !== undefined) return this.#waitsFor(rival, "runs in its place");
     const earlier = this.#view.tasks
@@ -85,7 +86,7 @@ export class RestoreGate {
       return undefined;
     if (isGlobal(service.spec) && !this.#hold.unreportedNodeIds.includes(task.nodeId)) return undefined;
     if (this.#down.length > 0)
-      return `a task with the same data may run on ${named(this.#down.map(nodeTitle))}, which has not reported since the restore: start or remove the node, or run ${APPLY_COMMAND}`;
+      return `a task with the same data may run on ${named(this.#down.map(nodeName))}, which has not reported since the restore: start or remove the node, or run ${APPLY_COMMAND}`;
     if (unknownNodes.length > 0)
       return `a task with the same data may run on ${named(unknownNodes)}, which is not in the restored backup: stop the node, then run ${APPLY_COMMAND}`;
     return undefined;
@@ -119,15 +120,11 @@ export class RestoreGate {
 
   #waitsFor(kept: WholeTask, relation: string): string {
     const node = this.#view.nodes.get(kept.nodeId);
-    const what = `task ${kept.id} on ${node === undefined ? kept.nodeId : nodeTitle(node)}`;
+    const what = `task ${kept.id} on ${node === undefined ? kept.nodeId : nodeName(node)}`;
     if (wantsToRun(kept.desiredState))
       return `${what} differs from the restored backup and ${relation}: run ${APPLY_COMMAND} to replace it`;
-    const remedy = this.#isDown(kept.nodeId) ? ": start or remove that node, which is down" : "";
+    const remedy = isOnDownNode(this.#view, kept) ? ": start or remove that node, which is down" : "";
     return `the restore is waiting for ${what} to stop${remedy}`;
-  }
-
-  #isDown(nodeId: string): boolean {
-    return this.#view.nodes.get(nodeId)?.status.state === NodeStatus_State.DOWN;
   }
 }
 

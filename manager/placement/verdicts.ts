@@ -2,9 +2,10 @@
 // placed.
 
 import type { NodeVerdict } from "../../proto/gen/control.ts";
+import { nodeName } from "../../proto/model/node-name.ts";
 import type { Filter } from "./filters.ts";
 import type { LoadBook } from "./load-book.ts";
-import { type Refusal, nodeTitle } from "./refusals.ts";
+import type { Refusal } from "./refusals.ts";
 
 export interface Verdicts {
   readonly verdicts: readonly NodeVerdict[];
@@ -20,10 +21,10 @@ export function verdictsOf(book: LoadBook, filters: readonly Filter[], limit: nu
     node: load.node,
     refusals: filters.flatMap((filter) => filter.refusals(load)),
   }));
-  asked.sort((a, b) => a.refusals.length - b.refusals.length || (nodeTitle(a.node) < nodeTitle(b.node) ? -1 : 1));
+  asked.sort((a, b) => a.refusals.length - b.refusals.length || (nodeName(a.node) < nodeName(b.node) ? -1 : 1));
   const verdicts = asked.slice(0, limit).map(({ node, refusals }) => ({
     nodeId: node.id,
-    hostname: nodeTitle(node),
+    hostname: nodeName(node),
     accepted: refusals.length === 0,
     refusals: refusals.map(({ sentence }) => sentence),
   }));

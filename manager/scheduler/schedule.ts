@@ -2,7 +2,6 @@
 // node, service or other task changes. Node selection is in manager/placement.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
-import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import type { WholeTask } from "../../proto/model/objects.ts";
 import { TaskState, isEnded, wantsToRun } from "../../proto/model/task-state.ts";
 import { UPDATE_CAUSE } from "../../proto/model/update-plan.ts";
@@ -14,6 +13,7 @@ import type { NodeLoad } from "../placement/node-load.ts";
 import { givesWayTo, stopsUnprepared } from "../placement/standby.ts";
 import { wishOf } from "../placement/wish.ts";
 import type { StoreEvent } from "../store/events.ts";
+import { isOnDownNode } from "../store/lookups.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
 import { assignVolumes } from "../volumes/assignment.ts";
 import { putCopies } from "../volumes/copies.ts";
@@ -169,15 +169,11 @@ function followsLiving(tx: ReadTx, task: WholeTask): boolean {
   if (task.cause === UPDATE_CAUSE && stopsUnprepared(tx, task)) return true;
   return tx.tasks
     .bySlot(task)
-    .some((other) => isLiving(other) && !wantsToRun(other.desiredState) && !isDown(tx, other));
+    .some((other) => isLiving(other) && !wantsToRun(other.desiredState) && !isOnDownNode(tx, other));
 }
 
 function isLiving({ status }: WholeTask): boolean {
   return status.state >= TaskState.ASSIGNED && !isEnded(status.state);
-}
-
-function isDown(tx: ReadTx, { nodeId }: WholeTask): boolean {
-  return tx.nodes.get(nodeId)?.status.state === NodeStatus_State.DOWN;
 }
 
 function assigned(task: WholeTask, load: NodeLoad, now: UnixMs): WholeTask {

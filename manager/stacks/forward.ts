@@ -7,7 +7,7 @@ import { Action, DeploymentState, type Step, StepKind, StepState, stepTitle } fr
 import { isPaused, isRollback, isUnderWay } from "../../proto/model/update-plan.ts";
 import { applyStep } from "../control/stack/apply.ts";
 import { entering, failing } from "../control/stack/deployments.ts";
-import { liveService } from "../control/stack/members.ts";
+import { liveService } from "../store/lookups.ts";
 import { hasStopped } from "./remove.ts";
 import { type Failure, type Standing, countText, standingOf } from "./standing.ts";
 import { type Turn, attempt, conclude, current, mark, resume } from "./turn.ts";

@@ -8,10 +8,10 @@ import type { WholeRegistryCredential, WholeService } from "../../proto/model/ob
 import { Action, DeploymentState, StepKind, hasEnded } from "../../proto/model/stack.ts";
 import { isPaused, isRollback, isUnderWay } from "../../proto/model/update-plan.ts";
 import { addServiceLogin } from "../control/service-logins.ts";
-import { liveService } from "../control/stack/members.ts";
 import { Timetable } from "../orchestrator/timetable.ts";
 import { type NewId, type Pass, type StepResult, visit } from "../pass.ts";
 import type { StoreEvent } from "../store/events.ts";
+import { liveService } from "../store/lookups.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
 import { standingOf } from "./standing.ts";
 

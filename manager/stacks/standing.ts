@@ -17,6 +17,7 @@ import { isOutdated } from "../orchestrator/outdated.ts";
 import { isPeriodic } from "../orchestrator/restart-policy.ts";
 import { type Slot, hasHadItsRun, slotsOf } from "../orchestrator/slots.ts";
 import { meetsPlacement } from "../placement/filters.ts";
+import { isOnDownNode } from "../store/lookups.ts";
 import type { ReadTx } from "../store/tx.ts";
 
 /** Consecutive failures of one slot that fail its service. */
@@ -115,9 +116,7 @@ function stageOf(tx: ReadTx, slot: Slot, service: WholeService): "running" | "co
   if (current.status.state === TaskState.COMPLETE && hasHadItsRun(current, service)) return "completed";
   if (isJob(service.spec)) return "waiting";
   if (isPeriodic(service.spec.task.restart) && followsSuccess(current)) return "completed";
-  return isServing(current) && tx.nodes.get(current.nodeId)?.status.state !== NodeStatus_State.DOWN
-    ? "running"
-    : "waiting";
+  return isServing(current) && !isOnDownNode(tx, current) ? "running" : "waiting";
 }
 
 /** Whether the previous task exited with 0. That task may already be deleted. */

@@ -4,7 +4,7 @@
 import type { HeldImage, NeededImage } from "../../proto/gen/blobs.ts";
 import type { ServiceSpec } from "../../proto/gen/specs.ts";
 import { type ImageNeed, matchNeeds } from "../../proto/model/image-needs.ts";
-import { hasEnded } from "../../proto/model/stack.ts";
+import { activeDeploymentSteps } from "./lookups.ts";
 import type { ReadTx } from "./tx.ts";
 
 export function* imageNeeds(view: ReadTx): Generator<ImageNeed, void, undefined> {
@@ -13,11 +13,8 @@ export function* imageNeeds(view: ReadTx): Generator<ImageNeed, void, undefined>
     yield* needsOf({ current: spec, earlier: previousSpec });
     yield* needsOf({ current: undefined, earlier: workingSpec });
   }
-  for (const deployment of view.deployments.all()) {
-    if (hasEnded(deployment)) continue;
-    for (const { service, specBefore } of view.deploymentSteps.byDeployment(deployment.id))
-      yield* needsOf({ current: service, earlier: specBefore });
-  }
+  for (const { service, specBefore } of activeDeploymentSteps(view))
+    yield* needsOf({ current: service, earlier: specBefore });
 }
 
 export function neededAmong(view: ReadTx, images: readonly HeldImage[]): readonly NeededImage[] {

@@ -2,9 +2,9 @@
 // must verify, and a warning for the user.
 
 import type { TaskVolumes } from "../../proto/gen/objects.ts";
+import { nodeName } from "../../proto/model/node-name.ts";
 import type { WholeNode, WholeService, WholeTask, WholeVolumeCopy } from "../../proto/model/objects.ts";
 import { VOLUME_HOMES } from "../../proto/model/features.ts";
-import { nodeTitle } from "../placement/refusals.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
 import { copyOn, withHome } from "./copies.ts";
 import { nodesOf, waitsForVolumes } from "./obstacle.ts";
@@ -44,7 +44,7 @@ export function assignVolumes(tx: WriteTx, task: WholeTask, node: WholeNode): Vo
 
 function warningOf(tx: ReadTx, { service, task, node }: Placed, { name, isOwner }: VolumeUse): string | undefined {
   const here = copyOn(tx, node, name);
-  const host = nodeTitle(node);
+  const host = nodeName(node);
   if (here.missing) return `volume ${name} is missing on ${host}; the task uses a new, empty volume`;
   const requirement = requirementsOf(tx, service, task).find((each) => each.name === name);
   const isRight = requirement?.copies.some(({ id }) => id === here.id) === true;

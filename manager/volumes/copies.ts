@@ -2,10 +2,11 @@
 // Invariant: a service has at most one home for each volume name, and a home is never stale.
 
 import { VolumeCopy } from "../../proto/gen/volumes.ts";
+import { nodeName } from "../../proto/model/node-name.ts";
 import type { WholeNode, WholeVolumeCopy } from "../../proto/model/objects.ts";
 import { withMeta } from "../../proto/model/stack.ts";
 import { isTemplate } from "../../proto/model/task-template.ts";
-import { nodeTitle } from "../placement/refusals.ts";
+import { liveServiceNamed } from "../store/lookups.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
 
 /** Beyond this many names on one copy, those of services that no longer exist are dropped. */
@@ -18,23 +19,17 @@ export function copyId({ name, nodeId }: { readonly name: string; readonly nodeI
 /** Returns the stored record of the volume on this node, or a new unsaved one. */
 export function copyOn(tx: ReadTx, node: WholeNode, name: string): WholeVolumeCopy {
   const id = copyId({ name, nodeId: node.id });
-  return tx.volumes.get(id) ?? withMeta(VolumeCopy.create({ id, name, nodeId: node.id, hostname: nodeTitle(node) }));
+  return tx.volumes.get(id) ?? withMeta(VolumeCopy.create({ id, name, nodeId: node.id, hostname: nodeName(node) }));
 }
 
 export function isHome({ homeOf }: WholeVolumeCopy): boolean {
   return homeOf.length > 0;
 }
 
-/** Whether a service of this name exists and is not being removed. */
-export function isPresent(tx: ReadTx, serviceName: string): boolean {
-  return tx.services.byName(serviceName).some(({ pendingDelete }) => !pendingDelete);
-}
-
 /** Whether a service that has its home on this copy still exists and may mount it. */
 export function isHomeInUse(tx: ReadTx, { homeOf, name }: WholeVolumeCopy): boolean {
   return homeOf
-    .flatMap((serviceName) => tx.services.byName(serviceName))
-    .filter(({ pendingDelete }) => !pendingDelete)
+    .flatMap((serviceName) => liveServiceNamed(tx, serviceName) ?? [])
     .some(({ spec }) => spec.task.container.mounts.some(({ source }) => source === name || isTemplate(source)));
 }
 
@@ -49,7 +44,7 @@ export function withHome(tx: ReadTx, copy: WholeVolumeCopy, services: readonly s
     .map((other) => ({ ...other, homeOf: other.homeOf.filter((name) => !services.includes(name)) }));
   const abandoned = left.filter((other) => !isHomeInUse(tx, other));
   const names = [copy, ...abandoned].flatMap(({ homeOf }) => homeOf);
-  const kept = names.length < HOME_OF_MAX ? names : names.filter((name) => isPresent(tx, name));
+  const kept = names.length < HOME_OF_MAX ? names : names.filter((name) => liveServiceNamed(tx, name) !== undefined);
   return [
     ...left.map((other) => (abandoned.includes(other) ? { ...other, homeOf: [], stale: other.hasData } : other)),
     { ...copy, homeOf: [...new Set([...kept, ...services])].sort(), stale: false },

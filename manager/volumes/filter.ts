@@ -2,13 +2,13 @@
 // of the others. It accepts none while an earlier task may still write.
 
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
+import { nodeName } from "../../proto/model/node-name.ts";
 import type { WholeService, WholeTask, WholeVolumeCopy } from "../../proto/model/objects.ts";
 import { isJob } from "../../proto/model/service-mode.ts";
 import { TaskState, isEnded, wantsToRun } from "../../proto/model/task-state.ts";
 import { type Filter, acceptsAll, meetsPlacement } from "../placement/filters.ts";
 import type { LoadBook } from "../placement/load-book.ts";
 import type { NodeLoad } from "../placement/node-load.ts";
-import { nodeTitle } from "../placement/refusals.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { copyId } from "./copies.ts";
 import { cannotTake, hostOf, nodesOf, obstacleOf, useCommand, waitsForVolumes } from "./obstacle.ts";
@@ -75,7 +75,7 @@ function onlyWithData(
     if (unmet !== undefined) return `volume ${unmet.name} has its data on ${nodesOf(tx, unmet.copies)}`;
     const stale = staleCopyOn(tx, uses, node.id);
     if (stale === undefined) return undefined;
-    return `volume ${stale.name} on ${nodeTitle(node)} is a stale copy: remove it there with "tsswarm volume rm ${stale.name}", or choose it with ${useCommand(stale.name)}`;
+    return `volume ${stale.name} on ${nodeName(node)} is a stale copy: remove it there with "tsswarm volume rm ${stale.name}", or choose it with ${useCommand(stale.name)}`;
   };
   const isRight = (load: NodeLoad): boolean =>
     satisfies(requirements, load.node.id) && staleCopyOn(tx, uses, load.node.id) === undefined;

@@ -4,10 +4,10 @@
 import { isSwarmError } from "../../proto/base/errors.ts";
 import { type Mount, Mount_Type } from "../../proto/gen/specs.ts";
 import { type WholeNode, type WholeService, wholeServiceSpec } from "../../proto/model/objects.ts";
-import { hasEnded } from "../../proto/model/stack.ts";
 import { taskName } from "../../proto/model/task-name.ts";
 import { type TemplateFacts, fillIn, isTemplate } from "../../proto/model/task-template.ts";
 import { specsOf } from "../../proto/model/working-spec.ts";
+import { activeDeploymentSteps } from "../store/lookups.ts";
 import type { ReadTx } from "../store/tx.ts";
 
 /** A placeholder for any slot number during template expansion. */
@@ -76,9 +76,7 @@ export function currentAndPreviousMounts(service: WholeService): readonly Mount[
 
 /** Returns the services that active stack deployments will write, or would restore on failure. */
 export function plannedServices(tx: ReadTx): readonly PlannedService[] {
-  return [...tx.deployments.all()]
-    .filter((deployment) => !hasEnded(deployment))
-    .flatMap(({ id }) => tx.deploymentSteps.byDeployment(id))
+  return activeDeploymentSteps(tx)
     .flatMap(({ service, specBefore }) => [service, specBefore].filter((spec) => spec !== undefined))
     .map((spec) => ({ id: "", spec: wholeServiceSpec(spec) }));
 }

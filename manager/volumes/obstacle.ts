@@ -4,11 +4,12 @@ import { shortList } from "../../proto/base/short-list.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import { NodeSpec_Availability } from "../../proto/gen/specs.ts";
 import { levelForTask } from "../../proto/model/features.ts";
+import { nodeName } from "../../proto/model/node-name.ts";
 import type { WholeNode, WholeService, WholeTask, WholeVolumeCopy } from "../../proto/model/objects.ts";
 import { volumePolicyOf } from "../../proto/model/storage.ts";
 import { meetsPlacement, recent } from "../placement/filters.ts";
 import { NodeLoad } from "../placement/node-load.ts";
-import { type Refusal, nodeTitle, refusedByResources } from "../placement/refusals.ts";
+import { type Refusal, refusedByResources } from "../placement/refusals.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { type Requirement, requirementsOf, satisfies } from "./requirements.ts";
 import { type TaskFacts, hasStarted, nextTaskOf } from "./uses.ts";
@@ -90,7 +91,7 @@ export function useCommand(name: string): string {
 
 export function hostOf(tx: ReadTx, { hostname, nodeId }: WholeVolumeCopy): string {
   const node = tx.nodes.get(nodeId);
-  return node === undefined ? hostname : nodeTitle(node);
+  return node === undefined ? hostname : nodeName(node);
 }
 
 /** "w1, w2" */

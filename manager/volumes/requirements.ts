@@ -2,6 +2,7 @@
 
 import type { WholeService, WholeVolumeCopy } from "../../proto/model/objects.ts";
 import { meetsPlacement } from "../placement/filters.ts";
+import { liveServiceNamed } from "../store/lookups.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { copyOn, isHome, isHomeInUse } from "./copies.ts";
 import { type TaskFacts, type VolumeUse, hasStarted, usesOf } from "./uses.ts";
@@ -51,9 +52,7 @@ function requirementWithoutHome(tx: ReadTx, service: WholeService, use: VolumeUs
   // Constraints may keep services apart, each on its own copy. Data left by a removed service belongs to this one.
   const homes = all.filter(isHome);
   const isApart = homes.some(({ homeOf, nodeId }) =>
-    homeOf
-      .flatMap((name) => tx.services.byName(name))
-      .some((other) => !other.pendingDelete && mayRunOn(tx, other, nodeId)),
+    homeOf.flatMap((name) => liveServiceNamed(tx, name) ?? []).some((other) => mayRunOn(tx, other, nodeId)),
   );
   const binding = use.isOwner ? homes : homes.filter((home) => isHomeInUse(tx, home));
   if (binding.length > 0 && !isApart) return [amongHomes(tx, use, binding)];

@@ -1,7 +1,7 @@
 // The named local volumes that decide where a task runs, and the other services that mount them.
 
 import { type Mount, Mount_Type } from "../../proto/gen/specs.ts";
-import type { WholeService, WholeTask } from "../../proto/model/objects.ts";
+import type { WholeService, WholeServiceSpec, WholeTask } from "../../proto/model/objects.ts";
 import { isGlobal, isJob } from "../../proto/model/service-mode.ts";
 import { isPerNode, isPerSlot, isSingleReplica, sourceIn, storageKindOf } from "../../proto/model/storage.ts";
 import { isTemplate } from "../../proto/model/task-template.ts";
@@ -19,21 +19,32 @@ export type TaskFacts = Pick<WholeTask, "slot" | "spec" | "serviceId" | "service
 
 const STARTED: readonly TaskState[] = [TaskState.STARTING, TaskState.RUNNING, TaskState.COMPLETE, TaskState.FAILED];
 
-/**
- * Lists each volume once. Global services, and replicas that share a volume name, have one directory per node and no
- * uses.
- */
+/** Lists each volume once. */
 export function usesOf({ spec }: WholeService, task: TaskFacts): readonly VolumeUse[] {
   const { mounts } = task.spec.container;
-  if (mounts.length === 0 || isGlobal(spec)) return [];
+  if (mounts.length === 0) return [];
   const owners = new Map<string, boolean>();
   for (const mount of mounts) {
-    if (storageKindOf(mount) !== "local" || isPerNode(mount)) continue;
-    if (!isSingleReplica(spec) && !isJob(spec) && !isPerSlot(mount)) continue;
+    if (!affectsPlacement(spec, mount)) continue;
     const name = sourceIn(mount, task);
-    if (!isTemplate(name)) owners.set(name, owners.get(name) === true || (!mount.readOnly && !isJob(spec)));
+    if (!isTemplate(name)) owners.set(name, owners.get(name) === true || givesHome(spec, mount));
   }
   return [...owners].map(([name, isOwner]) => ({ name, isOwner }));
+}
+
+/** Returns the mounts of the service's current spec that give their volume a home. */
+export function homedMounts({ spec }: WholeService): readonly Mount[] {
+  return spec.task.container.mounts.filter((mount) => givesHome(spec, mount));
+}
+
+/** Global services, and replicas that share a volume name, have one directory per node and can run anywhere. */
+function affectsPlacement(spec: WholeServiceSpec, mount: Mount): boolean {
+  if (isGlobal(spec) || storageKindOf(mount) !== "local" || isPerNode(mount)) return false;
+  return isSingleReplica(spec) || isJob(spec) || isPerSlot(mount);
+}
+
+function givesHome(spec: WholeServiceSpec, mount: Mount): boolean {
+  return !mount.readOnly && !isJob(spec) && affectsPlacement(spec, mount);
 }
 
 /** Describes the task that the service would now get for this slot. */

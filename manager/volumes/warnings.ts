@@ -1,6 +1,7 @@
 // Warnings about volume homes, shown when a user changes a service or drains a node.
 
 import { Service } from "../../proto/gen/objects.ts";
+import { nodeName } from "../../proto/model/node-name.ts";
 import {
   type WholeNode,
   type WholeService,
@@ -12,7 +13,7 @@ import { replicasOf } from "../../proto/model/service-mode.ts";
 import { taskName } from "../../proto/model/task-name.ts";
 import { isEnded, wantsToRun } from "../../proto/model/task-state.ts";
 import { isForceDrained, meetsPlacement } from "../placement/filters.ts";
-import { nodeTitle } from "../placement/refusals.ts";
+import { liveServiceNamed } from "../store/lookups.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { isHome } from "./copies.ts";
 import { hostOf, nodesOf, obstacleOf, useCommand, waitsForVolumes } from "./obstacle.ts";
@@ -25,7 +26,7 @@ const SLOTS_MAX = 20;
 /** Accepts a stored or a proposed spec. */
 export function homeWarnings(view: ReadTx, spec: WholeServiceSpec): readonly string[] {
   if (spec.task.container.mounts.length === 0) return [];
-  const stored = view.services.byName(spec.name).find(({ pendingDelete }) => !pendingDelete);
+  const stored = liveServiceNamed(view, spec.name);
   const service = { ...(stored ?? wholeService(Service.create())), spec };
   const count = Math.min(SLOTS_MAX, replicasOf(service.spec) ?? 1);
   const tasks = Array.from({ length: count }, (_, index) => nextTaskOf(service, index + 1));
@@ -91,7 +92,7 @@ function drainWarning(view: ReadTx, node: WholeNode, task: WholeTask): string | 
     .filter(isOnlyHere)
     .map(({ name }) => name);
   if (service === undefined || names.length === 0) return undefined;
-  const host = nodeTitle(node);
+  const host = nodeName(node);
   const volumes = `${names.length === 1 ? "volume" : "volumes"} ${names.join(", ")}`;
   if (!waitsForVolumes(view, service))
     return `${taskName(task)} starts on another node without its data, which stays in ${volumes} on ${host}: use --on-volume-unavailable wait to prevent that`;

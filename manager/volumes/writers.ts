@@ -4,6 +4,7 @@
 
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import { type Mount, Mount_Type } from "../../proto/gen/specs.ts";
+import { nodeName } from "../../proto/model/node-name.ts";
 import type { WholeNode, WholeService, WholeTask } from "../../proto/model/objects.ts";
 import { isGlobal } from "../../proto/model/service-mode.ts";
 import { dataMountsOf, exclusiveMounts, isSingleReplica, sourceIn, storageKindOf } from "../../proto/model/storage.ts";
@@ -11,7 +12,6 @@ import { taskName } from "../../proto/model/task-name.ts";
 import { TaskState, isEnded, wantsToRun } from "../../proto/model/task-state.ts";
 import { UPDATE_CAUSE, currentPlan, planOf } from "../../proto/model/update-plan.ts";
 import { isForceDrained } from "../placement/filters.ts";
-import { nodeTitle } from "../placement/refusals.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { copyId } from "./copies.ts";
 import { waitsForVolumes } from "./obstacle.ts";
@@ -54,7 +54,7 @@ export function isAwaitedWriter(tx: ReadTx, task: WholeTask): boolean {
 
 /** Explains why a task is waiting for this writer. */
 export function waitingFor(tx: ReadTx, { isUnattended, node, task }: Writer): string {
-  const host = nodeTitle(node);
+  const host = nodeName(node);
   const mount = sharedMountOf(tx, task);
   if (!isUnattended || mount === undefined)
     return `it is waiting for task ${taskName(task)} (${task.id}) to stop on ${host}: only one task at a time may write to its data`;

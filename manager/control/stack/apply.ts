@@ -3,11 +3,11 @@
 
 import { defined } from "../../../proto/base/assert.ts";
 import { Action, type Step, StepKind, StepState, isRemoval, withoutPayload } from "../../../proto/model/stack.ts";
+import { liveService } from "../../store/lookups.ts";
 import type { WriteTx } from "../../store/tx.ts";
 import { dropFile } from "../files/stored.ts";
 import { addNetwork, dropNetwork } from "../networks.ts";
 import { fileNoun, writeFile } from "./files.ts";
-import { liveService } from "./members.ts";
 import { type Writer, remembering, writeService } from "./write-service.ts";
 
 /** Writes the object and marks the step as started or done. Throws the same errors as the API. */

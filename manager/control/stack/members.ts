@@ -1,6 +1,5 @@
 // Finds the objects of a stack by its label, whether a deployment or `docker stack deploy` created them.
 
-import type { WholeService } from "../../../proto/model/objects.ts";
 import { STACK_LABEL, StepKind } from "../../../proto/model/stack.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { compareText } from "../text.ts";
@@ -28,15 +27,6 @@ export function labelled<T extends Labelled>(spec: T, stack: string): T {
 export function ownerText({ labels }: Labelled): string {
   const stack = labels[STACK_LABEL];
   return stack === undefined ? "belongs to no stack" : `belongs to stack ${stack}`;
-}
-
-export function liveService(view: ReadTx, id: string): WholeService | undefined {
-  const service = view.services.get(id);
-  return service?.pendingDelete === false ? service : undefined;
-}
-
-export function serviceNamed(view: ReadTx, name: string): WholeService | undefined {
-  return view.services.byName(name).find(({ pendingDelete }) => !pendingDelete);
 }
 
 /** Lists them in Docker's removal order, including services that are already being removed. */

@@ -8,13 +8,14 @@ import type { WholeService, WholeServiceSpec } from "../../../proto/model/object
 import { isIngressPort, printPort } from "../../../proto/model/port.ts";
 import { completionsOf, isJob } from "../../../proto/model/service-mode.ts";
 import { Action, StepKind } from "../../../proto/model/stack.ts";
+import { liveServiceNamed } from "../../store/lookups.ts";
 import { equalValues } from "../equal.ts";
 import { mapReferences } from "../files/references.ts";
 import { serviceWithCounts } from "../service-counts.ts";
 import { compareText } from "../text.ts";
 import { warningsOf } from "../services.ts";
 import type { Draft } from "./draft.ts";
-import { belongsTo, serviceNamed } from "./members.ts";
+import { belongsTo } from "./members.ts";
 import { inOrder, runsOnce } from "./order.ts";
 import { type ServiceChange, changeOf, differencesOf } from "./service-change.ts";
 import { resolved } from "../service-references.ts";
@@ -56,7 +57,7 @@ export async function planServices(
 /** Call this after all steps are simulated, because a warning can involve several services of the stack. */
 export async function addServiceWarnings(draft: Draft, services: readonly StackService[]): Promise<void> {
   await draft.map(services, titleOf, (asked) => {
-    const service = serviceNamed(draft.view, asked.spec?.name ?? "");
+    const service = liveServiceNamed(draft.view, asked.spec?.name ?? "");
     const warnings = service === undefined ? [] : warningsOf(draft.view, service.spec, asked.imageVolumes);
     draft.warnings.push(...warnings.map((warning) => `${titleOf(asked)}: ${warning}`));
   });

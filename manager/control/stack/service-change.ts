@@ -11,6 +11,7 @@ import { Action } from "../../../proto/model/stack.ts";
 import { wantsToRun } from "../../../proto/model/task-state.ts";
 import { isPaused, isUnderWay } from "../../../proto/model/update-plan.ts";
 import { withKeptVolumePolicy } from "../../../proto/model/volume-policy.ts";
+import { liveServiceNamed } from "../../store/lookups.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { equalValues } from "../equal.ts";
 import { findNetwork } from "../networks.ts";
@@ -20,7 +21,7 @@ import { checkImageVolumes } from "../storage-warnings.ts";
 import { validateServiceSpec } from "../validate-service.ts";
 import { refused } from "../validate.ts";
 import type { Draft } from "./draft.ts";
-import { belongsTo, labelled, ownerText, serviceNamed } from "./members.ts";
+import { belongsTo, labelled, ownerText } from "./members.ts";
 import type { Ordered } from "./order.ts";
 import { resolved } from "../service-references.ts";
 
@@ -33,7 +34,7 @@ export interface ServiceChange extends Ordered {
 /** The returned spec still refers to networks, secrets and configs by name, because new ones have no IDs yet. */
 export function changeOf(draft: Draft, asked: Ordered): ServiceChange {
   const { view, stack } = draft;
-  const before = serviceNamed(view, asked.spec.name);
+  const before = liveServiceNamed(view, asked.spec.name);
   const meant = withKeptVolumePolicy(labelled(asked.spec, stack), before?.spec);
   validateServiceSpec(meant);
   checkImageVolumes(asked.imageVolumes);

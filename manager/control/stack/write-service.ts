@@ -14,6 +14,7 @@ import { isIngressPort, printPort } from "../../../proto/model/port.ts";
 import { isJob, scheduleOf } from "../../../proto/model/service-mode.ts";
 import { Action, type Step, StepState, type WholeDeployment } from "../../../proto/model/stack.ts";
 import { isPaused } from "../../../proto/model/update-plan.ts";
+import { liveService, liveServiceNamed } from "../../store/lookups.ts";
 import { addRevision } from "../../store/revisions.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { equalValues } from "../equal.ts";
@@ -25,7 +26,6 @@ import { resumed } from "../steer-update.ts";
 import { lastWorkingSpec } from "../last-working.ts";
 import { whyNoRollback } from "../rollback-checks.ts";
 import { withEarlierSpec, withSpec } from "../update-service.ts";
-import { liveService, serviceNamed } from "./members.ts";
 
 export interface Writer {
   readonly tx: WriteTx;
@@ -77,7 +77,7 @@ function existing(view: ReadTx, { objectId }: Step): WholeService {
 }
 
 function created({ tx, newId }: Writer, spec: WholeServiceSpec): WholeService {
-  if (serviceNamed(tx, spec.name) !== undefined)
+  if (liveServiceNamed(tx, spec.name) !== undefined)
     throw new SwarmError("AlreadyExists", "another service of this name was created during the deploy");
   return wholeService(Service.create({ id: newId(), spec, specVersion: 1 }));
 }

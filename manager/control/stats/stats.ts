@@ -3,11 +3,11 @@
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import { StatsMessage, type StatsRequest } from "../../../proto/gen/figures.ts";
 import { MINUTE_MS, STEPS_MAX } from "../../../proto/model/figures.ts";
+import { nodeName } from "../../../proto/model/node-name.ts";
 import type { WholeNode } from "../../../proto/model/objects.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
 import type { Store } from "../../store/store.ts";
 import { askEach } from "../ask-nodes.ts";
-import { nodeName } from "../node-name.ts";
 import { findNode } from "../nodes.ts";
 import { findService } from "../services.ts";
 import { refused } from "../validate.ts";

@@ -10,6 +10,7 @@ import {
   type VolumesOpen,
 } from "../../../proto/gen/volumes.ts";
 import { byBoolean, byPattern, compileFilters, oneOf, valuesOf } from "../../../proto/model/filters.ts";
+import { nodeName } from "../../../proto/model/node-name.ts";
 import type { WholeNode, WholeVolumeCopy } from "../../../proto/model/objects.ts";
 import { VOLUMES_MAX, VOLUME_DRIVER } from "../../../proto/model/volume.ts";
 import { pagesOf, unhurried } from "../../../proto/rpc/pages.ts";
@@ -18,7 +19,6 @@ import type { ReadTx } from "../../store/tx.ts";
 import { copyOn, isHome } from "../../volumes/copies.ts";
 import { VolumeNames } from "../../volumes/names.ts";
 import { type AskDeps, askEach, askNode } from "../ask-nodes.ts";
-import { nodeName } from "../node-name.ts";
 import { compareText } from "../text.ts";
 import { reportsVolumes } from "./use.ts";
 

@@ -1,10 +1,10 @@
 // The warning for removing a node that holds the data of services.
 
 import { shortList } from "../../../proto/base/short-list.ts";
+import { nodeName } from "../../../proto/model/node-name.ts";
 import type { WholeNode } from "../../../proto/model/objects.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { isHome } from "../../volumes/copies.ts";
-import { nodeName } from "../node-name.ts";
 
 const SHOWN_MAX = 20;
 

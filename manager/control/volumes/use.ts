@@ -2,18 +2,16 @@
 
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { NodeStatus_State } from "../../../proto/gen/objects.ts";
-import type { Mount } from "../../../proto/gen/specs.ts";
 import type { UseVolumeRequest, VolumeHomeResponse } from "../../../proto/gen/volumes.ts";
 import { VOLUME_HOMES } from "../../../proto/model/features.ts";
 import { levelOfVersion } from "../../../proto/model/levels.ts";
-import type { WholeNode, WholeService, WholeVolumeCopy } from "../../../proto/model/objects.ts";
-import { isGlobal } from "../../../proto/model/service-mode.ts";
-import { exclusiveMounts, isPerNode, storageKindOf } from "../../../proto/model/storage.ts";
+import { nodeName } from "../../../proto/model/node-name.ts";
+import type { WholeNode, WholeVolumeCopy } from "../../../proto/model/objects.ts";
 import { checkVolumeName } from "../../../proto/model/volume.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { copyOn, putCopies, withHome } from "../../volumes/copies.ts";
 import { VolumeNames } from "../../volumes/names.ts";
-import { nodeName } from "../node-name.ts";
+import { homedMounts } from "../../volumes/uses.ts";
 import { findNode } from "../nodes.ts";
 import { findService } from "../services.ts";
 
@@ -70,11 +68,6 @@ function chosenServices(
   const service = all.includes(serviceRef) ? serviceRef : findService(tx, serviceRef).spec.name;
   if (all.includes(service)) return [service];
   throw refusal(`service ${service} needs no home for volume ${name}: ${rule}`);
-}
-
-function homedMounts({ spec }: WholeService): readonly Mount[] {
-  if (isGlobal(spec)) return [];
-  return exclusiveMounts(spec).filter((mount) => storageKindOf(mount) === "local" && !isPerNode(mount));
 }
 
 function refusal(message: string): SwarmError {

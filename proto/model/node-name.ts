@@ -1,6 +1,6 @@
-// What messages call a node.
+// The name by which messages and listings refer to a node.
 
-import type { WholeNode } from "../../proto/model/objects.ts";
+import type { WholeNode } from "./objects.ts";
 
 export function nodeName(node: WholeNode): string {
   return node.description.hostname || node.spec.name || node.id;

@@ -1,0 +1,30 @@
+// Queries on the store that the API and several passes share.
+
+import { NodeStatus_State } from "../../proto/gen/objects.ts";
+import type { WholeService } from "../../proto/model/objects.ts";
+import { type Step, hasEnded } from "../../proto/model/stack.ts";
+import type { ReadTx } from "./tx.ts";
+
+/** Returns the service unless it is being removed. */
+export function liveService(view: ReadTx, id: string): WholeService | undefined {
+  const service = view.services.get(id);
+  return service?.pendingDelete === false ? service : undefined;
+}
+
+/** A service frees its name when its removal starts, so several may share a name but at most one is live. */
+export function liveServiceNamed(view: ReadTx, name: string): WholeService | undefined {
+  return view.services.byName(name).find(({ pendingDelete }) => !pendingDelete);
+}
+
+/** False for an unassigned task, a removed node and a node that has yet to report to a new leader. */
+export function isOnDownNode(view: ReadTx, { nodeId }: { readonly nodeId: string }): boolean {
+  return view.nodes.get(nodeId)?.status.state === NodeStatus_State.DOWN;
+}
+
+/** Returns the steps of all stack deployments in progress. Their specs may yet be written or restored. */
+export function activeDeploymentSteps(view: ReadTx): readonly Step[] {
+  return view.deployments
+    .all()
+    .filter((deployment) => !hasEnded(deployment))
+    .flatMap(({ id }) => view.deploymentSteps.byDeployment(id));
+}
