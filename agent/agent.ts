@@ -1,5 +1,5 @@
-// The agent of one node: runs the tasks it knows, with or without managers, and keeps a session with one of them. What a task
-// is made of is the executor's; how a manager is dialled is handed in.
+// The node agent. It runs its known tasks whether or not managers are reachable, and maintains a session with one
+// manager. The executor and the dial function are injected.
 
 import { join } from "node:path";
 import { AssertionError } from "../proto/base/assert.ts";
@@ -29,59 +29,59 @@ import { type ImageFollower, type NetworkFollower, type Redirect, type VolumeFol
 import { Streams } from "./streams.ts";
 import { type ServeFigures, type ServeProbe, Worker, type WorkerCounts } from "./worker.ts";
 
-/** SwarmKit's figures for sessions that fail. */
+/** Session retry delays, the same as SwarmKit's. */
 const BACKOFF_FIRST_MS = 100;
 const BACKOFF_MAX_MS = 8_000;
-/** A session that held this long was a good one: the next failure starts from the shortest delay. */
+/** A session that lasted this long resets the backoff. */
 const GOOD_SESSION_MS = 10_000;
-/** Managers that send the agent on to each other are not followed further than this without a pause. */
+/** Consecutive redirects to follow before backing off. */
 const REDIRECTS_MAX = 3;
-/** How long managers miss a node grows with the beats they ask for, and so does the longest pause: this many beats. */
+/** Caps the retry delay, in heartbeat periods, because the managers' timeout for a node scales with that period. */
 const PAUSE_PACES = 1.5;
 
-/** Nodes that do not confirm hold a node that leaves up for no longer. */
+/** How long a leaving node waits for other nodes to confirm that they no longer route to it. */
 const LEAD_ELSEWHERE_MS = 10_000;
 
 /** A connection to one manager. */
 export interface ManagerLink {
   readonly client: Client<typeof DispatcherService>;
-  /** Absent: networks are not followed. */
+  /** If absent, the agent does not watch networks. */
   readonly networks?: Client<typeof NetworksService>;
-  /** Absent: nobody is told which images are here. */
+  /** If absent, the agent does not report its images. */
   readonly images?: Client<typeof ImageSourcesService>;
   close(): void;
 }
 
 export interface AgentOptions {
-  /** `<state>/agent`: journal and list of managers. */
+  /** `<state>/agent`, which holds the journal and the manager list. */
   readonly dir: string;
-  /** host:port of managers to try when no list is on disk. */
+  /** Manager addresses (host:port) to try if no list is stored. */
   readonly managers: readonly string[];
-  /** Opens a connection with this node's certificate. Called anew for each session, so that a renewed one is used. */
+  /** Connects with this node's certificate. Called for each session, so that a renewed certificate is picked up. */
   readonly dial: (address: string) => ManagerLink;
   readonly executor: Executor;
-  /** Follows the cluster's networks; absent: nobody does. */
+  /** Watches the cluster's networks. */
   readonly networks?: NetworkFollower;
-  /** Tells the leader which images are here, and hears who has others; absent: nobody does. */
+  /** Reports local images to the leader and learns which nodes have other images. */
   readonly images?: ImageFollower;
-  /** Reports the volumes of this node; absent: nobody does. */
+  /** Reports this node's volumes. */
   readonly volumes?: VolumeFollower;
-  /** Says what is used here; absent: nobody does. */
+  /** Serves this node's resource usage. */
   readonly figures?: ServeFigures;
-  /** Gets the cluster's logins to registries; absent: nobody does. */
+  /** Receives the cluster's registry credentials. */
   readonly logins?: Pick<ClusterLogins, "take">;
-  /** Gets the cluster's Redis, or that it has none. */
+  /** Receives the cluster's Redis setting, or undefined if there is none. */
   readonly onRedis?: ((setting: RedisSetting | undefined) => void) | undefined;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
-  /** This node's own object, whenever a manager sends it (role, availability). */
+  /** Called whenever a manager sends this node's object (role, availability). */
   readonly onNode?: (node: WholeNode) => void;
 }
 
 export type Connection =
   | { readonly kind: "connected"; readonly manager: string }
-  /** `error`: why the last try failed; empty before the first one has. */
+  /** `error` is why the last attempt failed. It is empty until one has failed. */
   | { readonly kind: "connecting"; readonly error: string };
 
 export class Agent {
@@ -90,14 +90,14 @@ export class Agent {
   readonly #reporter: Reporter;
   readonly #worker: Worker;
   readonly #leaving = new AbortController();
-  /** Raised when a pause is to end. */
+  /** Raised to cut a retry delay short. */
   readonly #wake = new Notice();
   #connection: Connection = { kind: "connecting", error: "" };
   #node: WholeNode | undefined;
   /** host:port of the manager to dial next. */
   #next: string | undefined;
-  /** Between two beats, as a manager last asked for them. */
-  #paceMs: number = DEFAULTS.heartbeatPeriodMs;
+  /** The heartbeat period that a manager last requested. */
+  #heartbeatMs: number = DEFAULTS.heartbeatPeriodMs;
 
   constructor(options: AgentOptions) {
     this.#options = options;
@@ -115,12 +115,12 @@ export class Agent {
     return this.#connection;
   }
 
-  /** As a manager last sent it; undefined before the first session. */
+  /** This node's object as last sent by a manager. Undefined before the first session. */
   get node(): WholeNode | undefined {
     return this.#node;
   }
 
-  /** host:port each. */
+  /** Addresses as host:port. */
   get managers(): readonly string[] {
     return this.#managers.addresses;
   }
@@ -133,12 +133,14 @@ export class Agent {
     return this.#worker.tasks();
   }
 
-  /** Serves a stream of a task of this node to somebody on this node. */
+  /** Serves a local task's stream to a local client. */
   stream(open: StreamOpen, input: AsyncIterable<StreamFrame>, signal: AbortSignal): AsyncIterable<StreamFrame> {
     return this.#worker.stream(open, input, signal);
   }
 
-  /** Runs until `signal` aborts; containers run on after that. Rejects for failed assertions and when the journal cannot be read. */
+  /**
+   * Runs until `signal` aborts, and leaves containers running. Rejects on a failed assertion or an unreadable journal.
+   */
   async run(signal: AbortSignal): Promise<void> {
     const group = new Group(signal);
     await this.#managers.load(this.#options.managers);
@@ -148,14 +150,14 @@ export class Agent {
     await group.join();
   }
 
-  /** Somebody says that managers are at these host:port: they are tried first. */
+  /** Adds manager addresses (host:port), which are tried first. */
   async learn(addresses: readonly string[]): Promise<void> {
     await this.#managers.replace([...addresses, ...this.managers]);
     const [first] = addresses;
     if (first !== undefined) this.dialNext(first);
   }
 
-  /** There is a manager at host:port now: where no session stands, it is dialled at once. */
+  /** Dials this manager (host:port) immediately, unless a session is already open. */
   dialNext(address: string): void {
     if (this.#connection.kind === "connected") return;
     this.#next = address;
@@ -163,30 +165,32 @@ export class Agent {
   }
 
   /**
-   * Has its traffic led elsewhere, ends the sessions, stops and removes every task, and says so. For a node that leaves its cluster; `run`
-   * goes on idle.
+   * Leaves the cluster: drains traffic, ends the session, stops and removes all tasks, and notifies the managers. `run`
+   * then stays idle.
    */
   async leave(signal: AbortSignal): Promise<void> {
     const { clock, dial, logger } = this.#options;
     const near = this.#connection.kind === "connected" ? [this.#connection.manager] : [];
-    // While there is a session: the slowest task may take long to stop.
-    if (near.length > 0) await this.#leadElsewhere(signal);
+    // Drain while the session is still open, because tasks can take a long time to stop.
+    if (near.length > 0) await this.#drainTraffic(signal);
     this.#leaving.abort();
     await this.#worker.removeAll(signal);
     this.#options.logins?.take({ complete: true, updated: [], removed: [] });
-    // Its tasks are replaced as soon as the managers know: none may run twice.
+    // Notify last: the managers replace the tasks immediately, and no task may run twice.
     await sayFarewell({ clock, dial, logger, managers: [...new Set([...near, ...this.managers])] }, signal);
   }
 
-  async #leadElsewhere(parent: AbortSignal): Promise<void> {
+  async #drainTraffic(parent: AbortSignal): Promise<void> {
     const { clock, logger, networks } = this.#options;
     try {
-      const bound = { clock, ms: LEAD_ELSEWHERE_MS, what: "leading traffic to other nodes", parent };
+      const bound = { clock, ms: LEAD_ELSEWHERE_MS, what: "draining traffic from this node", parent };
       await withDeadline(bound, async (signal) => networks?.withdrawAll?.(signal));
     } catch (error) {
       parent.throwIfAborted();
       if (error instanceof AssertionError) throw error;
-      logger.warn("some connections may still come to this node while its tasks stop", { error: errorText(error) });
+      logger.warn("failed to drain traffic; connections may still reach this node while its tasks stop", {
+        error: errorText(error),
+      });
     }
   }
 
@@ -204,8 +208,8 @@ export class Agent {
       const address = this.#next ?? this.#managers.pick();
       this.#next = undefined;
       try {
-        if (address === undefined) throw new Error("no manager is known");
-        const redirect = await this.#attend(address, child.signal);
+        if (address === undefined) throw new Error("no manager address is known");
+        const redirect = await this.#runSessions(address, child.signal);
         await this.#managers.replace(redirect.managers);
         this.#next = redirect.leaderAddr;
         redirects += 1;
@@ -215,7 +219,7 @@ export class Agent {
         if (stopped()) break;
         this.#connection = { kind: "connecting", error: errorText(error) };
         if (address !== undefined) this.#managers.failed(address);
-        logger.warn("no session with a manager", { manager: address ?? "", error: errorText(error) });
+        logger.warn("manager session failed", { manager: address ?? "", error: errorText(error) });
       }
       const goesInCircles = redirects > REDIRECTS_MAX;
       redirects = 0;
@@ -224,16 +228,16 @@ export class Agent {
         backoff.reset();
         failures = 0;
       }
-      // The other managers are tried before the pauses grow.
+      // Try every manager before increasing the delay.
       const roundIsOver = goesInCircles || failures % Math.max(1, this.#managers.addresses.length) === 0;
       const pauseMs = roundIsOver ? backoff.nextMs() : BACKOFF_FIRST_MS;
-      await this.#pause(Math.min(pauseMs, this.#paceMs * PAUSE_PACES), child.signal);
+      await this.#pause(Math.min(pauseMs, this.#heartbeatMs * PAUSE_PACES), child.signal);
     }
     child.release();
     this.#connection = { kind: "connecting", error: "" };
   }
 
-  /** Settles after `ms`, when there is an address to dial next, or when the signal aborts. */
+  /** Resolves after `ms`, when there is a new address to dial, or when the signal aborts. */
   async #pause(ms: number, signal: AbortSignal): Promise<void> {
     const cancel = this.#options.clock.after(ms, () => this.#wake.raise());
     try {
@@ -245,8 +249,8 @@ export class Agent {
     }
   }
 
-  /** Sessions over one connection, until one fails or the manager sends this node to the leader. */
-  async #attend(address: string, signal: AbortSignal): Promise<Redirect> {
+  /** Runs sessions over one connection until one fails or the manager redirects to the leader. */
+  async #runSessions(address: string, signal: AbortSignal): Promise<Redirect> {
     const { clock, executor, logger, networks: follower } = this.#options;
     const link = this.#options.dial(address);
     const networks = link.networks && follower && { client: link.networks, follower };
@@ -273,9 +277,9 @@ export class Agent {
             onRedis: this.#options.onRedis,
             clock,
             onPace: (periodMs) => {
-              this.#paceMs = periodMs;
+              this.#heartbeatMs = periodMs;
             },
-            onMessage: (message) => this.#hear(message, { address, streams }),
+            onMessage: (message) => this.#onMessage(message, { address, streams }),
           },
           streams.signal,
         );
@@ -289,9 +293,12 @@ export class Agent {
     }
   }
 
-  async #hear(message: SessionMessage, from: { readonly address: string; readonly streams: Streams }): Promise<void> {
+  async #onMessage(
+    message: SessionMessage,
+    from: { readonly address: string; readonly streams: Streams },
+  ): Promise<void> {
     if (this.#connection.kind !== "connected") {
-      this.#options.logger.info("session with a manager", { manager: from.address });
+      this.#options.logger.info("manager session established", { manager: from.address });
       this.#connection = { kind: "connected", manager: from.address };
       this.#managers.worked(from.address);
     }

@@ -1,4 +1,5 @@
-// What this machine is and has, as managers need to know it: read from the kernel each time, so that a change is seen.
+// Describes this node's platform and resources to the managers. Values are read from the kernel on each call, so that
+// changes are noticed.
 
 import { readFile } from "node:fs/promises";
 import { availableParallelism, release } from "node:os";
@@ -11,9 +12,9 @@ export interface DescribeOptions {
   readonly hostname: string;
   readonly engineVersion: string;
   readonly engineLabels: Readonly<Record<string, string>>;
-  /** What the operator says this machine has: no kernel knows it. */
+  /** Resources declared by the operator. */
   readonly genericResources: readonly GenericResource[];
-  /** Undefined: this machine belongs to no cluster. */
+  /** Undefined if this node is not in a cluster. */
   readonly dataPath: DataPath | undefined;
   readonly diskNearlyFull: boolean;
 }
@@ -36,9 +37,9 @@ export async function describeNode(options: DescribeOptions): Promise<NodeDescri
   };
 }
 
-/** The total of /proc/meminfo. */
+/** Parses MemTotal from the contents of /proc/meminfo. */
 export function memoryBytes(meminfo: string): number {
   const total = /^MemTotal:\s+(\d+) kB$/m.exec(meminfo)?.[1];
-  if (total === undefined) throw new SwarmError("Internal", "/proc/meminfo names no MemTotal");
+  if (total === undefined) throw new SwarmError("Internal", "MemTotal is missing from /proc/meminfo");
   return Number(total) * 1024;
 }

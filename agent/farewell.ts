@@ -1,5 +1,5 @@
-// The last word of a node that leaves its cluster: the manager that leads is told, so that nobody waits for this node and its tasks. Who
-// cannot be told finds out by the silence.
+// Notifies the leader that this node is leaving, so that its tasks are replaced without delay. If that fails, missed
+// heartbeats mark it down.
 
 import { withDeadline } from "../proto/base/abort.ts";
 import { AssertionError } from "../proto/base/assert.ts";
@@ -12,7 +12,7 @@ import type { Client } from "../proto/rpc/methods.ts";
 const ANSWER_MS_MAX = 2_000;
 const ALL_MS_MAX = 5_000;
 
-/** Asks the managers (host:port) in turn until one has written it down. Rejects with the signal's reason alone. */
+/** Tries the managers (host:port) in turn until one records the leave. Rejects only with the signal's reason. */
 export async function sayFarewell(
   options: {
     readonly dial: (address: string) => { readonly client: Client<typeof DispatcherService>; close(): void };
@@ -29,16 +29,19 @@ export async function sayFarewell(
     if (ms <= 0) break;
     const link = dial(address);
     try {
-      const bound = { clock, ms, what: `telling ${address} that this node leaves`, parent: signal };
+      const bound = { clock, ms, what: `notifying ${address} that this node is leaving`, parent: signal };
       await withDeadline(bound, (until) => link.client.leave({}, { signal: until }));
       return;
     } catch (error) {
       signal.throwIfAborted();
       if (error instanceof AssertionError) throw error;
-      logger.info("a manager did not take the farewell of this node", { manager: address, error: errorText(error) });
+      logger.info("failed to notify a manager that this node is leaving", {
+        manager: address,
+        error: errorText(error),
+      });
     } finally {
       link.close();
     }
   }
-  logger.warn("no manager could be told that this node leaves; it counts as down when its heartbeats are missed");
+  logger.warn("no manager was notified that this node is leaving; it will be marked down after missed heartbeats");
 }

@@ -1,5 +1,6 @@
-// A node's identity on disk: key, certificate, root and facts, in `<state>/node/`. Files are replaced whole and synced. A new
-// key waits in a file of its own until its certificate is there, so that at every moment one key fits the certificate.
+// Stores a node's identity (key, certificate, root CA and metadata) in `<state>/node/`. Files are replaced atomically
+// and synced. A new key stays in a separate file until its certificate is stored, so one key always matches the
+// certificate.
 
 import { X509Certificate, createPrivateKey } from "node:crypto";
 import { mkdir, readFile, rename, rm } from "node:fs/promises";
@@ -18,12 +19,12 @@ const MANAGERS_MAX = 64;
 /** A temporary file left by a crash may have a different mode. */
 const PRIVATE = { sync: true, exclusive: true } as const;
 
-/** Who this node is, as its certificate says. */
+/** The node's identity according to its certificate. */
 export interface NodeFacts {
   readonly nodeId: string;
   readonly clusterId: string;
   readonly role: NodeRoleName;
-  /** When the certificate was made, and when it ends. */
+  /** When the certificate was issued, and when it expires. */
   readonly issuedAtMs: number;
   readonly expiresAtMs: number;
 }
@@ -31,11 +32,11 @@ export interface NodeFacts {
 export interface StoredIdentity {
   readonly tls: TlsIdentity;
   readonly facts: NodeFacts;
-  /** host:port of managers that the node joined through, for the first contact. */
+  /** The managers (host:port) through which the node joined, used for the first connection. */
   readonly managers: readonly string[];
 }
 
-/** Undefined when the node is in no cluster. Throws FailedPrecondition when the files are damaged. */
+/** Returns undefined if the node is not in a cluster. Throws FailedPrecondition if the files are corrupt. */
 export async function readIdentity(dir: string): Promise<StoredIdentity | undefined> {
   const certPem = await readText(join(dir, CERT));
   if (certPem === undefined) return undefined;
@@ -48,19 +49,22 @@ export async function readIdentity(dir: string): Promise<StoredIdentity | undefi
   } catch (error) {
     throw new SwarmError(
       "FailedPrecondition",
-      `this node's identity in ${dir} cannot be used: ${errorText(error)}. Restore the folder, or run \`tsswarm swarm leave --force\` and join again`,
+      `invalid node identity in ${dir}: ${errorText(error)}. Restore the directory, or run \`tsswarm swarm leave --force\` and join again`,
       { cause: error },
     );
   }
 }
 
-/** Keeps a key for a certificate that is being asked for. It never leaves the machine. */
+/** Stores the key for a pending certificate request. The key never leaves the node. */
 export async function writeNextKey(dir: string, keyPem: string): Promise<void> {
   await mkdir(dir, { recursive: true, mode: 0o700 });
   await writeAtomic(join(dir, NEXT_KEY), keyPem, PRIVATE);
 }
 
-/** Takes what was issued for the waiting key; the certificate comes last, and with it the node is in the cluster. */
+/**
+ * Stores the certificate issued for the pending key. It is written last, because its presence makes the node a cluster
+ * member.
+ */
 export async function writeIdentity(dir: string, identity: StoredIdentity): Promise<void> {
   const { nodeId, clusterId, role } = identity.facts;
   const facts = { nodeId, clusterId, role, managers: identity.managers };
@@ -70,28 +74,28 @@ export async function writeIdentity(dir: string, identity: StoredIdentity): Prom
   await promoteKey(dir);
 }
 
-/** Forgets a waiting key that was not certified. */
+/** Removes a pending key for which no certificate was issued. */
 export async function dropNextKey(dir: string): Promise<void> {
   await rm(join(dir, NEXT_KEY), { force: true });
 }
 
-/** The node is in no cluster afterwards. The certificate goes first: without it the rest means nothing. */
+/** Removes the certificate first, because the other files are ignored without it. */
 export async function removeIdentity(dir: string): Promise<void> {
   for (const name of [CERT, KEY, NEXT_KEY, CA, FACTS]) await rm(join(dir, name), { force: true });
 }
 
-/** Throws for a certificate that is not one of a node, or not of this root. */
+/** Throws if the certificate is not a node certificate signed by this root CA. */
 export function factsOf(pem: { readonly certPem: string; readonly caPem: string }): NodeFacts {
   const certificate = new X509Certificate(pem.certPem);
   const root = new X509Certificate(pem.caPem);
-  if (!certificate.verify(root.publicKey)) throw new Error("the certificate is not signed by the cluster's root");
+  if (!certificate.verify(root.publicKey)) throw new Error("the certificate is not signed by the cluster's root CA");
   const subject = new Map(certificate.subject.split("\n").map((line) => splitOnce(line)));
   const unit = subject.get("OU");
   const role = unit === ROLE_UNITS.manager ? "manager" : unit === ROLE_UNITS.worker ? "worker" : undefined;
   const nodeId = subject.get("CN");
   const clusterId = subject.get("O");
   if (role === undefined || nodeId === undefined || clusterId === undefined)
-    throw new Error("the certificate does not say which node of which cluster it is for, and its role");
+    throw new Error("the certificate lacks a node ID, cluster ID or role");
   return {
     nodeId,
     clusterId,
@@ -101,17 +105,17 @@ export function factsOf(pem: { readonly certPem: string; readonly caPem: string 
   };
 }
 
-/** The key in use, or the waiting one where a crash came between its certificate and its renaming. */
+/** Returns the current key, or the pending key if a crash happened between storing its certificate and renaming it. */
 async function fittingKey(dir: string, certPem: string): Promise<string> {
   const certificate = new X509Certificate(certPem);
   for (const name of [KEY, NEXT_KEY]) {
     const keyPem = await readText(join(dir, name));
     if (keyPem === undefined || !certificate.checkPrivateKey(createPrivateKey(keyPem))) continue;
-    // The next renewal writes a waiting key of its own, and must not take this one away.
+    // Promote it now, or the next renewal would overwrite it with a new pending key.
     if (name === NEXT_KEY) await promoteKey(dir);
     return keyPem;
   }
-  throw new Error(`no key in it belongs to ${CERT}`);
+  throw new Error(`no stored key matches ${CERT}`);
 }
 
 async function promoteKey(dir: string): Promise<void> {
@@ -119,7 +123,10 @@ async function promoteKey(dir: string): Promise<void> {
   await syncFolder(dir);
 }
 
-/** None where the file is damaged: it is for the first contact alone, and the agent has a list of its own. */
+/**
+ * Returns an empty list if the file is corrupt. It is needed only for the first connection, and the agent stores its
+ * own list.
+ */
 function readManagers(text: string | undefined): readonly string[] {
   let facts: unknown;
   try {

@@ -1,5 +1,5 @@
-// Asking managers for a certificate: with a join token as a new node, or with the certificate that the node has. The token is
-// sent only to a manager whose root certificate is the one the token names.
+// Requests node certificates from managers, with a join token or with the node's current certificate. The token is sent
+// only to a manager whose root CA matches the digest in the token.
 
 import { SwarmError, errorText, isSwarmError } from "../proto/base/errors.ts";
 import { NodeCaService } from "../proto/gen/ca.ts";
@@ -18,32 +18,35 @@ import {
 } from "../proto/rpc/tls.ts";
 import { type IdentityOptions, type IssuedIdentity, type Issuer, NodeIdentity } from "./identity.ts";
 
-/** Opens a channel to host:port; `tlsChannel` in production. */
+/** Opens a channel to host:port. In production this is `tlsChannel`. */
 export type Dial = (address: string, security: ClientSecurity) => RpcChannel;
 
 export interface JoinOptions extends IdentityOptions {
-  /** host:port of managers; tried in turn, at least one. */
+  /** Manager addresses (host:port), tried in order. At least one is required. */
   readonly remotes: readonly string[];
-  /** As people paste it. */
+  /** As pasted by the user. */
   readonly token: string;
   readonly availability: NodeSpec_Availability;
   readonly dial: Dial;
 }
 
 const ANSWER_MS_MAX = 5_000;
-/** A certificate is a write: the managers may be choosing a leader first. Who gives up too early leaves a node that nobody is. */
+/**
+ * Issuing a certificate is a write, which may have to wait for an election. Giving up too early would leave an unused
+ * node object in the cluster.
+ */
 const ISSUE_MS_MAX = 20_000;
 const REMOTES_MAX = 16;
 type CaClient = Client<typeof NodeCaService>;
 
 /**
- * Makes this machine a node of a cluster. Throws InvalidArgument for a token that is none, FailedPrecondition when it is in
- * a cluster already, what a manager refused it with, or Unavailable when none answers.
+ * Joins a cluster. Throws InvalidArgument for an invalid token, FailedPrecondition if the node is already in a cluster,
+ * Unavailable if no manager responds, or the error with which a manager rejected the request.
  */
 export function joinCluster(options: JoinOptions, signal: AbortSignal): Promise<NodeIdentity> {
   const { caDigest } = parseJoinToken(options.token);
   if (options.remotes.length === 0 || options.remotes.length > REMOTES_MAX)
-    throw new SwarmError("InvalidArgument", `name 1 to ${REMOTES_MAX} managers to join, as host:port`);
+    throw new SwarmError("InvalidArgument", `specify 1 to ${REMOTES_MAX} managers to join, as host:port`);
   const issuer: Issuer = (csrPem, until) =>
     firstAnswer(options.remotes, until, async (address) => {
       const caPem = await fetchRoot(options.dial, { address, caDigest, signal: until });
@@ -54,7 +57,10 @@ export function joinCluster(options: JoinOptions, signal: AbortSignal): Promise<
   return NodeIdentity.create(options, { issuer, managers: options.remotes }, signal);
 }
 
-/** Renews at the managers that `addresses` names when it is asked, with the certificate that the node then has. */
+/**
+ * Returns an issuer that renews with the node's current certificate, at the managers that `addresses` returns at that
+ * time.
+ */
 export function renewingIssuer(
   identity: () => NodeIdentity,
   network: { readonly addresses: () => readonly string[]; readonly dial: Dial },
@@ -68,7 +74,7 @@ export function renewingIssuer(
     });
 }
 
-/** The root certificate of the cluster at `address`, which must be the one with this digest. */
+/** Fetches the root CA certificate from `address`, and verifies it against the digest. */
 async function fetchRoot(
   dial: Dial,
   from: { readonly address: string; readonly caDigest: string; readonly signal: AbortSignal },
@@ -111,7 +117,7 @@ async function issueFrom(
   }
 }
 
-/** Tries each address until one answers; a refusal is an answer. */
+/** Tries each address until one responds. A rejection counts as a response. */
 async function firstAnswer<T>(
   addresses: readonly string[],
   signal: AbortSignal,
@@ -127,5 +133,5 @@ async function firstAnswer<T>(
       failures.push(errorText(error));
     }
   }
-  throw new SwarmError("Unavailable", failures.length === 0 ? "no manager is known" : failures.join("; "));
+  throw new SwarmError("Unavailable", failures.length === 0 ? "no manager address is known" : failures.join("; "));
 }

@@ -1,5 +1,5 @@
-// A fresh key and the request to have it certified (PKCS #10, RFC 2986). The request says nothing but the key: who the node is,
-// the cluster decides. Written out by hand: a library for certificates would stay in every worker's memory for these lines.
+// Generates a key and a certificate signing request (PKCS #10, RFC 2986). The request carries only the key, because the
+// cluster assigns the identity. It is encoded by hand to avoid loading a certificate library on every worker.
 
 import { generateKeyPair, sign } from "node:crypto";
 import { promisify } from "node:util";
@@ -12,7 +12,7 @@ const UTF8_STRING = 0x0c;
 const SEQUENCE = 0x30;
 const SET = 0x31;
 const ATTRIBUTES = 0xa0;
-/** Object identifiers, encoded. */
+/** DER-encoded object identifiers. */
 const COMMON_NAME = Buffer.from("0603550403", "hex");
 const ECDSA_WITH_SHA256 = Buffer.from("06082a8648ce3d040302", "hex");
 const PEM_LINE_LENGTH = 64;
@@ -22,7 +22,7 @@ export interface KeyAndRequest {
   readonly csrPem: string;
 }
 
-/** An ECDSA P-256 key (PKCS #8) and a request signed with it, both PEM. */
+/** Returns an ECDSA P-256 key (PKCS #8) and a request signed with it, both as PEM. */
 export async function newKeyAndRequest(): Promise<KeyAndRequest> {
   const { privateKey, publicKey } = await promisify(generateKeyPair)("ec", { namedCurve: "P-256" });
   const name = der(SEQUENCE, der(SET, der(SEQUENCE, COMMON_NAME, der(UTF8_STRING, Buffer.from("tsswarm-node")))));
@@ -41,10 +41,10 @@ export async function newKeyAndRequest(): Promise<KeyAndRequest> {
   };
 }
 
-/** One value with its tag and length; a request of ours is shorter than 64 KiB. */
+/** Encodes one DER value with its tag and length, which must be under 64 KiB. */
 function der(tag: number, ...parts: readonly Uint8Array[]): Buffer {
   const body = Buffer.concat(parts);
-  assert(body.length <= 0xffff, "a certificate request is short");
+  assert(body.length <= 0xffff, "a certificate request is under 64 KiB");
   if (body.length < 0x80) return Buffer.concat([Buffer.of(tag, body.length), body]);
   if (body.length <= 0xff) return Buffer.concat([Buffer.of(tag, 0x81, body.length), body]);
   return Buffer.concat([Buffer.of(tag, 0x82, body.length >> 8, body.length & 0xff), body]);

@@ -1,5 +1,5 @@
-// Who this node is in its cluster: its key and certificate, got by joining (or, on the first manager, from the root itself),
-// kept on disk, and renewed while the daemon runs. It knows nothing of tasks.
+// This node's key and certificate. They are obtained by joining (or from the local CA on the first manager), stored on
+// disk, and renewed while the daemon runs.
 
 import { Backoff } from "../proto/base/backoff.ts";
 import type { Clock } from "../proto/base/clock.ts";
@@ -19,12 +19,12 @@ import {
 } from "./identity-files.ts";
 import { newKeyAndRequest } from "./identity-request.ts";
 
-/** Renewal falls at a random point of this part of a certificate's life. */
+/** Renewal happens at a random point between these fractions of a certificate's lifetime. */
 const RENEW_FROM = 0.5;
 const RENEW_TO = 0.8;
 const RETRY_FIRST_MS = 1_000;
 const RETRY_MAX_MS = 300_000;
-/** Longest single sleep: timers hold no more than 24 days, and a clock may be set while the daemon sleeps. */
+/** The longest single sleep. Timers are limited to 24 days, and the clock may be changed during a sleep. */
 const NAP_MS = 3_600_000;
 
 export interface IssuedIdentity {
@@ -32,7 +32,7 @@ export interface IssuedIdentity {
   readonly caPem: string;
 }
 
-/** Has a request certified: by a manager over the network, or by the root on this machine. */
+/** Gets a certificate for a request, from a remote manager or from the local CA. */
 export type Issuer = (csrPem: string, signal: AbortSignal) => Promise<IssuedIdentity>;
 
 export interface IdentityOptions {
@@ -48,7 +48,7 @@ export class NodeIdentity {
   readonly #listeners: Set<() => void> = new Set();
   readonly #wake: Notice = new Notice();
   #stored: StoredIdentity;
-  /** What the cluster last said this node is; undefined once a renewal has asked for it. */
+  /** The role that the cluster last reported. Cleared when a renewal starts. */
   #expected: NodeRoleName | undefined;
 
   private constructor(options: IdentityOptions, stored: StoredIdentity) {
@@ -56,13 +56,13 @@ export class NodeIdentity {
     this.#stored = stored;
   }
 
-  /** Undefined when this node is in no cluster. Throws FailedPrecondition when the files are damaged. */
+  /** Returns undefined if this node is not in a cluster. Throws FailedPrecondition if the files are corrupt. */
   static async load(options: IdentityOptions): Promise<NodeIdentity | undefined> {
     const stored = await readIdentity(options.dir);
     return stored === undefined ? undefined : new NodeIdentity(options, stored);
   }
 
-  /** A new identity. Throws FailedPrecondition when there is one already, and what the issuer throws; then nothing is kept. */
+  /** Creates an identity. Throws FailedPrecondition if one exists. If the issuer throws, nothing is stored. */
   static async create(
     options: IdentityOptions,
     issue: { readonly issuer: Issuer; readonly managers: readonly string[] },
@@ -81,32 +81,34 @@ export class NodeIdentity {
     return this.#stored.facts;
   }
 
-  /** For serverCredentials and clientCredentials; another one after each renewal. */
+  /** For serverCredentials and clientCredentials. Each renewal replaces the object. */
   get tls(): TlsIdentity {
     return this.#stored.tls;
   }
 
-  /** host:port of the managers it joined through. */
+  /** The managers (host:port) through which the node joined. */
   get managers(): readonly string[] {
     return this.#stored.managers;
   }
 
-  /** Calls `listener` after each renewal; the answer ends it. */
+  /** Calls `listener` after each renewal. Returns a function that unsubscribes. */
   onChange(listener: () => void): () => void {
     this.#listeners.add(listener);
     return () => void this.#listeners.delete(listener);
   }
 
-  /** What the cluster says this node is now. Where the certificate says otherwise, `run` renews it at once. */
+  /**
+   * Records the role that the cluster reports. If the certificate has a different role, `run` renews it immediately.
+   */
   expectRole(role: NodeRoleName): void {
     this.#expected = role;
     if (role !== this.facts.role) this.#wake.raise();
   }
 
-  /** Has a new key certified and takes it. On failure the old identity stays. */
+  /** Gets a certificate for a new key and switches to it. On failure the old identity remains. */
   async renew(issuer: Issuer, signal: AbortSignal): Promise<void> {
     const before = this.#stored;
-    // What is said from here on may be newer than the certificate that comes.
+    // Clear it first, because a role reported from now on may be newer than the certificate being issued.
     this.#expected = undefined;
     const renewed = await obtain(this.#options.dir, { issuer, managers: before.managers, before }, signal);
     this.#stored = renewed;
@@ -114,8 +116,8 @@ export class NodeIdentity {
   }
 
   /**
-   * Renews for as long as the daemon runs, at a random point of each certificate's life and when the node's role changes.
-   * Rejects with the signal's reason.
+   * Renews at a random point in each certificate's lifetime, and whenever the node's role changes. Rejects with the
+   * signal's reason.
    */
   async run(issuer: Issuer, signal: AbortSignal): Promise<never> {
     const { clock, random, logger } = this.#options;
@@ -128,13 +130,13 @@ export class NodeIdentity {
           await this.renew(issuer, signal);
           backoff.reset();
           done = true;
-          logger.info("the node's certificate is renewed", { until: new Date(this.facts.expiresAtMs).toISOString() });
-          if (this.facts.role !== role) logger.info("this node has another role now", { role: this.facts.role });
+          logger.info("node certificate renewed", { until: new Date(this.facts.expiresAtMs).toISOString() });
+          if (this.facts.role !== role) logger.info("node role changed", { role: this.facts.role });
         } catch (error) {
           signal.throwIfAborted();
           if (!isSwarmError(error) && (error as NodeJS.ErrnoException).code === undefined) throw error;
           const level = clock.now() > this.facts.expiresAtMs ? "error" : "warn";
-          logger[level]("cannot renew the node's certificate", {
+          logger[level]("failed to renew the node certificate", {
             until: new Date(this.facts.expiresAtMs).toISOString(),
             error: errorText(error),
           });
@@ -144,7 +146,7 @@ export class NodeIdentity {
     }
   }
 
-  /** Settles at a time of the clock, or as soon as another role is expected than the certificate has. */
+  /** Resolves at the given wall-clock time, or as soon as the expected role differs from the certificate's. */
   async #untilDue(atMs: number, signal: AbortSignal): Promise<void> {
     const { clock } = this.#options;
     for (;;) {
@@ -161,7 +163,7 @@ export class NodeIdentity {
   }
 }
 
-/** When to renew: drawn anew for each certificate, so that nodes that joined together do not come together. */
+/** Picks a random renewal time for each certificate, so that nodes that joined together do not renew together. */
 export function renewalAt(facts: Pick<NodeFacts, "issuedAtMs" | "expiresAtMs">, random: Random): number {
   const part = RENEW_FROM + random.float() * (RENEW_TO - RENEW_FROM);
   return facts.issuedAtMs + (facts.expiresAtMs - facts.issuedAtMs) * part;
@@ -170,7 +172,7 @@ export function renewalAt(facts: Pick<NodeFacts, "issuedAtMs" | "expiresAtMs">, 
 interface Wanted {
   readonly issuer: Issuer;
   readonly managers: readonly string[];
-  /** Absent when the node is new. */
+  /** Absent for a new node. */
   readonly before?: StoredIdentity;
 }
 
@@ -192,13 +194,13 @@ async function obtain(dir: string, wanted: Wanted, signal: AbortSignal): Promise
   return stored;
 }
 
-/** A renewal changes neither the node nor its cluster, whatever a manager answers. */
+/** Rejects a renewed certificate that changes the node, the cluster or the root CA. */
 function checked(issued: IssuedIdentity, before: StoredIdentity | undefined): NodeFacts {
   let facts: NodeFacts;
   try {
     facts = factsOf(issued);
   } catch (error) {
-    throw new SwarmError("Internal", `the manager sent a certificate that cannot be used: ${errorText(error)}`, {
+    throw new SwarmError("Internal", `the manager sent an invalid certificate: ${errorText(error)}`, {
       cause: error,
     });
   }
@@ -210,6 +212,6 @@ function checked(issued: IssuedIdentity, before: StoredIdentity | undefined): No
   if (same) return facts;
   throw new SwarmError(
     "Internal",
-    `the manager sent a certificate for node ${facts.nodeId} of another cluster or root`,
+    `the manager sent a certificate for node ${facts.nodeId} that does not match this node, cluster or root CA`,
   );
 }

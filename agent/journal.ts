@@ -1,6 +1,6 @@
-// What this node runs, on disk: one file per task with its last status, so that a restarted agent knows its tasks before any
-// manager answers. Files are replaced whole. Nothing is synced: what a power cut takes from here it has taken from the
-// containers too, and managers hold what was reported. It knows nothing of what a task does.
+// Stores this node's tasks with their latest status, one file each, so that a restarted agent knows them before
+// reaching a manager. Files are replaced atomically but not synced: a power failure also kills the containers, and the
+// managers have the reported statuses.
 
 import { mkdir, readFile, readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
@@ -14,32 +14,35 @@ import { isId } from "../proto/model/ids.ts";
 import { type WholeTask, wholeTask } from "../proto/model/objects.ts";
 
 const SUFFIX = ".task";
-/** Before the encoded task: "TSJ" and the version of the form, then the CRC-32 of what follows. */
+/** The header before the encoded task is "TSJ", the format version, and the CRC-32 of the rest. */
 const MAGIC = "TSJ1";
 const NEWER = /^TSJ[2-9]/;
 const HEADER_BYTES = 8;
 
-/** The next thing to do for one file: write this, or take the file away. */
+/** The next operation on one file. */
 type Want = { readonly kind: "write"; readonly task: WholeTask } | { readonly kind: "remove" };
 
 interface Line {
   next: Want | undefined;
-  /** Settles when nothing is left to do; rejects when the last try failed. */
+  /** Resolves when no operation is left. Rejects if the last one failed. */
   running: Promise<void>;
 }
 
 export class Journal {
   readonly #dir: string;
   readonly #logger: Logger;
-  /** Files with something under way. Invariant: at most one write per file at a time. */
-  readonly #lines = new Map<string, Line>();
+  /** Files with an operation in progress. Invariant: at most one write per file at a time. */
+  readonly #queues = new Map<string, Line>();
 
   constructor(options: { readonly dir: string; readonly logger: Logger }) {
     this.#dir = options.dir;
     this.#logger = options.logger;
   }
 
-  /** Makes the folder and reads every task in it. A damaged file is told of and left out. Throws for one of a newer version. */
+  /**
+   * Creates the directory and reads all tasks. Corrupt files are logged and deleted. Throws for a file from a newer
+   * version.
+   */
   async load(): Promise<WholeTask[]> {
     await mkdir(this.#dir, { recursive: true, mode: 0o700 });
     const tasks: WholeTask[] = [];
@@ -51,41 +54,41 @@ export class Journal {
         tasks.push(task);
         continue;
       }
-      if (name.endsWith(SUFFIX)) this.#logger.warn("a file of the journal is damaged and left out", { file: name });
+      if (name.endsWith(SUFFIX)) this.#logger.warn("ignoring a corrupt journal file", { file: name });
       await rm(path, { force: true, recursive: true });
     }
     return tasks;
   }
 
-  /** Writes the task, replacing what was written of it. Of several calls while one write goes on, only the newest is written. */
+  /** Replaces the task's file. Of several calls made during one write, only the newest is written. */
   put(task: WholeTask): Promise<void> {
-    return this.#want(task.id, { kind: "write", task });
+    return this.#enqueue(task.id, { kind: "write", task });
   }
 
-  /** Like `put`, for a status that need not be waited for: a failure is told of, and the next status tries again. */
+  /** Like `put`, without waiting. A failure is logged, and the next status retries the write. */
   note(task: WholeTask): void {
     this.put(task).catch((error: unknown) => {
-      this.#logger.error("cannot write the journal", { task: task.id, error: errorText(error) });
+      this.#logger.error("failed to write the journal", { task: task.id, error: errorText(error) });
     });
   }
 
   forget(taskId: string): Promise<void> {
-    return this.#want(taskId, { kind: "remove" });
+    return this.#enqueue(taskId, { kind: "remove" });
   }
 
-  /** Settles when everything asked for was done or has failed. */
+  /** Resolves when all pending operations have finished or failed. */
   async flush(): Promise<void> {
-    while (this.#lines.size > 0) await Promise.allSettled([...this.#lines.values()].map((line) => line.running));
+    while (this.#queues.size > 0) await Promise.allSettled([...this.#queues.values()].map((line) => line.running));
   }
 
-  #want(id: string, want: Want): Promise<void> {
-    const line = this.#lines.get(id);
+  #enqueue(id: string, want: Want): Promise<void> {
+    const line = this.#queues.get(id);
     if (line !== undefined) {
       line.next = want;
       return line.running;
     }
     const fresh: Line = { next: want, running: Promise.resolve() };
-    this.#lines.set(id, fresh);
+    this.#queues.set(id, fresh);
     fresh.running = this.#work(id, fresh);
     return fresh.running;
   }
@@ -96,12 +99,12 @@ export class Journal {
         try {
           await this.#apply(id, want);
         } catch (error) {
-          // A newer wish gets its own try; the last one's failure is the answer.
+          // If a newer operation is queued, its result is the one that counts.
           if (line.next === undefined) throw error;
         }
       }
     } finally {
-      this.#lines.delete(id);
+      this.#queues.delete(id);
     }
   }
 

@@ -1,4 +1,5 @@
-// Which managers this node may dial, kept on disk: after a restart the agent finds the cluster by the last list it was given.
+// The manager addresses that this node can dial. The list is stored on disk, so that the agent finds the cluster after
+// a restart.
 
 import { mkdir, readFile } from "node:fs/promises";
 import { dirname } from "node:path";
@@ -7,37 +8,43 @@ import { errorText } from "../proto/base/errors.ts";
 import type { Logger } from "../proto/base/log.ts";
 import type { Random } from "../proto/base/random.ts";
 
-/** Longest list taken from a manager or a file. */
+/** Limit on addresses accepted from a manager or from the file. */
 const ADDRESSES_MAX = 64;
 
 export class Managers {
   readonly #path: string;
   readonly #random: Random;
   readonly #logger: Logger;
-  /** host:port -> number of the last failure; 0 for none. The one that failed longest ago is picked. */
+  /**
+   * Maps each address to the sequence number of its last failure, or 0 for none. The least recently failed address is
+   * picked.
+   */
   readonly #failures = new Map<string, number>();
   #failureCount = 0;
-  /** Where this node was answered last. Kept whatever managers say of themselves: a wrong address would cut the node off for good. */
+  /**
+   * The last address that worked. It is retained whatever the managers advertise, because a wrong list would cut the
+   * node off permanently.
+   */
   #worked: string | undefined;
 
-  /** `path`: of managers.json. */
+  /** `path` is the path of managers.json. */
   constructor(options: { readonly path: string; readonly random: Random; readonly logger: Logger }) {
     this.#path = options.path;
     this.#random = options.random;
     this.#logger = options.logger;
   }
 
-  /** host:port each. */
+  /** Addresses as host:port. */
   get addresses(): string[] {
     return [...this.#failures.keys()];
   }
 
-  /** Reads the last list, or takes `first` (from the join) where there is none. */
+  /** Loads the stored list, and adds the addresses from the join (`first`). */
   async load(first: readonly string[]): Promise<void> {
     this.#set([...(await this.#read()), ...first]);
   }
 
-  /** The one to dial next; undefined when none is known. */
+  /** The address to dial next, or undefined if none is known. */
   pick(): string | undefined {
     const least = Math.min(...this.#failures.values());
     const best = this.addresses.filter((address) => this.#failures.get(address) === least);
@@ -54,7 +61,9 @@ export class Managers {
     if (this.#failures.has(address)) this.#failures.set(address, 0);
   }
 
-  /** Takes the list a manager gave. An empty one is ignored: it would cut the node off for good. */
+  /**
+   * Applies a list received from a manager. An empty list is ignored, because it would cut the node off permanently.
+   */
   async replace(given: readonly string[]): Promise<void> {
     if (given.length === 0) return;
     const before = this.addresses.sort().join();
@@ -65,7 +74,7 @@ export class Managers {
       await mkdir(dirname(this.#path), { recursive: true, mode: 0o700 });
       await writeAtomic(this.#path, JSON.stringify({ managers: this.addresses }), { sync: false });
     } catch (error) {
-      this.#logger.warn("cannot keep the list of managers", { error: errorText(error) });
+      this.#logger.warn("failed to save the manager list", { error: errorText(error) });
     }
   }
 
@@ -85,7 +94,7 @@ export class Managers {
       return Array.isArray(list) ? list.filter((item) => typeof item === "string") : [];
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code !== "ENOENT") {
-        this.#logger.warn("cannot read the list of managers", { error: errorText(error) });
+        this.#logger.warn("failed to read the manager list", { error: errorText(error) });
       }
       return [];
     }

@@ -1,7 +1,6 @@
-// Statuses on their way to a manager: the newest of each task, in batches, kept until a manager took it. While no manager is
-// there they wait; the bound is the number of tasks on the node. A step on the way up is told only when nothing weightier comes
-// within a window: most tasks run sooner than that, and then it is one batch, at once, and one commit of the managers.
-// It does not know what a session is: it is handed `send`.
+// Sends the newest status of each task to a manager in batches, and retains it until a manager accepts it. The queue is
+// bounded by the number of tasks on the node. States before RUNNING are delayed by a short window. Most tasks start
+// within it, which then costs only one batch and one commit on the managers.
 
 import { AssertionError } from "../proto/base/assert.ts";
 import type { Clock } from "../proto/base/clock.ts";
@@ -10,10 +9,10 @@ import { TaskStatusUpdate } from "../proto/gen/dispatcher.ts";
 import type { TaskStatus } from "../proto/gen/objects.ts";
 import { TaskState } from "../proto/model/task-state.ts";
 
-/** After a batch, the next one gathers this long; so long a step on the way up waits for what follows. */
+/** The minimum time between batches, and how long a state before RUNNING is delayed. */
 const WINDOW_MS = 100;
 const BATCH_ITEMS_MAX = 10_000;
-/** A message of 4 MiB is refused by the other end. */
+/** The manager rejects messages of 4 MiB. */
 const BATCH_BYTES_MAX = 1_048_576;
 
 export type Send = (updates: readonly TaskStatusUpdate[], signal: AbortSignal) => Promise<void>;
@@ -23,16 +22,16 @@ export class Reporter {
   readonly #wake = new Notice();
   /** Every task's newest status. */
   readonly #statuses = new Map<string, TaskStatus>();
-  /** Ids of those that no manager took. Invariant: each is in #statuses. */
+  /** IDs of the tasks whose status no manager has accepted. Invariant: each is in #statuses. */
   readonly #pending = new Set<string>();
-  /** Something pending has waited long enough, or must not wait. */
+  /** True if a pending status is urgent or has waited long enough. */
   #due = false;
 
   constructor(options: { readonly clock: Clock }) {
     this.#clock = options.clock;
   }
 
-  /** Statuses that no manager has taken. */
+  /** The number of statuses that no manager has accepted. */
   get pending(): number {
     return this.#pending.size;
   }
@@ -44,20 +43,20 @@ export class Reporter {
     this.#wake.raise();
   }
 
-  /** The task is gone from this node: nobody wants to hear of it. */
+  /** Drops the status of a task that was removed from this node. */
   forget(taskId: string): void {
     this.#statuses.delete(taskId);
     this.#pending.delete(taskId);
   }
 
-  /** A manager was met anew: it is told of every task, whatever an earlier one took. */
+  /** Resends every status. Called at the start of each session. */
   repeatAll(): void {
     for (const id of this.#statuses.keys()) this.#pending.add(id);
     this.#due = true;
     this.#wake.raise();
   }
 
-  /** Sends until `signal` aborts or a batch fails (rejects with that; what it held stays pending). */
+  /** Sends until `signal` aborts or a batch fails. It then rejects with that error, and the batch stays pending. */
   async run(send: Send, signal: AbortSignal): Promise<void> {
     for (;;) {
       while (this.#pending.size === 0) await this.#wake.wait(signal);

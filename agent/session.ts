@@ -1,5 +1,6 @@
-// One session with one manager (SwarmKit's agent session): registers, beats, takes assignments, brings statuses. The first of
-// these to fail ends the session, and the agent begins another, perhaps elsewhere. Tasks know nothing of it and go on.
+// One session with one manager, like SwarmKit's agent session: registration, heartbeats, assignments and status
+// reports. Any failure ends the session, and the agent starts another, possibly with a different manager. Tasks are
+// unaffected.
 
 import { abortable, withDeadline } from "../proto/base/abort.ts";
 import type { Clock } from "../proto/base/clock.ts";
@@ -31,59 +32,62 @@ import { type KnownNetworks, taskReport } from "./task-report.ts";
 import type { Assignment, ServeVolumes, Worker } from "./worker.ts";
 
 const ANSWER_MS_MAX = 5_000;
-/** The manager answers sooner: it waits at most 20 s for the other nodes. */
+/** Longer than the 20 s that the manager waits for the other nodes. */
 const WITHDRAW_MS_MAX = 25_000;
 const DESCRIBE_EVERY_MS = 20_000;
-/** A disk can fill in seconds, and the scheduler must hear of it before it sends more tasks. */
+/** A disk can fill up in seconds, and the scheduler must know before it assigns more tasks. */
 const DISK_EVERY_MS = 1_000;
-/** A manager may not make its agents beat faster or slower than this. */
+/** Limits on the heartbeat period that a manager can request. */
 const BEAT_MS_MIN = 100;
 const BEAT_MS_MAX = 600_000;
-/** A beat that is not answered for two of its periods ends the session, but not sooner than this: a busy manager is not a lost one. */
+/**
+ * A heartbeat times out after two periods, but no sooner than this, so that a busy manager is not mistaken for a dead
+ * one.
+ */
 const BEAT_ANSWER_MS_MIN = 2_000;
 
 export interface SessionOptions {
   readonly client: Client<typeof DispatcherService>;
-  /** Of a session to go on with; empty: a new one. */
+  /** The session to resume, or empty for a new one. */
   readonly sessionId: string;
   readonly describe: () => Promise<NodeDescription>;
-  /** Cheap enough to ask often. Absent: it changes with the rest of the description. */
+  /** Cheap enough to poll often. If absent, disk pressure is noticed with the rest of the description. */
   readonly isDiskNearlyFull?: (() => Promise<boolean>) | undefined;
   readonly worker: Pick<Worker, "assign" | "tasks">;
   readonly reporter: Reporter;
   readonly clock: Clock;
-  /** How far apart (ms) the manager wants the beats, at each beat. */
+  /** Called after each heartbeat with the period that the manager requests. */
   readonly onPace: (periodMs: number) => void;
-  /** Absent: this node takes no logins. */
+  /** If absent, registry credentials are ignored. */
   readonly logins?: Pick<ClusterLogins, "take"> | undefined;
-  /** Gets the cluster's Redis, or that it has none. */
+  /** Receives the cluster's Redis setting, or undefined if there is none. */
   readonly onRedis?: ((setting: RedisSetting | undefined) => void) | undefined;
-  /** Absent: this node follows no networks. */
+  /** If absent, this node does not watch networks. */
   readonly networks?: NetworkLink | undefined;
-  /** Absent: this node and others give each other no images. */
+  /** If absent, this node does not share images with other nodes. */
   readonly images?: ImageLink | undefined;
-  /** Absent: this node reports no volumes. */
+  /** If absent, this node does not report volumes. */
   readonly volumes?: VolumeFollower | undefined;
-  /** Each message of the session, the first included. */
+  /** Called for each session message, including the first. */
   readonly onMessage: (message: SessionMessage) => Promise<void>;
 }
 
-/** Who follows the cluster's networks here, and where it hears of them. */
+/** The local consumer of network updates, and the client that delivers them. */
 export interface NetworkLink {
   readonly client: Client<typeof NetworksService>;
   readonly follower: NetworkFollower;
 }
 
-/** Who knows of the images here, and the leader who is told. */
+/** The local image reporter, and its client for the leader. */
 export interface ImageLink {
   readonly client: Client<typeof ImageSourcesService>;
   readonly follower: ImageFollower;
 }
 
 export interface ImageFollower {
-  /** Until the signal aborts. What the leader refuses ends no session. */
+  /** Runs until the signal aborts. An error from the leader does not end the session. */
   run(client: Client<typeof ImageSourcesService>, signal: AbortSignal): Promise<void>;
-  /** Gets an image that somebody sends here. */
+  /** Receives an image that is being sent to this node. */
   receive(open: ImageOpen, signal: AbortSignal): AsyncIterable<StreamFrame>;
 }
 
@@ -94,40 +98,42 @@ export interface VolumeFollower {
 }
 
 export interface NetworkFollower {
-  /** What this node was last told; absent: nothing. */
+  /** The last network table received, if any. */
   readonly table?: KnownNetworks;
-  /** Settles when no node leads new connections to any task here; absent: none does. */
+  /** Resolves when no node routes new connections to any local task. If absent, there is nothing to drain. */
   withdrawAll?(signal: AbortSignal): Promise<void>;
-  /** The answer: the sequence that this node has followed up to; undefined: nothing to confirm. */
+  /** Applies an update. Returns the sequence number to acknowledge, or undefined if there is none. */
   take(message: NetworkTableMessage, signal: AbortSignal): Promise<number | undefined>;
-  /** How to have the leader lead a task's connections elsewhere; undefined: there is no session. */
+  /** `uplink` asks the leader to stop routing connections to a task. It is undefined while there is no session. */
   connect(
     uplink: ((taskId: string, signal: AbortSignal) => Promise<void>) | undefined,
     tellPorts?: () => Promise<void>,
     guests?: GuestLink,
   ): void;
-  /** Published ports that programs of this node have, "22/tcp". Absent: not known. */
+  /** Published ports that host processes already use, such as "22/tcp". If absent, they are unknown. */
   programPorts?(): readonly string[];
-  /** Serves this node's part in a run that tries the ways between nodes. Absent: it has none. */
+  /** Serves this node's side of a connectivity probe between nodes. If absent, the node does not take part. */
   probe?(open: ProbeOpen, input: AsyncIterable<StreamFrame>, signal: AbortSignal): AsyncIterable<StreamFrame>;
 }
 
-/** The machine is not as it was described: register again, under this id. */
+/** The node's description changed, so it must register again with this session ID. */
 export interface Redescribe {
   readonly sessionId: string;
 }
 
-/** This manager does not lead: register at the one that does. */
+/** This manager is not the leader, so the node must register with the leader. */
 export interface Redirect {
-  /** host:port */
+  /** As host:port. */
   readonly leaderAddr: string;
-  /** host:port of every manager. */
+  /** The address (host:port) of every manager. */
   readonly managers: readonly string[];
 }
 
 export type SessionEnd = ({ readonly kind: "redescribe" } & Redescribe) | ({ readonly kind: "redirect" } & Redirect);
 
-/** Runs until the machine's description changed or the manager names another. Rejects when the session is over in any other way. */
+/**
+ * Resolves when the node's description changes or the manager redirects. Rejects if the session ends in any other way.
+ */
 export async function runSession(options: SessionOptions, signal: AbortSignal): Promise<SessionEnd> {
   const group = new Group(signal);
   try {
@@ -135,7 +141,7 @@ export async function runSession(options: SessionOptions, signal: AbortSignal): 
     const request = { description, sessionId: options.sessionId, reportsTasks: true };
     const messages = options.client.session(request, { signal: group.signal })[Symbol.asyncIterator]();
     const first = await withDeadline(
-      { clock: options.clock, ms: ANSWER_MS_MAX, what: "registering at the manager", parent: signal },
+      { clock: options.clock, ms: ANSWER_MS_MAX, what: "registering with the manager", parent: signal },
       (deadline) => abortable(messages.next(), deadline),
     );
     if (first.done === true) throw over("session");
@@ -154,7 +160,7 @@ export async function runSession(options: SessionOptions, signal: AbortSignal): 
     if (images !== undefined) group.spawn((stop) => images.follower.run(images.client, stop));
     if (networks !== undefined) group.spawn((stop) => followNetworks(networks, sessionId, stop));
     group.spawn(async (stop) => {
-      // First, for the manager drops the statuses of tasks that it does not know.
+      // Send the task report first, because the manager drops statuses of tasks that it does not know.
       if (wantsTasks === true)
         for (const page of taskReport(options.worker.tasks(), networks?.follower.table))
           await report(options, { sessionId, updates: [], report: page }, stop);
@@ -198,16 +204,16 @@ async function report(
 }
 
 async function takeAssignments(options: SessionOptions, sessionId: string, signal: AbortSignal): Promise<void> {
-  /** Of the state that the last message led to. */
+  /** The sequence that the last message resulted in. */
   let sequence: string | undefined;
   for await (const message of options.client.assignments({ sessionId }, { signal })) {
     const { logins, redis, tasks } = readAssignments(message, sequence);
     options.logins?.take(logins);
-    if (redis !== "as it was") options.onRedis?.(redis);
+    if (redis !== "unchanged") options.onRedis?.(redis);
     await options.worker.assign(tasks);
     sequence = message.resultsIn;
   }
-  throw over("stream of assignments");
+  throw over("assignment stream");
 }
 
 async function followNetworks(
@@ -233,7 +239,7 @@ async function followNetworks(
       await client.detachContainer({ sessionId, id }, bounded(until));
     },
   };
-  // Nothing new is followed: what was confirmed stays so.
+  // Acknowledging sequence 0 reports the ports without changing what was already acknowledged.
   follower.connect(withdraw, () => acknowledge(0), guests);
   try {
     for await (const message of client.table({ sessionId }, { signal })) {
@@ -244,17 +250,17 @@ async function followNetworks(
   } finally {
     follower.connect(undefined);
   }
-  throw over("stream of networks");
+  throw over("network update stream");
 }
 
 interface Assignments {
   readonly tasks: Assignment;
-  /** Some of them are for images of these tasks. */
+  /** Registry credentials, some of which are for these tasks' images. */
   readonly logins: LoginChanges;
-  readonly redis: RedisSetting | undefined | "as it was";
+  readonly redis: RedisSetting | undefined | "unchanged";
 }
 
-/** Checks the message against the sequence and sorts its changes. Throws "OutOfSequence" when one was missed. */
+/** Checks the message's sequence and groups its changes by kind. Throws OutOfSequence if a message was missed. */
 export function readAssignments(message: AssignmentsMessage, sequence: string | undefined): Assignments {
   const complete = message.type === AssignmentsMessage_Type.COMPLETE;
   if (!complete && message.appliesTo !== sequence) {
@@ -265,7 +271,7 @@ export function readAssignments(message: AssignmentsMessage, sequence: string | 
   }
   const tasks = { complete, updated: [] as WholeTask[], removed: [] as string[] };
   const logins = { complete, updated: [] as WholeRegistryCredential[], removed: [] as string[] };
-  let redis: Assignments["redis"] = complete ? undefined : "as it was";
+  let redis: Assignments["redis"] = complete ? undefined : "unchanged";
   for (const { action, item } of message.changes) {
     if (item === undefined) continue;
     const isRemoved = action === AssignmentChange_Action.REMOVE;

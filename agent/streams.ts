@@ -1,5 +1,5 @@
-// Serves exec, logs and attach for people elsewhere: a manager asks for a stream on the session, this opens it towards the
-// manager and joins it to the task. What a stream carries is the task's controller's matter.
+// Serves exec, logs and attach for remote clients. A manager requests a stream over the session, and this file opens it
+// to the manager and connects it to the task's controller.
 
 import { AssertionError } from "../proto/base/assert.ts";
 import { childOf } from "../proto/base/abort.ts";
@@ -12,16 +12,16 @@ import type { StreamFrame } from "../proto/gen/streams.ts";
 import type { Client } from "../proto/rpc/methods.ts";
 import type { Worker } from "./worker.ts";
 
-/** Streams served at the same time; more are refused with a sentence. */
+/** Limit on concurrent streams. Further ones are rejected with an error. */
 const STREAMS_MAX = 256;
-/** Refusals under way; beyond this a request is left unanswered and the manager gives it up. */
+/** Limit on concurrent rejections. Further requests are ignored, and time out on the manager. */
 const REFUSALS_MAX = 64;
-/** Frames of input that wait for the task. */
+/** Input frames buffered for the task. */
 const INPUT_FRAMES_MAX = 16;
-/** Ids remembered so that a request that is announced twice is served once. */
+/** Stream IDs to remember, so that a duplicate request is served only once. */
 const SEEN_MAX = 4_096;
 
-/** Streams over one connection to a manager. */
+/** The streams on one manager connection. */
 export class Streams {
   readonly #client: Client<typeof DispatcherService>;
   readonly #worker: Pick<Worker, "stream">;
@@ -41,25 +41,25 @@ export class Streams {
     this.#group = new Group(options.signal);
   }
 
-  /** Aborts when the streams stop, also because an assertion failed in one. */
+  /** Aborts when the streams stop, including after a failed assertion in one of them. */
   get signal(): AbortSignal {
     return this.#group.signal;
   }
 
-  /** Opens what was asked for, unless it was before. */
+  /** Opens the requested stream, unless the request is a duplicate. */
   open(request: StreamRequest): void {
     if (this.#seen.has(request.streamId)) return;
     this.#seen.add(request.streamId);
     for (const id of this.#seen) if (this.#seen.size > SEEN_MAX) this.#seen.delete(id);
     if (this.#group.size >= STREAMS_MAX + REFUSALS_MAX) {
-      this.#logger.warn("too many streams at once: one is not opened", { stream: request.streamId });
+      this.#logger.warn("too many concurrent streams; ignoring a request", { stream: request.streamId });
       return;
     }
     const refused = this.#group.size >= STREAMS_MAX;
     this.#group.spawn((signal) => this.#serve(request, { refused, signal }));
   }
 
-  /** Ends every stream. */
+  /** Closes all streams. */
   async close(): Promise<void> {
     this.#group.stop();
     await this.#group.join();
@@ -78,10 +78,10 @@ export class Streams {
       }
     } catch (error) {
       if (error instanceof AssertionError) throw error;
-      this.#logger.debug("a stream broke off", { stream: request.streamId, error: errorText(error) });
+      this.#logger.debug("stream interrupted", { stream: request.streamId, error: errorText(error) });
     } finally {
-      // The manager's side is over: nobody reads what the task still says.
-      child.abort(new SwarmError("Cancelled", "the other end of the stream is gone"));
+      // The manager's side has closed, so further output would go unread.
+      child.abort(new SwarmError("Cancelled", "the remote end closed the stream"));
       child.release();
       input.end();
     }
@@ -94,16 +94,20 @@ export class Streams {
     yield { frame: { $case: "accept", value: request.streamId } };
     try {
       if (options.refused) {
-        throw new SwarmError("ResourceExhausted", `this node serves ${STREAMS_MAX} streams already; try again later`);
+        throw new SwarmError(
+          "ResourceExhausted",
+          `this node is already serving ${STREAMS_MAX} streams; try again later`,
+        );
       }
-      if (request.open === undefined) throw new SwarmError("InvalidArgument", "the stream names no task");
+      if (request.open === undefined)
+        throw new SwarmError("InvalidArgument", "the stream request does not specify a task");
       yield* this.#worker.stream(request.open, options.input, options.signal);
     } catch (error) {
       if (error instanceof AssertionError) throw error;
       const code = isSwarmError(error) ? error.code : "Internal";
       yield { frame: { $case: "error", value: { code, message: errorText(error) } } };
     } finally {
-      // Input that nobody will read must not hold the pump.
+      // Unread input must not block the loop that receives it.
       options.input.end();
     }
   }

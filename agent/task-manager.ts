@@ -1,6 +1,6 @@
-// The life of one task on this node (SwarmKit's taskManager): takes step after step, says each new status, turns round at once
-// when the task is to stop, tries temporary trouble again with a bound, and takes everything away when the task is removed.
-// It knows neither managers nor journals: both hear of changes through `onStatus`.
+// Drives one task on this node, like SwarmKit's taskManager. It performs steps, interrupts the current one when the
+// task must stop, retries transient failures up to a limit, and cleans up on removal. The journal and the managers
+// learn of changes through `onStatus`.
 
 import { assert } from "../proto/base/assert.ts";
 import { type ChildAbort, childOf } from "../proto/base/abort.ts";
@@ -21,11 +21,16 @@ import { step } from "./exec/step.ts";
 
 const RETRY_FIRST_MS = 100;
 const RETRY_MAX_MS = 8_000;
-/** Tries of one step before temporary trouble counts as final: about half a minute. */
+/** Attempts at one step before a transient failure becomes final. They take about half a minute. */
 const TRIES_MAX = 8;
-/** An image that nobody gives is waited for this long, whatever the tries: a registry may be starting anew. */
+/**
+ * A failing pull is retried for at least this long, regardless of TRIES_MAX, because the registry may be restarting.
+ */
 const PULL_PATIENCE_MS = 60_000;
-/** Between two messages of a task that stays in its state, twice that after each, up to the longest: all managers write them down. */
+/**
+ * The interval between progress messages within one state. It doubles up to the maximum, because every manager stores
+ * each message.
+ */
 const QUIET_FIRST_MS = 2_000;
 const QUIET_MAX_MS = 15_000;
 const BLOCKED_CHECK_MS = 200;
@@ -36,9 +41,9 @@ export interface TaskManagerOptions {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
-  /** Each new status, in order; states only rise. */
+  /** Called with each new status, in order. The state never decreases. */
   readonly onStatus: (task: WholeTask) => void;
-  /** Whether the task must not start yet; asked again until it may. */
+  /** Polled to check whether the task must delay its start. */
   readonly isBlocked?: (task: WholeTask) => boolean;
 }
 
@@ -49,13 +54,13 @@ export class TaskManager {
   #task: WholeTask;
   #controller: Controller | undefined;
   #removed = false;
-  /** Of the step under way. */
+  /** Aborts the current step. */
   #step: ChildAbort | undefined;
-  /** Monotonic. Invariant: set once, so that a manager's clock that is ahead cannot hold a task for ever. */
+  /** Monotonic time. Invariant: set only once, so that a manager whose clock is ahead cannot delay a task forever. */
   #holdUntilMs: number | undefined;
-  /** Monotonic: when the first of the tries failed that are counted. */
-  #troubleAtMs: number | undefined;
-  /** Monotonic; until then no further message is passed on. */
+  /** Monotonic time of the first failure in the current series of retries. */
+  #firstFailureMs: number | undefined;
+  /** Monotonic time until which progress messages are suppressed. */
   #quietUntilMs = 0;
   #quietMs = QUIET_FIRST_MS;
 
@@ -74,32 +79,37 @@ export class TaskManager {
     return this.#removed;
   }
 
-  /** Takes a newer object of the same task. Desired state only rises: an older one is ignored. Answers whether it changed. */
+  /**
+   * Accepts a newer version of the task, and returns whether it changed. The desired state never decreases, so older
+   * versions are ignored.
+   */
   update(task: WholeTask): boolean {
     assert(task.id === this.#task.id, "an update is for the same task");
     if (task.desiredState <= this.#task.desiredState) return false;
     const turns = wantsToRun(this.#task.desiredState) && !wantsToRun(task.desiredState);
     this.#task = { ...task, status: this.#task.status };
     this.#controller?.update(this.#task);
-    if (turns) this.#turn();
+    if (turns) this.#interrupt();
     this.#changed.raise();
     return true;
   }
 
-  /** The task is no longer this node's: stop it if it lives, take everything away, and let `run` settle. */
+  /** Unassigns the task: it is stopped if needed and cleaned up, and then `run` resolves. */
   remove(): void {
     this.#removed = true;
-    // A stop that is under way goes on: begun anew it would grant the grace period twice.
-    if (wantsToRun(this.#task.desiredState)) this.#turn();
+    // Do not interrupt a stop in progress. Restarting it would grant the grace period twice.
+    if (wantsToRun(this.#task.desiredState)) this.#interrupt();
     this.#changed.raise();
   }
 
-  /** Settles when the task was removed and nothing of it is left; rejects when `signal` aborts (what runs, runs on). */
+  /**
+   * Resolves when the task is removed and cleaned up. Rejects when `signal` aborts, and leaves the container running.
+   */
   async run(signal: AbortSignal): Promise<void> {
     try {
       await this.#open(signal);
       while (!this.#removed) await this.#next(signal);
-      await this.#takeAway(signal);
+      await this.#cleanUp(signal);
     } finally {
       this.#controller?.close();
     }
@@ -108,15 +118,15 @@ export class TaskManager {
   /** Serves one exec, logs or attach stream of this task. */
   stream(open: StreamOpen, input: AsyncIterable<StreamFrame>, signal: AbortSignal): AsyncIterable<StreamFrame> {
     if (this.#controller === undefined) {
-      throw new SwarmError("Unavailable", `task ${this.#task.id} is being set up on this node; try again`);
+      throw new SwarmError("Unavailable", `task ${this.#task.id} is still being set up on this node; try again`);
     }
     return this.#controller.stream(open, input, signal);
   }
 
-  /** Breaks off what the task was doing on its way up. */
-  #turn(): void {
-    this.#calm();
-    this.#step?.abort(new SwarmError("Cancelled", "the task is to stop"));
+  /** Interrupts the current step, because the task must stop. */
+  #interrupt(): void {
+    this.#resetRetries();
+    this.#step?.abort(new SwarmError("Cancelled", "the task is stopping"));
   }
 
   async #open(signal: AbortSignal): Promise<void> {
@@ -125,7 +135,7 @@ export class TaskManager {
         this.#controller = await this.#options.executor.controller(this.#task, signal);
       } catch (error) {
         signal.throwIfAborted();
-        this.#options.logger.warn("cannot look at what exists of a task", {
+        this.#options.logger.warn("failed to inspect a task's existing container", {
           task: this.#task.id,
           error: errorText(error),
         });
@@ -146,7 +156,7 @@ export class TaskManager {
       controller: this.#controller,
       clock: this.#options.clock,
       mayRetry: this.#mayRetry(),
-      onMessage: (message) => this.#say(message),
+      onMessage: (message) => this.#reportProgress(message),
       signal: abort.signal,
     }).finally(() => {
       this.#step = undefined;
@@ -154,18 +164,18 @@ export class TaskManager {
     });
     switch (outcome.kind) {
       case "status":
-        this.#calm();
+        this.#resetRetries();
         this.#advance(outcome.status);
         break;
       case "retry":
-        this.#options.logger.warn("a step of a task failed and is tried again", {
+        this.#options.logger.warn("task step failed; retrying", {
           task: this.#task.id,
           state: taskStateName(this.#task.status.state),
           error: outcome.error,
         });
-        this.#troubleAtMs ??= this.#options.clock.monotonicMs();
+        this.#firstFailureMs ??= this.#options.clock.monotonicMs();
         this.#advance({ ...this.#task.status, error: outcome.error });
-        // An update that came with the failure is not made to wait for the delay.
+        // Skip the delay if the task was told to stop during the failed step.
         if (wanted === wantsToRun(this.#task.desiredState)) await this.#pause(this.#backoff.nextMs(), signal);
         break;
       case "pause":
@@ -184,39 +194,39 @@ export class TaskManager {
     return Math.max(0, this.#holdUntilMs - clock.monotonicMs());
   }
 
-  /** A step gets on: what went wrong before is over, and tries are counted anew. */
-  #say(message: string): void {
+  /** Reports progress, which also clears the last error and resets the retries. */
+  #reportProgress(message: string): void {
     const nowMs = this.#options.clock.monotonicMs();
     if (message === this.#task.status.message || nowMs < this.#quietUntilMs) return;
     this.#quietUntilMs = nowMs + this.#quietMs;
     this.#quietMs = Math.min(QUIET_MAX_MS, this.#quietMs * 2);
-    this.#calm();
+    this.#resetRetries();
     this.#advance({ ...this.#task.status, message, error: "" });
   }
 
   #mayRetry(): boolean {
     if (this.#backoff.tries < TRIES_MAX) return true;
     const { clock } = this.#options;
-    const sinceMs = clock.monotonicMs() - (this.#troubleAtMs ?? clock.monotonicMs());
+    const sinceMs = clock.monotonicMs() - (this.#firstFailureMs ?? clock.monotonicMs());
     return isPulling(this.#task.status) && sinceMs < PULL_PATIENCE_MS;
   }
 
-  /** Tries are counted anew. */
-  #calm(): void {
+  /** Resets the retries. */
+  #resetRetries(): void {
     this.#backoff.reset();
-    this.#troubleAtMs = undefined;
+    this.#firstFailureMs = undefined;
   }
 
   #advance(status: TaskStatus): void {
     const { task } = this;
-    assert(status.state >= task.status.state, `the state of task ${task.id} only rises`);
+    assert(status.state >= task.status.state, `the state of task ${task.id} never decreases`);
     const { error, message, state } = task.status;
     if (status.state === state && status.error === error && status.message === message) return;
     this.#task = { ...task, status };
     this.#options.onStatus(this.#task);
   }
 
-  /** Until something changed or, when given, `ms` have passed. */
+  /** Waits for a change, or for `ms` if it is set. */
   async #pause(ms: number | undefined, signal: AbortSignal): Promise<void> {
     const cancel = ms === undefined ? undefined : this.#options.clock.after(ms, () => this.#changed.raise());
     try {
@@ -226,7 +236,7 @@ export class TaskManager {
     }
   }
 
-  async #takeAway(signal: AbortSignal): Promise<void> {
+  async #cleanUp(signal: AbortSignal): Promise<void> {
     assert(this.#controller !== undefined, "a task has a controller before it is removed");
     for (;;) {
       try {
@@ -235,7 +245,7 @@ export class TaskManager {
         return;
       } catch (error) {
         signal.throwIfAborted();
-        this.#options.logger.warn("cannot remove what is left of a task; trying again", {
+        this.#options.logger.warn("failed to clean up a task; retrying", {
           task: this.#task.id,
           error: errorText(error),
         });

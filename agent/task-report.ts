@@ -1,5 +1,5 @@
-// What this node tells a manager that was restored from a backup: its tasks, each with the entries of the network table that it depends on.
-// The backup may lack them all.
+// The report that this node sends to a manager restored from a backup: its tasks, with the network table entries that
+// each depends on. Any of them may be missing from the backup.
 
 import type { TaskReport } from "../proto/gen/dispatcher.ts";
 import type { NetworkEntry, NodeEntry, ServiceEntry } from "../proto/gen/networks.ts";
@@ -8,7 +8,7 @@ import type { WholeTask } from "../proto/model/objects.ts";
 import { writesLocalVolume } from "../proto/model/restore.ts";
 import { isEnded } from "../proto/model/task-state.ts";
 
-/** A message of 4 MiB is refused by the other end. */
+/** The manager rejects messages of 4 MiB. */
 const PAGE_BYTES = 1_048_576;
 
 export interface KnownNetworks {
@@ -17,7 +17,7 @@ export interface KnownNetworks {
   readonly services: ReadonlyMap<string, ServiceEntry>;
 }
 
-/** At least one page. */
+/** Yields at least one page. */
 export function* taskReport(
   tasks: readonly WholeTask[],
   table: KnownNetworks | undefined,

@@ -1,5 +1,5 @@
-// The tasks of this node: takes sets of assignments, keeps one task manager per task, and has every status journaled and
-// reported. It goes on without any manager. It does not know sessions, and of containers only the Executor.
+// Supervises this node's tasks: applies assignments, runs one TaskManager per task, and journals and reports every
+// status. It keeps working without a manager, and reaches containers only through the Executor.
 
 import { assert } from "../proto/base/assert.ts";
 import type { Clock } from "../proto/base/clock.ts";
@@ -20,7 +20,7 @@ import type { Journal } from "./journal.ts";
 import type { Reporter } from "./reporter.ts";
 import { TaskManager } from "./task-manager.ts";
 
-/** Files of new tasks written at the same time. */
+/** Limit on concurrent journal writes for new tasks. */
 const WRITES_MAX = 16;
 
 export type ServeProbe = (
@@ -39,13 +39,13 @@ export interface WorkerOptions {
   readonly executor: Executor;
   readonly journal: Journal;
   readonly reporter: Reporter;
-  /** Serves a run that tries the ways between nodes; absent: this node has no part in any. */
+  /** Serves connectivity probes between nodes. If absent, this node does not take part. */
   readonly probe?: ServeProbe | undefined;
-  /** Gets an image from other nodes; absent: this node takes none. */
+  /** Receives an image from other nodes. If absent, this node accepts none. */
   readonly receiveImage?: ServeImage | undefined;
-  /** Absent: this node measures nothing. */
+  /** If absent, this node serves no stats. */
   readonly figures?: ServeFigures | undefined;
-  /** Absent: this node lists no volumes. */
+  /** If absent, this node does not list its volumes. */
   readonly volumes?: ServeVolumes | undefined;
   readonly clock: Clock;
   readonly random: Random;
@@ -53,23 +53,23 @@ export interface WorkerOptions {
 }
 
 export interface Assignment {
-  /** True: tasks that are not in `updated` are no longer this node's. */
+  /** If true, tasks that are not in `updated` are unassigned from this node. */
   readonly complete: boolean;
   readonly updated: readonly WholeTask[];
-  /** Ids. */
+  /** Task IDs. */
   readonly removed: readonly string[];
 }
 
 export interface WorkerCounts {
   readonly tasks: number;
   readonly running: number;
-  /** Statuses that no manager has taken yet. */
+  /** The number of statuses that no manager has accepted yet. */
   readonly unreported: number;
 }
 
 interface Entry {
   readonly manager: TaskManager;
-  /** The same task came back while it was being removed: it begins anew after that. */
+  /** Set if the task was reassigned while being removed. It starts again after the removal. */
   again: WholeTask | undefined;
 }
 
@@ -84,19 +84,19 @@ export class Worker {
     this.#options = options;
   }
 
-  /** Takes up the tasks of the journal where they stand and clears away what belongs to none of them. */
+  /** Resumes the tasks in the journal, and removes leftovers that belong to none of them. */
   async start(signal: AbortSignal): Promise<void> {
-    assert(this.#group === undefined, "a worker starts once");
+    assert(this.#group === undefined, "the task supervisor starts once");
     const tasks = await this.#options.journal.load();
     this.#group = new Group(signal);
-    // Lives as long as the worker, which may have no tasks for a while.
+    // Keeps the group alive while there are no tasks.
     this.#group.spawn((stop) => aborted(stop));
     const known = new Set(tasks.map((task) => task.id));
     try {
       await this.#options.executor.sweep(known, signal);
     } catch (error) {
       signal.throwIfAborted();
-      this.#options.logger.error("cannot clear away what earlier tasks left", { error: errorText(error) });
+      this.#options.logger.error("failed to clean up after earlier tasks", { error: errorText(error) });
     }
     for (const task of tasks) {
       this.#options.reporter.report(task.id, task.status);
@@ -104,19 +104,24 @@ export class Worker {
     }
   }
 
-  /** Settles after the signal of `start` aborted and every task was let go (containers run on); rejects on failed assertions. */
+  /**
+   * Resolves after the signal passed to `start` has aborted and all tasks are released. Containers keep running.
+   * Rejects on a failed assertion.
+   */
   async join(): Promise<void> {
     await this.#group?.join();
     await this.#options.journal.flush();
   }
 
-  /** Stops and removes every task; settles when nothing is left. For a node that leaves its cluster. */
+  /** Stops and removes all tasks, for a node that is leaving its cluster. Resolves when none is left. */
   async removeAll(signal: AbortSignal): Promise<void> {
     for (const id of this.#entries.keys()) this.#remove(id);
     while (this.#entries.size > 0) await this.#gone.wait(signal);
   }
 
-  /** Takes one set of assignments. Settles when every new task is in the journal; their steps go on by themselves. */
+  /**
+   * Applies one set of assignments. Resolves when every new task is in the journal, without waiting for it to start.
+   */
   async assign(assignment: Assignment): Promise<void> {
     const updated = new Set(assignment.updated.map((task) => task.id));
     if (assignment.complete) {
@@ -135,7 +140,10 @@ export class Worker {
     }
   }
 
-  /** Serves a stream of one of the tasks here, or of what is left of those that were. Throws "NotFound" for any other. */
+  /**
+   * Serves a stream of a local task, or a node-level stream such as capsules or stats. Throws NotFound for an unknown
+   * task.
+   */
   stream(open: StreamOpen, input: AsyncIterable<StreamFrame>, signal: AbortSignal): AsyncIterable<StreamFrame> {
     if (open.kind?.$case === "capsules") return this.#capsules(open.kind.value);
     if (open.kind?.$case === "probe") return this.#probe(open.kind.value, input, signal);
@@ -149,19 +157,20 @@ export class Worker {
 
   #probe(open: ProbeOpen, input: AsyncIterable<StreamFrame>, signal: AbortSignal): AsyncIterable<StreamFrame> {
     const { probe } = this.#options;
-    if (probe === undefined) throw new SwarmError("Unavailable", "this node follows no networks");
+    if (probe === undefined) throw new SwarmError("Unavailable", "this node does not support network probes");
     return probe(open, input, signal);
   }
 
   #receiveImage(open: ImageOpen, signal: AbortSignal): AsyncIterable<StreamFrame> {
     const { receiveImage } = this.#options;
-    if (receiveImage === undefined) throw new SwarmError("Unavailable", "this node takes no images from others");
+    if (receiveImage === undefined)
+      throw new SwarmError("Unavailable", "this node does not accept images from other nodes");
     return receiveImage(open, signal);
   }
 
   #figures(open: FiguresOpen, signal: AbortSignal): AsyncIterable<StreamFrame> {
     const { figures } = this.#options;
-    if (figures === undefined) throw new SwarmError("Unavailable", "this node measures nothing");
+    if (figures === undefined) throw new SwarmError("Unavailable", "this node does not collect stats");
     return figures(open, signal);
   }
 
@@ -187,14 +196,16 @@ export class Worker {
     entry.manager.remove();
   }
 
-  /** A task is journaled before its first step, so that nothing of it can be made that a restarted agent would not know. */
+  /**
+   * Journals a task before its first step, so that a restarted agent knows about everything that was created for it.
+   */
   async #add(task: WholeTask): Promise<void> {
     let rejected: WholeTask | undefined;
     try {
       await this.#options.journal.put(task);
     } catch (error) {
       const message = `this node cannot write its journal: ${errorText(error)}`;
-      this.#options.logger.error("a task is rejected", { task: task.id, error: message });
+      this.#options.logger.error("task rejected", { task: task.id, error: message });
       const status = { ...task.status, state: TaskState.REJECTED, atMs: this.#options.clock.now(), error: message };
       if (!isEnded(task.status.state)) rejected = { ...task, status };
     }
@@ -203,7 +214,7 @@ export class Worker {
   }
 
   #run(task: WholeTask): void {
-    assert(this.#group !== undefined, "a worker was started");
+    assert(this.#group !== undefined, "the task supervisor was started");
     const { journal, reporter } = this.#options;
     const manager = new TaskManager({
       task,
@@ -226,8 +237,8 @@ export class Worker {
   }
 
   /**
-   * Whether an earlier task of the slot is still stopping here, with the same data. The managers wait for that too, but not for a task that
-   * they gave up while this node was away.
+   * Whether an earlier task of the same slot is still stopping here and uses the same data. The managers also wait for
+   * that, except for a task that they gave up on while this node was unreachable.
    */
   #followsWriter(task: WholeTask): boolean {
     const mounts = task.status.state === TaskState.READY ? dataMountsOf(task.spec.container.mounts) : [];
@@ -243,8 +254,11 @@ export class Worker {
     try {
       await this.#options.journal.forget(id);
     } catch (error) {
-      // A restart would find the task, and the next complete set would remove it again.
-      this.#options.logger.warn("cannot take a removed task out of the journal", { task: id, error: errorText(error) });
+      // Harmless: after a restart, the next complete assignment set removes the task again.
+      this.#options.logger.warn("failed to delete a removed task from the journal", {
+        task: id,
+        error: errorText(error),
+      });
     }
     this.#options.reporter.forget(id);
     this.#entries.delete(id);

@@ -1,15 +1,15 @@
-// Adds records to the stream of their day. Redis numbers entries by arrival, which says little of their time; so an index beside the
-// stream lists its runs, entries in a row that belong to one minute: "MINUTE POSITION FIRST-ID LAST-ID BYTES".
+// Appends records to per-day Redis streams. Stream IDs reflect arrival time, not record time, so each stream has an
+// index of its runs (consecutive entries from the same minute): "MINUTE POSITION FIRST-ID LAST-ID BYTES".
 
 import type { ArchiveRecord } from "../../proto/model/archive.ts";
 import type { Connection } from "./connection.ts";
 import { MINUTE_MS, clusterKey, dayOf, expiryOf, minuteOf, streamKey } from "./keys.ts";
 
 export const RUN_BYTES = 262_144;
-/** What a record takes in memory besides its fields. */
+/** Memory overhead of a record, in addition to its fields. */
 const RECORD_BYTES = 200;
 
-/** A full Redis refuses a script at its first write or not at all, so the three keys agree. */
+/** A full Redis rejects a script at its first write or not at all, so the three keys stay consistent. */
 const APPEND = `
 local stream, index, writer = unpack(KEYS)
 local minute, expiry, number, bytes = ARGV[1], ARGV[2], tonumber(ARGV[3]), tonumber(ARGV[4])
@@ -41,7 +41,7 @@ redis.call('PEXPIREAT', index, expiry)`;
 
 export interface Writer {
   readonly id: string;
-  /** How many it has stored before. */
+  /** The number of records that this writer has already stored. */
   readonly records: number;
 }
 
@@ -49,7 +49,7 @@ export function bytesOf({ fields }: ArchiveRecord): number {
   return Object.values(fields).reduce((sum, value) => sum + Buffer.byteLength(value), RECORD_BYTES);
 }
 
-/** Redis skips those that it has from this writer already. */
+/** Redis skips records that it already has from this writer. */
 export async function append(
   connection: Connection,
   what: { readonly name: string; readonly records: readonly ArchiveRecord[]; readonly writer: Writer },
@@ -87,7 +87,7 @@ export function* runsOf(records: readonly ArchiveRecord[]): Generator<Run, void>
   if (run !== undefined) yield run;
 }
 
-/** Their number, then names and values. */
+/** Encodes a record as script arguments: a count, then field names and values. */
 export function wordsOf({ atMs, fields }: ArchiveRecord): readonly (string | Buffer)[] {
   const words = Object.entries({ at: String(atMs), ...fields }).flat();
   return [String(words.length), ...words.map((word) => (typeof word === "string" ? word : Buffer.from(word)))];

@@ -1,5 +1,5 @@
-// The records that wait for Redis. Each topic has room of its own, and series take turns. When a topic is full the newest are refused:
-// the beginning of trouble tells more than its middle.
+// Queues records for Redis. Each topic has its own size limit, and series are sent round-robin. A full topic drops the
+// newest records, because the start of an incident is more useful than its middle.
 
 import type { ArchiveRecord, Series, Topic } from "../../proto/model/archive.ts";
 import { bytesOf, runsOf } from "./append.ts";
@@ -13,7 +13,7 @@ export interface Batch {
 }
 
 export class Backlog {
-  /** By name, in the order of their turns. Invariant: none is empty. */
+  /** Keyed by series name, in sending order. Invariant: no batch is empty. */
   readonly #series = new Map<string, Batch>();
   readonly #sizes = new Map<Topic, { readonly waiting: number; readonly waitingBytes: number }>();
 
@@ -25,7 +25,7 @@ export class Backlog {
     return this.#sizes.get(topic) ?? { waiting: 0, waitingBytes: 0 };
   }
 
-  /** False: there is no room. */
+  /** Returns false if the topic is full. */
   add(series: Series, record: ArchiveRecord): boolean {
     const { waiting, waitingBytes } = this.sizeOf(series.topic);
     const size = { waiting: waiting + 1, waitingBytes: waitingBytes + bytesOf(record) };
@@ -37,7 +37,10 @@ export class Backlog {
     return true;
   }
 
-  /** Gives the next series its turn; what `write` fails on stays. False: nothing waited. One call at a time. */
+  /**
+   * Writes one run of the next series, which stays queued if `write` fails. Returns false if the queue is empty. Calls
+   * must not overlap.
+   */
   async turn(write: (batch: Batch) => Promise<void>): Promise<boolean> {
     const [batch] = this.#series.values();
     const [run] = runsOf(batch?.records ?? []);

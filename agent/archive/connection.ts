@@ -1,5 +1,5 @@
-// One connection to Redis, made when it is needed and given up at a failure. ioredis is loaded here alone; it neither queues nor tries
-// again, for its queues have no bound and what it sends twice is stored twice.
+// A Redis connection that is opened on demand and dropped on failure. Only this file loads ioredis. Its queueing and
+// retries are disabled, because its queues are unbounded and resent commands would store duplicates.
 
 import { isIP } from "node:net";
 import type { Redis, RedisOptions } from "ioredis";
@@ -10,22 +10,22 @@ import { plainLine } from "../../proto/base/plain-text.ts";
 import type { RedisSetting } from "../../proto/gen/redis.ts";
 import { type RedisUrl, parseRedisUrl } from "../../proto/model/redis-url.ts";
 
-/** For connecting, and for each command. */
+/** Timeout for connecting and for each command. */
 const ANSWER_MS = 5_000;
 const SENTINEL_MS = 1_500;
 const ERROR_LENGTH_MAX = 300;
 
 const MEANINGS: readonly (readonly [RegExp, string])[] = [
-  [/\bOOM /, "it is full, raise its maxmemory"],
+  [/\bOOM /, "out of memory, raise its maxmemory"],
   [/sentinels.*(WRONGPASS|NOAUTH)/, "check sentinelPassword in the URL"],
-  [/sentinels/, "no Sentinel names a master, check the hosts and the master's name"],
+  [/sentinels/, "no Sentinel reports a master, check the hosts and the master name"],
   [/WRONGPASS|NOAUTH/, "check the user and password in the URL"],
-  [/NOPERM|can't (run|access)/, "its ACL allows the user too little"],
-  [/READONLY/, "it is a replica, name the master or its Sentinels"],
+  [/NOPERM|can't (run|access)/, "the user lacks the required ACL permissions"],
+  [/READONLY/, "server is a read-only replica, use the master or its Sentinels"],
   [/MOVED|CROSSSLOT|CLUSTERDOWN/, "Redis Cluster is not supported"],
   [/connecting took|wrong version number/, "check the host, the port and whether it expects TLS"],
-  [/Connection is closed|ECONNRESET/, "it hung up; if it expects TLS, use rediss://"],
-  [/self.signed|unable to (verify|get)/, "give the authority of its certificate with --redis-ca"],
+  [/Connection is closed|ECONNRESET/, "connection closed; if the server expects TLS, use rediss://"],
+  [/self.signed|unable to (verify|get)/, "untrusted certificate, pass its CA with --redis-ca"],
 ];
 
 export class Connection {
@@ -49,7 +49,7 @@ export class Connection {
   }
 
   close(): void {
-    this.#closed.abort(new Error("this node no longer uses it"));
+    this.#closed.abort(new Error("connection is no longer in use"));
     this.#client?.disconnect();
   }
 
@@ -58,7 +58,7 @@ export class Connection {
     try {
       return await commands(await ready);
     } catch (error) {
-      // One that is full still serves readers.
+      // A full Redis still serves reads, so keep the connection.
       if (this.#ready === ready && !/\bOOM /.test(errorText(error))) this.#drop();
       throw this.#explained(error);
     }
@@ -76,9 +76,9 @@ export class Connection {
     parent.throwIfAborted();
     const client = new ioredis.Redis(clientOptions(parseRedisUrl(this.setting.url), this.setting.caPem, this.#tries++));
     this.#client = client;
-    // Only the event has the cause, and only it tells of a database that could not be selected.
+    // Only the error event carries the cause, and only it reports a failure to select the database.
     const connected = new Promise((resolve, reject) => {
-      // To a long command without a password Redis answers with a protocol error; to a short one, with the reason.
+      // Without a password, Redis answers a long command with a protocol error but a short one with the real reason.
       client
         .on("error", reject)
         .connect()
@@ -93,12 +93,15 @@ export class Connection {
     });
   }
 
-  /** Without a `cause`: errors of ioredis hold their command, and a server that does not know AUTH quotes it. */
+  /**
+   * Omits `cause` to protect the password: ioredis errors contain their command, and a server that does not support
+   * AUTH echoes it.
+   */
   #explained(error: unknown): SwarmError {
     const text = errorText(error instanceof AggregateError ? error.errors[0] : error);
-    const said = plainLine(text.replace(/(, with args| script: ).*/s, "")).slice(0, ERROR_LENGTH_MAX);
-    const meaning = MEANINGS.find(([pattern]) => pattern.test(said))?.[1];
-    const why = meaning === undefined ? said : `${meaning} (${said})`;
+    const message = plainLine(text.replace(/(, with args| script: ).*/s, "")).slice(0, ERROR_LENGTH_MAX);
+    const hint = MEANINGS.find(([pattern]) => pattern.test(message))?.[1];
+    const why = hint === undefined ? message : `${hint} (${message})`;
     return new SwarmError("Unavailable", `Redis at ${this.setting.address}: ${why}`);
   }
 }
@@ -117,7 +120,7 @@ function clientOptions(url: RedisUrl, caPem: string, tries: number): Omit<RedisO
     const named = isIP(host) === 0 ? { ...tls, servername: host } : tls;
     return { ...common, ...hosts[0], ...(isTls ? { tls: named } : {}) };
   }
-  // Each try begins with another one, so that one that is silent or out of date does not spoil them all.
+  // Each attempt starts with a different Sentinel, so that one unresponsive or stale Sentinel cannot fail them all.
   const first = tries % hosts.length;
   return {
     ...common,

@@ -1,4 +1,4 @@
-// The names of a cluster's keys in Redis, and when they expire. Days are those of UTC, counted from 1970.
+// A cluster's Redis key names and expiry times. Days are UTC days since 1970.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import type { RedisSetting } from "../../proto/gen/redis.ts";
@@ -22,7 +22,7 @@ export function dayOf(atMs: UnixMs): number {
   return Math.floor(atMs / DAY_MS);
 }
 
-/** "03:12" */
+/** For example "03:12". */
 export function minuteOf(atMs: UnixMs): string {
   return new Date(atMs).toISOString().slice(11, 16);
 }
@@ -31,7 +31,7 @@ export function expiryOf({ retentionMs }: RedisSetting, day: number): UnixMs {
   return (day + 1) * DAY_MS + retentionMs;
 }
 
-/** Oldest first. Tomorrow is among them, for writers whose clocks are ahead. */
+/** Oldest first. Includes tomorrow, for writers whose clocks are ahead. */
 export function keptDays({ retentionMs }: RedisSetting, nowMs: UnixMs): readonly number[] {
   const first = dayOf(nowMs - retentionMs);
   return Array.from({ length: dayOf(nowMs) + 2 - first }, (_, index) => first + index);

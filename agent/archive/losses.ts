@@ -1,4 +1,5 @@
-// The spells in which this node lost records. They go to Redis when it takes writes again, so that every reader hears of them.
+// Tracks the periods in which this node lost records. They are written to Redis once it accepts writes again, so that
+// readers can report them.
 
 import type { Clock } from "../../proto/base/clock.ts";
 import type { Random } from "../../proto/base/random.ts";
@@ -7,23 +8,23 @@ import { newId } from "../../proto/model/ids.ts";
 import type { Connection } from "./connection.ts";
 import { MINUTE_MS, dayOf, expiryOf, keptDays, streamKey } from "./keys.ts";
 
-/** Beyond that readers are not told of the oldest. */
+/** Beyond this many series, the oldest loss is not reported. */
 const SERIES_MAX = 10_000;
 
 const NOTE = "redis.call('HSET', KEYS[1], ARGV[1], ARGV[2]) redis.call('PEXPIREAT', KEYS[1], ARGV[3])";
 
 export interface Spell extends Loss {
   readonly id: string;
-  /** Of the series. */
+  /** The series name. */
   readonly name: string;
-  /** On which it was noticed. */
+  /** The day on which the loss was noticed. */
   readonly day: number;
   readonly isSent: boolean;
 }
 
 export class Losses {
   readonly #options: { readonly clock: Clock; readonly random: Random };
-  /** The latest of each series. */
+  /** The latest period of each series. */
   readonly #spells = new Map<string, Spell>();
 
   constructor(options: { readonly clock: Clock; readonly random: Random }, spells: readonly Spell[] = []) {
@@ -60,7 +61,7 @@ export class Losses {
     }
   }
 
-  /** Of all nodes. */
+  /** Counts the records lost in the range by all nodes. */
   async count(
     connection: Connection,
     range: ArchiveRange & { readonly name: string },

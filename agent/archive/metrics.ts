@@ -1,4 +1,4 @@
-// How it goes with Redis, for /metrics. A cluster without one has none of these.
+// Redis metrics for /metrics. They are absent if the cluster has no Redis.
 
 import type { RedisStatus, RedisTopicStatus } from "../../proto/gen/redis.ts";
 import { type MetricFamily, counter, gauge } from "../../proto/model/metrics.ts";
@@ -8,9 +8,9 @@ export function redisMetrics(status: RedisStatus | undefined): readonly MetricFa
   const byTopic = (what: Exclude<keyof RedisTopicStatus, "topic">): Parameters<typeof gauge>[2] =>
     status.topics.map((each) => ({ labels: { topic: each.topic }, value: each[what] }));
   return [
-    gauge("tsswarm_redis_up", "Whether Redis takes this node's records.", Number(status.state === "ready")),
-    gauge("tsswarm_redis_waiting_bytes", "Records that wait for Redis in memory.", byTopic("waitingBytes")),
-    counter("tsswarm_redis_written_records_total", "Records that Redis has taken.", byTopic("written")),
+    gauge("tsswarm_redis_up", "Whether Redis accepts this node's records.", Number(status.state === "ready")),
+    gauge("tsswarm_redis_waiting_bytes", "Size of the records queued in memory for Redis.", byTopic("waitingBytes")),
+    counter("tsswarm_redis_written_records_total", "Records written to Redis.", byTopic("written")),
     counter("tsswarm_redis_lost_records_total", "Records that never reached Redis.", byTopic("lost")),
   ];
 }

@@ -1,4 +1,5 @@
-// Reads the records of a time: the index of each day (append.ts) says where those of each minute are, and nothing else is fetched.
+// Reads the records in a time range. Each day's index (append.ts) locates the entries of each minute, so no others are
+// fetched.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import type { ArchiveRange, FoundRecord } from "../../proto/model/archive.ts";
@@ -50,7 +51,7 @@ export async function* readRecords(
 }
 
 interface Run {
-  /** What it is sorted by, which stays when it grows. */
+  /** The sort key, which does not change when the run grows. */
   readonly place: string;
   readonly first: string;
   readonly last: string;

@@ -1,5 +1,5 @@
-// The daemon's one Archive. It follows the cluster's setting, which it holds in memory alone, and counts what was written and lost. Records
-// that wait when the setting changes go to the new Redis.
+// The daemon's Redis sink. It follows the cluster's Redis setting, which is never stored on disk, and counts written
+// and lost records. Records still queued when the setting changes go to the new Redis.
 
 import { isDeepStrictEqual } from "node:util";
 import type { Clock } from "../../proto/base/clock.ts";
@@ -17,11 +17,11 @@ import { Sender, type SenderOptions } from "./sender.ts";
 import { type StateFile, loadState, saveState } from "./state-file.ts";
 import { Writers } from "./writers.ts";
 
-/** A daemon that stops gives a Redis that works so long to take what waits. */
+/** How long a stopping daemon waits for a working Redis to accept queued records. */
 const CLOSE_MS = 500;
 const POLL_MS = 10;
 const TOPICS = ["events", "figures", "capsules", "logs"] as const;
-const NOT_TOLD = "no manager has told this node where Redis is since its daemon started";
+const NOT_TOLD = "this node has not received the Redis address from a manager since its daemon started";
 
 export interface RedisArchiveOptions extends StateFile {
   readonly clock: Clock;
@@ -35,9 +35,9 @@ export class RedisArchive implements Archive {
   readonly #lost = { ...this.#written };
   /** When each topic last lost a record. */
   readonly #lostMs = new Map<string, number>();
-  /** While the cluster has a Redis. */
+  /** Set while the cluster has a Redis. */
   #parts: SenderOptions | undefined;
-  /** While this node also knows where. */
+  /** Set once this node also knows its address. */
   #sender: Sender | undefined;
 
   private constructor(options: RedisArchiveOptions) {
@@ -55,7 +55,7 @@ export class RedisArchive implements Archive {
     return this.#parts !== undefined;
   }
 
-  /** What the managers say; undefined: the cluster has none. */
+  /** Applies the setting received from the managers. Undefined means that the cluster has no Redis. */
   use(setting: RedisSetting | undefined): void {
     if (setting === undefined ? !this.isSet : isDeepStrictEqual(setting, this.#sender?.connection.setting)) return;
     this.#sender?.stop();
@@ -72,7 +72,7 @@ export class RedisArchive implements Archive {
     for (const listener of this.#listeners) listener();
   }
 
-  /** What still waits is lost; the next daemon tells the readers. */
+  /** Records that are still queued are lost. The next daemon reports the loss to readers. */
   async close(): Promise<void> {
     const { clock } = this.#options;
     const parts = this.#parts;
@@ -130,7 +130,7 @@ export class RedisArchive implements Archive {
   }
 
   async write(series: Series, records: readonly ArchiveRecord[], signal: AbortSignal): Promise<void> {
-    if (this.isSet) await this.#told().write(series, records, signal);
+    if (this.isSet) await this.#requireSender().write(series, records, signal);
   }
 
   lost(series: Series, loss: Loss): void {
@@ -139,22 +139,22 @@ export class RedisArchive implements Archive {
     this.#parts.losses.add(seriesName(series), loss);
     const { clock, logger } = this.#options;
     if (clock.monotonicMs() > (this.#lostMs.get(series.topic) ?? -Infinity) + 5 * MINUTE_MS)
-      logger.warn("records for Redis are being lost; `tsswarm info` counts them", { topic: series.topic });
+      logger.warn("dropping records for Redis; see `tsswarm info` for counts", { topic: series.topic });
     this.#lostMs.set(series.topic, clock.monotonicMs());
     this.#sender?.work.raise();
   }
 
   async lostIn(series: Series, range: ArchiveRange, signal: AbortSignal): Promise<number> {
     const wanted = { ...range, name: seriesName(series) };
-    return (await this.#parts?.losses.count(this.#told().connection, wanted, signal)) ?? 0;
+    return (await this.#parts?.losses.count(this.#requireSender().connection, wanted, signal)) ?? 0;
   }
 
   async *read(series: Series, range: ArchiveRange, signal: AbortSignal): AsyncGenerator<readonly FoundRecord[]> {
     const wanted = { ...range, name: seriesName(series), nowMs: this.#options.clock.now() };
-    if (this.isSet) yield* readRecords(this.#told().connection, wanted, signal);
+    if (this.isSet) yield* readRecords(this.#requireSender().connection, wanted, signal);
   }
 
-  #told(): Sender {
+  #requireSender(): Sender {
     if (this.#sender === undefined) throw new SwarmError("Unavailable", NOT_TOLD);
     return this.#sender;
   }

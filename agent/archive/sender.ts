@@ -1,5 +1,5 @@
-// Writes to one Redis for as long as it is the cluster's, and knows how that goes. While it fails only this loop tries it, so that a
-// hundred writers do not wait for a hundred timeouts.
+// Writes to one Redis server and tracks its state. While the server is failing, only this loop retries, so that writers
+// do not each wait for a timeout.
 
 import { Backoff } from "../../proto/base/backoff.ts";
 import type { Clock } from "../../proto/base/clock.ts";
@@ -18,7 +18,7 @@ import { Losses } from "./losses.ts";
 import { readRecords } from "./read.ts";
 import type { Writers } from "./writers.ts";
 
-/** Records gather for so long. */
+/** Batching window. */
 const WINDOW_MS = 50;
 
 export interface SenderOptions {
@@ -33,12 +33,12 @@ export interface SenderOptions {
 
 export class Sender {
   readonly connection: Connection;
-  /** To be raised when something waits. */
+  /** Raise this when records are queued. */
   readonly work: Notice = new Notice();
   readonly #options: SenderOptions;
   readonly #stop: AbortController = new AbortController();
   #state: "connecting" | "ready" | SwarmError = "connecting";
-  /** The last warning in the log; open until the log says that it is over. */
+  /** The last logged warning. It is open until the recovery has been logged. */
   #warned = { atMs: -Infinity, isOpen: false };
 
   constructor(setting: RedisSetting, options: SenderOptions) {
@@ -50,7 +50,7 @@ export class Sender {
     return this.#state;
   }
 
-  /** Settles after `stop`. */
+  /** Resolves after `stop`. */
   async run(): Promise<void> {
     const { clock, random } = this.#options;
     const { signal } = this.#stop;
@@ -84,7 +84,10 @@ export class Sender {
     }
   }
 
-  /** Does what nodes do: a Redis that answers may still be full, a replica, or forbid a command. */
+  /**
+   * Runs every kind of command that nodes use, because a responsive Redis can still be full, be a replica, or deny a
+   * command.
+   */
   async probe(signal: AbortSignal): Promise<void> {
     const nowMs = this.#options.clock.now();
     const range = { name: "probe", nowMs, sinceMs: nowMs, untilMs: nowMs };
@@ -102,13 +105,13 @@ export class Sender {
     do {
       if (this.#state !== "ready") {
         await this.probe(signal);
-        if (this.#warned.isOpen) logger.info("Redis takes records again");
+        if (this.#warned.isOpen) logger.info("Redis is accepting records again");
         this.#warned.isOpen = false;
         this.#state = "ready";
       }
       await losses.send(this.connection, signal);
     } while (await backlog.turn(({ records, series }) => this.#append(series, records, signal)));
-    // A connection that has ended is made anew, so that the state is true on an idle node too.
+    // Reconnect if the connection has closed, so that the state is accurate on an idle node too.
     await this.connection.ask(() => Promise.resolve(), signal);
   }
 
@@ -122,9 +125,11 @@ export class Sender {
   #failed(error: unknown): void {
     if (!isSwarmError(error)) throw error;
     const atMs = this.#options.clock.monotonicMs();
-    // One that is nearly full takes the probe and refuses the next batch, again and again.
+    // Rate-limited, because a nearly full Redis repeatedly accepts the probe and rejects the next batch.
     if (!this.#warned.isOpen && atMs > this.#warned.atMs + MINUTE_MS && !this.#stop.signal.aborted) {
-      this.#options.logger.warn("Redis takes no records; they wait while there is room", { error: error.message });
+      this.#options.logger.warn("cannot write to Redis; queueing records until the buffer is full", {
+        error: error.message,
+      });
       this.#warned = { atMs, isOpen: true };
     }
     this.#state = error;

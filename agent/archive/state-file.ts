@@ -1,5 +1,5 @@
-// What a daemon leaves for the next one: that the cluster has a Redis, and the losses that readers were not told yet. Where that Redis is
-// and its password only a manager tells.
+// Redis state that survives a daemon restart: whether the cluster has a Redis, and the losses not yet reported. The
+// address and password are not stored, and come only from a manager.
 
 import { existsSync, readFileSync, rmSync } from "node:fs";
 import { writeAtomicBlocking } from "../../proto/base/durable.ts";
@@ -14,15 +14,18 @@ export interface StateFile {
   readonly logger: Logger;
 }
 
-/** Undefined: the cluster has no Redis. */
+/** Returns undefined if the cluster has no Redis. */
 export function loadState({ logger, path }: StateFile): readonly Spell[] | undefined {
   if (!existsSync(path)) return undefined;
   try {
     const { losses, version } = JSON.parse(readFileSync(path, "utf8")) as { version: number; losses: Spell[] };
-    if (version > VERSION) throw new Error("a newer version of tsswarm wrote it");
+    if (version > VERSION) throw new Error("written by a newer version of tsswarm");
     return losses.filter(({ day }) => Number.isInteger(day));
   } catch (error) {
-    logger.warn("cannot read which records were lost before this start", { path, error: errorText(error) });
+    logger.warn("failed to read the Redis state file; earlier record losses are unknown", {
+      path,
+      error: errorText(error),
+    });
     return [];
   }
 }
@@ -32,6 +35,6 @@ export function saveState({ logger, path }: StateFile, losses: readonly Spell[] 
     if (losses === undefined) rmSync(path, { force: true });
     else writeAtomicBlocking(path, JSON.stringify({ version: VERSION, losses }), `${path}.new`);
   } catch (error) {
-    logger.warn("cannot note the state of Redis for the next start", { path, error: errorText(error) });
+    logger.warn("failed to save the Redis state file", { path, error: errorText(error) });
   }
 }

@@ -1,5 +1,6 @@
-// What keeps a new try from storing records twice. Redis counts the records of each writer, and a writer does one write at a time. When
-// that fails, nobody knows how far it came: the writer is kept for a write that begins with the same records.
+// Prevents retries from storing duplicates. Redis counts each writer's records, and a writer performs one write at a
+// time. A failed write may have been partly applied, so its writer is reserved for a retry that starts with the same
+// records.
 
 import { createHash } from "node:crypto";
 import type { Random } from "../../proto/base/random.ts";
@@ -7,7 +8,7 @@ import type { ArchiveRecord } from "../../proto/model/archive.ts";
 import { newId } from "../../proto/model/ids.ts";
 import { type Writer, wordsOf } from "./append.ts";
 
-/** Beyond that the oldest is forgotten, and its records may be stored twice. */
+/** Beyond this limit the oldest failure is forgotten, and its records may be stored twice. */
 const FAILED_MAX = 1_000;
 
 interface Failed {
@@ -19,7 +20,7 @@ interface Failed {
 export class Writers {
   readonly #random: Random;
   readonly #free: Writer[] = [];
-  /** By the digest of the first record. */
+  /** Keyed by the digest of the first record. */
   readonly #failed = new Map<string, Failed>();
 
   constructor(random: Random) {

@@ -1,5 +1,5 @@
-// Finds out what exists of a container: nothing, half of it, a shim that waits or runs, an end on record, or less than there
-// should be. Starts and changes nothing.
+// Determines the state of an existing container: absent, partly created, created, running, exited or lost. It changes
+// nothing.
 
 import { join } from "node:path";
 import type { Existing } from "./existing.ts";
@@ -10,11 +10,11 @@ import { type ContainerRecord, readRecord } from "./record.ts";
 export interface Found {
   readonly existing: Existing;
   readonly record: ContainerRecord | undefined;
-  /** Undefined without a check. */
+  /** Undefined if there is no health check. */
   readonly health: HealthRecord | undefined;
 }
 
-/** What exists under a container id. Rejects when the disk fails or a shim is there and does not answer. */
+/** Rejects on a disk error, or if a shim exists but does not respond. */
 export async function findContainer(parts: ContainerParts, id: string, signal: AbortSignal): Promise<Found> {
   const { cgroupParent, runDir, runtime } = parts;
   const dir = join(parts.dir, id);
@@ -29,7 +29,7 @@ export async function findContainer(parts: ContainerParts, id: string, signal: A
     case "running":
       return { existing: { kind: made ? adopted.kind : "half", container: adopted.container }, record, health };
     case "exited":
-      // It was killed before it was complete, so its program never ran.
+      // It was killed before creation finished, so its process never ran.
       if (record?.made === false) return { existing: { kind: "half", container: undefined }, record, health };
       return { existing: { kind: "ended", exit: adopted.exit }, record, health };
     case "lost":

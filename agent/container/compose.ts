@@ -1,5 +1,5 @@
-// Readies a container's folder: writes its hosts, resolv.conf and hostname files, sees that what it binds is there, and says
-// as an OCI document how it is to run.
+// Prepares a container's directory: writes hosts, resolv.conf and hostname, checks bind sources, and builds the OCI
+// runtime spec.
 
 import { chmod, mkdir, readFile, readlink, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -17,39 +17,42 @@ import type { ContainerRequest, Neighbour } from "./request.ts";
 import { ETC_FILES, runtimeSpec } from "./spec.ts";
 
 export interface ComposeOptions {
-  /** In order of preference; the usual two when absent. */
+  /** In order of preference. Defaults to RESOLV_CONF_PATHS. */
   readonly resolvConfPaths?: readonly string[];
-  /** Of this machine; "/etc/hosts" when absent. */
+  /** The host's hosts file. Defaults to "/etc/hosts". */
   readonly hostsPath?: string;
-  /** What the operator gives every container; more follows from this machine (default-ulimits.ts). */
+  /** The operator's defaults for all containers. default-ulimits.ts adds host-dependent ones. */
   readonly defaultUlimits?: readonly Ulimit[];
-  /** The init of containers that ask for one; beside the shim when absent. */
+  /** The init binary for containers that request one. Defaults to the one next to the shim. */
   readonly initPath?: string;
-  /** Absent: such names stay as they are. */
+  /** If absent, node-specific names are not resolved. */
   readonly names?: NodeNames;
 }
 
-/** The DNS server of containers on networks of the cluster, as with Docker. */
+/** The embedded DNS server for containers on cluster networks, at the same address as Docker's. */
 const NAME_SERVER = "127.0.0.11";
-/** The second is where systemd-resolved lists the real servers when the first names only its stub on the loopback. */
+/** systemd-resolved lists the real servers in the second file when the first has only its loopback stub. */
 const RESOLV_CONF_PATHS: readonly string[] = ["/etc/resolv.conf", "/run/systemd/resolve/resolv.conf"];
 const FILE_BYTES_MAX = 65_536;
 
-/** The function that readies containers; it throws InvalidArgument for what the user must mend. */
+/**
+ * Returns the function that prepares a container. That function throws InvalidArgument for errors that the user must
+ * fix.
+ */
 export function createCompose(options: ComposeOptions): (request: ComposeRequest) => Promise<RuntimeSpec> {
   return async (written) => {
     const named =
       options.names === undefined ? written.request.spec : await withNodeNames(written.request, options.names);
-    const asked = { ...written, request: { ...written.request, spec: named } };
-    const { image, cgroupParent, dir } = asked;
-    // In the network of another container it has that one's name and files.
-    const neighbour = asked.request.joins?.network;
-    const onHostNetwork = asked.onHostNetwork || (await hasMachines(neighbour, "net"));
+    const input = { ...written, request: { ...written.request, spec: named } };
+    const { image, cgroupParent, dir } = input;
+    // A container that joins another container's network uses that container's hostname and /etc files.
+    const neighbour = input.request.joins?.network;
+    const onHostNetwork = input.onHostNetwork || (await hasMachines(neighbour, "net"));
     const theirs = neighbour === undefined ? "" : await readBounded(join(neighbour.dir, "hostname"));
-    const hostname = theirs.trim() || asked.hostname;
-    const request = await withMachineIpc(await withGroupIds(asked));
+    const hostname = theirs.trim() || input.hostname;
+    const request = await withMachineIpc(await withGroupIds(input));
     const container = request.spec;
-    // Before anything is written: what the task asks may be impossible.
+    // Build the spec before writing anything, because the request may be invalid.
     const ulimits = await defaultUlimits(options.defaultUlimits ?? []);
     const machine = {
       defaultUlimits: ulimits,
@@ -58,16 +61,16 @@ export function createCompose(options: ComposeOptions): (request: ComposeRequest
     };
     const spec = runtimeSpec({ request, image, cgroupParent, hostname, dir, onHostNetwork, ...machine });
     for (const mount of container.mounts) await checkSource(mount);
-    if (neighbour === undefined) await writeEtcFiles(asked, options);
+    if (neighbour === undefined) await writeEtcFiles(input, options);
     const env = withVariables(spec.process.env, request.variables);
     const composed = { ...spec, process: { ...spec.process, env } };
     return container.init ? withInit(composed, options.initPath ?? defaultInitPath()) : composed;
   };
 }
 
-/** In place: a container that runs sees the new text. */
-async function writeEtcFiles(asked: ComposeRequest, options: ComposeOptions): Promise<void> {
-  const { addresses, dir, hasNames, hostname, onHostNetwork, request } = asked;
+/** Writes in place, so that a running container sees the new content. */
+async function writeEtcFiles(input: ComposeRequest, options: ComposeOptions): Promise<void> {
+  const { addresses, dir, hasNames, hostname, onHostNetwork, request } = input;
   const { hosts, dnsServers, dnsSearch, dnsOptions } = request.spec;
   const resolvConfPaths = options.resolvConfPaths ?? RESOLV_CONF_PATHS;
   const machineFiles = onHostNetwork
@@ -91,12 +94,15 @@ async function writeEtcFiles(asked: ComposeRequest, options: ComposeOptions): Pr
   const content = [files.hosts, files.resolvConf, files.hostname];
   for (const [index, [, name]] of ETC_FILES.entries()) {
     await writeFile(join(dir, name), content[index] ?? "");
-    // For whichever user the program runs as, whatever the daemon's umask.
+    // Must be readable by any container user, regardless of the daemon's umask.
     await chmod(join(dir, name), 0o644);
   }
 }
 
-/** Whether another container's namespace is the machine's, where no sysctl is to be set. That it has ended, the shim will say. */
+/**
+ * Whether another container uses the host's namespace, in which no sysctl may be set. If that container has exited, the
+ * shim reports it.
+ */
 async function hasMachines(other: Neighbour | undefined, kind: "net" | "ipc"): Promise<boolean> {
   if (other === undefined) return false;
   return (
@@ -116,46 +122,49 @@ async function withGroupIds({ request, image }: ComposeRequest): Promise<Contain
   return { ...request, spec: { ...spec, groups } };
 }
 
-/** `env` (KEY=VALUE each) with those of the variables that it does not set. */
+/** Adds to `env` (KEY=VALUE entries) the variables that it does not already set. */
 function withVariables(env: readonly string[], variables: ContainerRequest["variables"]): readonly string[] {
   const set = new Set(env.map((entry) => entry.split("=", 1)[0]));
   const added = Object.entries(variables).filter(([name]) => !set.has(name));
   return [...env, ...added.map(([name, value]) => `${name}=${value}`)];
 }
 
-/** Where a container finds its init: in /dev, which is its own, so that nothing of the image is covered. */
+/** The init is mounted under the container's own /dev, so that it hides nothing in the image. */
 const INIT = "/dev/init";
 
-/** The init as process 1, with the program's words behind it. Read-only, so that no container can change it for the others. */
+/**
+ * Runs the init as PID 1 with the command as its arguments. The mount is read-only, so that one container cannot modify
+ * it for others.
+ */
 function withInit(spec: RuntimeSpec, source: string): RuntimeSpec {
   const mount = { destination: INIT, type: "bind", source, options: ["bind", "ro", "nosuid", "nodev"] };
   const process = { ...spec.process, args: [INIT, "--", ...spec.process.args] };
   return { ...spec, process, mounts: [...spec.mounts, mount] };
 }
 
-/** Sees that what a mount binds is there. */
+/** Checks that a bind source exists, and creates it if requested. */
 export async function checkSource({ type, source, bindCreateSrc }: Mount): Promise<void> {
   if (type !== Mount_Type.BIND) return;
   try {
     await stat(source);
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== "ENOENT")
-      throw new SwarmError("FailedPrecondition", `bind source ${source} cannot be read: ${errorText(error)}`);
+      throw new SwarmError("FailedPrecondition", `cannot read bind source ${source}: ${errorText(error)}`);
     if (!bindCreateSrc)
       throw new SwarmError(
         "InvalidArgument",
-        `invalid mount config for type "bind": bind source path does not exist: ${source}; make it on every node, or set bind-create-src`,
+        `invalid mount config for type "bind": bind source path does not exist: ${source}; create it on every node, or set bind-create-src`,
       );
     await mkdir(source, { recursive: true });
   }
 }
 
-/** The servers that this machine itself asks, its loopback's included. */
+/** The host's DNS servers, including loopback addresses. */
 export async function machineServers(): Promise<readonly string[]> {
   return parseResolvConf(await readBounded("/etc/resolv.conf")).servers;
 }
 
-/** The first file that names a server containers can reach; else what the first one has. */
+/** Returns the first file that lists a server reachable from containers, or else the first file. */
 async function readResolvConf(paths: readonly string[]): Promise<string> {
   const texts = await Promise.all(paths.map(readBounded));
   return texts.find((text) => parseResolvConf(text).servers.some(isReachable)) ?? texts[0] ?? "";
@@ -165,7 +174,7 @@ async function readBounded(path: string): Promise<string> {
   try {
     return (await readFile(path, "utf8")).slice(0, FILE_BYTES_MAX);
   } catch (error) {
-    // A machine without a resolver of its own.
+    // The host has no resolver configuration.
     if ((error as NodeJS.ErrnoException).code === "ENOENT") return "";
     throw error;
   }

@@ -1,5 +1,5 @@
-// The limits of every container's processes, where its service says nothing: what the operator gives the daemon, and Docker's soft
-// limit of open files. Some programs close, or make room for, every file they might have: with a million that takes them minutes.
+// Default ulimits for containers: the operator's, plus Docker's soft limit on open files. Some programs close or
+// allocate for every possible file descriptor, which takes minutes with a limit of a million.
 
 import { readFile } from "node:fs/promises";
 import type { Ulimit } from "../../proto/gen/specs.ts";
@@ -7,7 +7,9 @@ import type { Ulimit } from "../../proto/gen/specs.ts";
 const OPEN_FILES = "nofile";
 const OPEN_FILES_SOFT = 1_024;
 
-/** `given` and the rest. A program may raise its soft limit of open files up to what this daemon may have. */
+/**
+ * Adds the open files limit unless `given` has one. A process may raise its soft limit up to the daemon's hard limit.
+ */
 export async function defaultUlimits(given: readonly Ulimit[]): Promise<readonly Ulimit[]> {
   if (given.some(({ name }) => name === OPEN_FILES)) return given;
   const hard = openFilesHard(await readFile("/proc/self/limits", "utf8"));
@@ -15,7 +17,7 @@ export async function defaultUlimits(given: readonly Ulimit[]): Promise<readonly
   return [...given, { name: OPEN_FILES, soft, hard }];
 }
 
-/** From the text of /proc/PID/limits; -1: unlimited. */
+/** Parses the contents of /proc/PID/limits. Returns -1 for unlimited. */
 export function openFilesHard(limits: string): number {
   const hard = /^Max open files +\S+ +(\d+)/m.exec(limits)?.[1];
   return hard === undefined ? -1 : Number(hard);

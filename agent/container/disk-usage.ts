@@ -1,4 +1,4 @@
-// What a container takes of the disk: its changes to the image, its logs and what is noted of it. Volumes are not its own.
+// A container's disk usage: its writable layer, logs and metadata. Volumes are not included.
 
 import { ContainerUsage } from "../../proto/gen/local.ts";
 import { type ContainerSpec, Mount_Type } from "../../proto/gen/specs.ts";
@@ -8,7 +8,7 @@ export async function containerUsage(
   container: {
     readonly id: string;
     readonly dir: string;
-    /** As people know it. */
+    /** The display name. */
     readonly name: string;
     readonly spec: ContainerSpec;
     readonly createdAtMs: number;

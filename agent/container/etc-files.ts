@@ -1,22 +1,22 @@
-// The text of a container's /etc/hosts, /etc/resolv.conf and /etc/hostname. Pure; compose.ts reads and writes the files.
+// Generates a container's /etc/hosts, /etc/resolv.conf and /etc/hostname. It is pure: compose.ts does the I/O.
 
 import { isIP } from "node:net";
 
 export interface EtcFilesRequest {
   readonly hostname: string;
   readonly domainName?: string;
-  /** The container's own, in CIDR form or bare. */
+  /** The container's addresses, with or without a prefix length. */
   readonly addresses: readonly string[];
-  /** "IP NAME [NAME...]" each. */
+  /** Entries of the form "IP NAME [NAME...]". */
   readonly hosts: readonly string[];
   readonly dnsServers: readonly string[];
   readonly dnsSearch: readonly string[];
   readonly dnsOptions: readonly string[];
-  /** Of the container's own DNS server, which then asks `dnsServers` itself; undefined: it has none. */
+  /** The container's embedded DNS server, if it has one, which forwards to `dnsServers`. */
   readonly nameServer: string | undefined;
-  /** Content of the machine's resolv.conf, the source of what the lists above leave open. */
+  /** The host's resolv.conf, which supplies defaults for the lists above. */
   readonly machineResolvConf: string;
-  /** Content of the machine's hosts file, for a container in the machine's own network; undefined: it is in another. */
+  /** The host's hosts file. Set only for a container on the host network. */
   readonly machineHosts?: string;
 }
 
@@ -26,9 +26,9 @@ export interface EtcFiles {
   readonly hostname: string;
 }
 
-/** Used when the machine names no server that a container could reach; the same as Docker's. */
+/** Used if the host lists no server that a container can reach. The same as Docker's. */
 const FALLBACK_SERVERS: readonly string[] = ["8.8.8.8", "8.8.4.4"];
-/** The C library reads no more. */
+/** The C library ignores further servers. */
 const SERVERS_MAX = 3;
 
 export function etcFiles(request: EtcFilesRequest): EtcFiles {
@@ -36,9 +36,9 @@ export function etcFiles(request: EtcFilesRequest): EtcFiles {
 }
 
 function hostsFile({ hostname, domainName = "", addresses, hosts, machineHosts }: EtcFilesRequest): string {
-  const asked = hosts.map((line) => line.trim().replace(/\s+/, "\t"));
-  // What the machine's addresses are called, the machine knows.
-  if (machineHosts !== undefined) return [machineHosts.trimEnd(), ...asked, ""].join("\n");
+  const requested = hosts.map((line) => line.trim().replace(/\s+/, "\t"));
+  // The host's file already names the host's addresses.
+  if (machineHosts !== undefined) return [machineHosts.trimEnd(), ...requested, ""].join("\n");
   const [short = hostname] = hostname.split(".");
   const full = domainName === "" ? hostname : `${hostname}.${domainName}`;
   const names = short === full ? full : `${full} ${short}`;
@@ -49,7 +49,7 @@ function hostsFile({ hostname, domainName = "", addresses, hosts, machineHosts }
     "ff00::\tip6-mcastprefix",
     "ff02::1\tip6-allnodes",
     "ff02::2\tip6-allrouters",
-    ...asked,
+    ...requested,
     ...addresses.map((address) => `${address.split("/", 1)[0] ?? ""}\t${names}`),
     "",
   ].join("\n");
@@ -62,8 +62,8 @@ function resolvConf(request: EtcFilesRequest): string {
     return machineResolvConf;
   const machine = parseResolvConf(machineResolvConf);
   const reachable = isHost ? machine.servers : machine.servers.filter(isReachable);
-  const asked = dnsServers.length > 0 ? dnsServers : reachable;
-  const servers = request.nameServer === undefined ? asked : [request.nameServer];
+  const requested = dnsServers.length > 0 ? dnsServers : reachable;
+  const servers = request.nameServer === undefined ? requested : [request.nameServer];
   const search = dnsSearch.length > 0 ? dnsSearch.filter((name) => name !== ".") : machine.search;
   const given = dnsOptions.length > 0 ? dnsOptions : machine.options;
   const options = request.nameServer === undefined ? given : withoutDots(given);
@@ -75,7 +75,7 @@ function resolvConf(request: EtcFilesRequest): string {
   ].join("\n");
 }
 
-/** Names of services have no dots, and are to be tried first as they are. */
+/** Service names have no dots, and must be tried before search domains are appended. */
 function withoutDots(options: readonly string[]): readonly string[] {
   return options.some((option) => option.startsWith("ndots:")) ? options : [...options, "ndots:0"];
 }
@@ -86,7 +86,7 @@ export interface ResolvConf {
   readonly options: readonly string[];
 }
 
-/** Reads a resolv.conf (resolv.conf(5)): servers add up, of search lines the last one counts. */
+/** Parses resolv.conf(5). Name servers accumulate, and the last search line wins. */
 export function parseResolvConf(text: string): ResolvConf {
   const servers: string[] = [];
   const options: string[] = [];
@@ -103,7 +103,7 @@ export function parseResolvConf(text: string): ResolvConf {
   return { servers, search, options };
 }
 
-/** The machine's own loopback and link-local zones mean nothing in a container's network namespace. */
+/** The host's loopback addresses and link-local zones are not reachable from a container's network namespace. */
 export function isReachable(server: string): boolean {
   return isIP(server) !== 0 && !server.startsWith("127.") && server !== "::1" && !server.includes("%");
 }

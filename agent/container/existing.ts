@@ -1,14 +1,14 @@
-// What exists of a task's container, as its controller and its adoption see it.
+// The lifecycle phase of a container, as seen by its controller and by adoption.
 
 import type { Container, ExitRecord } from "../../native/index.ts";
 
 export type Existing =
   | { readonly kind: "none" }
-  /** Begun and not finished; `container` when the shim is there already. */
+  /** Creation started but did not finish. `container` is set if the shim exists. */
   | { readonly kind: "half"; readonly container: Container | undefined }
   | { readonly kind: "created"; readonly container: Container }
-  /** Started, or asked to. */
+  /** Started, or a start was requested. */
   | { readonly kind: "running"; readonly container: Container }
-  /** `exit`: undefined when it never ran. */
+  /** `exit` is undefined if it never ran. */
   | { readonly kind: "ended"; readonly exit: ExitRecord | undefined }
   | { readonly kind: "lost" };

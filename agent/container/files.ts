@@ -1,6 +1,6 @@
-// Names of what lies in a container's folder.
+// File names in a container's directory.
 
-/** Output of the container; rotated ones get ".1", ".2" ... */
+/** The container's output. Rotated files end in ".1", ".2" and so on. */
 export const LOG_FILE = "output.log";
-/** Of the overlay: the container's own changes to its root. */
+/** The overlay directories that hold the container's writable layer. */
 export const ROOT_PARTS: readonly string[] = ["upper", "work"];

@@ -1,9 +1,9 @@
-// What a container's health check is: the service's words merged field by field over the image's, then the defaults. Pure.
+// Resolves a container's health check field by field: the service's settings, then the image's, then the defaults.
 
 import { type HealthConfig } from "../../proto/gen/specs.ts";
 import { DEFAULTS } from "../../proto/model/defaults.ts";
 
-/** A check as images name it. Times in nanoseconds; absent, null and 0 alike mean the default. */
+/** A health check in an image config. Durations are in nanoseconds. Absent, null and 0 all mean the default. */
 export interface ImageHealthcheck {
   /** ["NONE"], ["CMD", word ...] or ["CMD-SHELL", line]. */
   readonly Test?: readonly string[] | null | undefined;
@@ -15,24 +15,28 @@ export interface ImageHealthcheck {
 }
 
 export interface HealthCheck {
-  /** The command, run in the container as its own program is. */
+  /** The command, which runs in the container like the main process. */
   readonly args: readonly string[];
-  /** From the end of one check to the next. */
+  /** From the end of one check to the start of the next. */
   readonly intervalMs: number;
   readonly timeoutMs: number;
-  /** Failures in a row that make it unhealthy. */
+  /** Consecutive failures that make the container unhealthy. */
   readonly retries: number;
-  /** So long after the start failures do not count, until a first success. Never shorter than the interval: see below. */
+  /**
+   * Failures do not count for this long after the start, or until the first success. Never shorter than the interval
+   * (see `healthCheckOf`).
+   */
   readonly startPeriodMs: number;
-  /** Instead of the interval within the start period. */
+  /** Replaces the interval during the start period. */
   readonly startIntervalMs: number;
 }
 
 const NS_PER_MS = 1_000_000;
 
 /**
- * The check, or undefined for none. Docker looks for the first time after one interval, so that no failure counts before that.
- * Here the time until then belongs to the start period: what serves sooner is found healthy sooner, and nothing counts sooner.
+ * Returns undefined if there is no check. Docker runs the first check after one interval. Here that interval is part of
+ * the start period, so a container that is ready early becomes healthy early, and failures count no sooner than in
+ * Docker.
  */
 export function healthCheckOf(
   config: { readonly Healthcheck?: ImageHealthcheck | null | undefined; readonly Shell?: unknown } | undefined,
@@ -60,7 +64,7 @@ export function healthCheckOf(
 
 const SHELL: readonly string[] = ["/bin/sh", "-c"];
 
-/** The image's, which its builder has set with SHELL; it may be of any form, since nobody has looked at it before. */
+/** The image's SHELL setting, which has not been validated and can have any type. */
 function shellOf(found: unknown): readonly string[] {
   return Array.isArray(found) && found.length > 0 && found.every((word) => typeof word === "string") ? found : SHELL;
 }
@@ -72,12 +76,12 @@ function commandOf(test: readonly string[], shell: readonly string[]): readonly 
   return kind === "CMD-SHELL" ? [...shell, words.join(" ")] : undefined;
 }
 
-/** The first that is set to something. */
+/** The first positive value. */
 function first(...values: readonly (number | undefined)[]): number | undefined {
   return values.find((value) => value !== undefined && value > 0);
 }
 
-/** Whole milliseconds, at least one of what is set. */
+/** Rounds to milliseconds. A positive duration becomes at least 1. */
 function inMs(ns: number | undefined): number | undefined {
   return ns === undefined || ns <= 0 ? undefined : Math.max(1, Math.round(ns / NS_PER_MS));
 }

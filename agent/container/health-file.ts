@@ -1,4 +1,5 @@
-// The check of a container in its folder, so that a restarted daemon goes on with it: the image it came from may be gone by then.
+// Stores a container's health check in its directory, so that a restarted daemon can resume it even if the image is
+// gone.
 
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -9,16 +10,15 @@ const FILE = "health.json";
 
 export interface HealthRecord {
   readonly check: HealthCheck;
-  /** 0: not started. */
+  /** 0 if the container has not started. */
   readonly startedAtMs: number;
 }
 
-/** Replaces the record in `dir` whole. */
 export async function writeHealth(dir: string, record: HealthRecord): Promise<void> {
   await writeAtomic(join(dir, FILE), JSON.stringify(record), { sync: false });
 }
 
-/** Undefined for a container without a check. Only a power cut damages the file, and no container outlives one. */
+/** Returns undefined if there is no check. Only a power failure can corrupt the file, and no container survives one. */
 export async function readHealth(dir: string): Promise<HealthRecord | undefined> {
   try {
     return JSON.parse(await readFile(join(dir, FILE), "utf8")) as HealthRecord;

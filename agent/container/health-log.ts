@@ -1,11 +1,11 @@
-// What the last checks of a container said, bounded: for the people who ask why it was replaced.
+// A container's most recent health check results, which help explain why it was replaced.
 
 export interface HealthResult {
   readonly startedAtMs: number;
   readonly endedAtMs: number;
-  /** 0: healthy. -1: it could not be run, or took too long. */
+  /** 0 means healthy. -1 means that the check could not run or timed out. */
   readonly exitCode: number;
-  /** The beginning of what it wrote to both streams, at most HEALTH_OUTPUT_BYTES_MAX of it. */
+  /** The first HEALTH_OUTPUT_BYTES_MAX bytes of stdout and stderr combined. */
   readonly output: string;
 }
 

@@ -10,19 +10,20 @@ import { HealthLog, type HealthResult } from "./health-log.ts";
 import { probe } from "./health-probe.ts";
 import { type HealthState, afterCheck, untilNextMs } from "./health-state.ts";
 
-/** A check fails too when the container ends under it: its end is let come first. */
+/** A check also fails if the container exits during it. This delay lets the exit be reported first. */
 const END_MS = 200;
 
 export interface HealthMonitorOptions {
   readonly check: HealthCheck;
   readonly clock: Clock;
-  /** When the container was started. */
   readonly startedAtMs: number;
   /** The last known health, which an earlier daemon may have recorded. */
   readonly initial: ContainerStatus_Health;
-  /** [0, 1): part of the interval before the first check of a container that an earlier daemon started; they spread over it. */
+  /**
+   * Fraction in [0, 1) of the interval to wait before first checking an adopted container, which spreads the checks
+   * after a restart.
+   */
   readonly phase?: number | undefined;
-  /** Its health is another. */
   readonly onChange: (health: ContainerStatus_Health) => void;
 }
 
@@ -30,17 +31,17 @@ export class HealthMonitor {
   readonly #options: HealthMonitorOptions;
   readonly #log = new HealthLog();
   readonly #changed = new Notice();
-  /** On the clock that never goes back. */
+  /** On the monotonic clock. */
   readonly #startedMs: number;
   #state: HealthState;
-  /** Of the first check's wait. */
-  #part: number;
+  /** Scales the delay before the first check. */
+  #firstDelayFactor: number;
 
   constructor(options: HealthMonitorOptions) {
     const { clock } = options;
     this.#options = options;
     this.#state = { health: options.initial, failures: 0 };
-    this.#part = options.phase ?? 1;
+    this.#firstDelayFactor = options.phase ?? 1;
     this.#startedMs = clock.monotonicMs() - Math.max(0, clock.now() - options.startedAtMs);
   }
 
@@ -60,8 +61,8 @@ export class HealthMonitor {
   async run(container: Pick<Container, "exec" | "isPaused">, signal: AbortSignal): Promise<never> {
     const { check, clock, onChange } = this.#options;
     for (;;) {
-      await clock.sleep(this.#part * untilNextMs(this.#state, check, this.#sinceStartMs()), signal);
-      this.#part = 1;
+      await clock.sleep(this.#firstDelayFactor * untilNextMs(this.#state, check, this.#sinceStartMs()), signal);
+      this.#firstDelayFactor = 1;
       if (container.isPaused()) continue;
       const sinceStartMs = this.#sinceStartMs();
       const result = await probe({ container, check, clock }, signal);
@@ -81,16 +82,15 @@ export class HealthMonitor {
     while (!states.includes(this.#state.health)) await this.#changed.wait(signal);
   }
 
-  /** Why it is unhealthy, for people. */
+  /** Explains to the user why the container is unhealthy. */
   get reason(): string {
     const { check } = this.#options;
     const { last } = this.#log;
-    const times =
-      check.retries === 1 ? "its health check failed" : `its health check failed ${check.retries} times in a row`;
+    const times = check.retries === 1 ? "health check failed" : `health check failed ${check.retries} times in a row`;
     if (last === undefined) return times;
-    const said = firstLine(last.output);
-    if (last.exitCode < 0) return `${times}: ${said}`;
-    return `${times}, at last with exit code ${last.exitCode}${said === "" ? "" : `: ${said}`}`;
+    const output = firstLine(last.output);
+    if (last.exitCode < 0) return `${times}: ${output}`;
+    return `${times}, last exit code ${last.exitCode}${output === "" ? "" : `: ${output}`}`;
   }
 
   #sinceStartMs(): number {

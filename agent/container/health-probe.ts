@@ -1,4 +1,4 @@
-// One check of a container: its command as an exec, killed when it takes too long, the beginning of its output kept.
+// Runs one health check as an exec, kills it on timeout, and captures the start of its output.
 
 import type { Container, Session } from "../../native/index.ts";
 import { abortable, withDeadline } from "../../proto/base/abort.ts";
@@ -9,7 +9,7 @@ import { HEALTH_OUTPUT_BYTES_MAX, type HealthResult } from "./health-log.ts";
 
 const SIGKILL = 9;
 
-/** Runs the check once. Rejects only when `signal` aborts; the command is then killed too. */
+/** Rejects only if `signal` aborts, which also kills the command. */
 export async function probe(
   options: {
     readonly container: Pick<Container, "exec">;
@@ -48,7 +48,7 @@ async function run(session: Session, output: Output, signal: AbortSignal): Promi
   };
   for (const stream of streams) {
     stream.on("readable", drain);
-    // A session that breaks off says so by its end.
+    // `wait` reports a broken session.
     stream.on("error", () => undefined);
   }
   const ended = session.wait();
@@ -68,7 +68,7 @@ function read(stream: NodeJS.ReadableStream): Buffer | null {
   return typeof chunk === "string" ? Buffer.from(chunk) : chunk;
 }
 
-/** The beginning of what was written; the rest is read and dropped, so that nobody waits for room. */
+/** Keeps the start of the output. The rest is read and discarded, so that the command never blocks on a write. */
 class Output {
   #kept = Buffer.alloc(0);
 

@@ -1,18 +1,17 @@
-// When a container counts as healthy: Docker's rules as a pure function of what its checks said. It knows no clock and runs
-// nothing.
+// Docker's rules for a container's health status, as pure functions of the check results.
 
 import { ContainerStatus_Health } from "../../proto/gen/objects.ts";
 import type { HealthCheck } from "./health-config.ts";
 
 export interface HealthState {
   readonly health: ContainerStatus_Health;
-  /** Failures in a row that count. */
+  /** Consecutive failures, excluding those in the start period. */
   readonly failures: number;
 }
 
 export const HEALTHY: HealthState = { health: ContainerStatus_Health.HEALTHY, failures: 0 };
 
-/** The state after a check. `sinceStartMs`: when the check began, from the start of the container. */
+/** Returns the state after a check. `sinceStartMs` is the time from the container's start to the start of the check. */
 export function afterCheck(
   state: HealthState,
   check: Pick<HealthCheck, "retries" | "startPeriodMs">,
@@ -24,14 +23,14 @@ export function afterCheck(
   return { health: failures >= check.retries ? ContainerStatus_Health.UNHEALTHY : state.health, failures };
 }
 
-/** From the end of a check to the next one. */
+/** The delay from the end of one check to the start of the next. */
 export function untilNextMs(state: HealthState, check: HealthCheck, sinceStartMs: number): number {
   if (!inStartPeriod(state, check, sinceStartMs)) return check.intervalMs;
-  // The first check that counts is not put off by the longer steps of the start.
+  // A long start interval must not delay the first check after the start period.
   return Math.min(check.startIntervalMs, Math.max(1, check.startPeriodMs - sinceStartMs));
 }
 
-/** The first success ends it. */
+/** The first success ends the start period. */
 function inStartPeriod(
   { health }: HealthState,
   { startPeriodMs }: Pick<HealthCheck, "startPeriodMs">,

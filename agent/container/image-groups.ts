@@ -1,4 +1,5 @@
-// The groups that a service names for its program: numbers stay, names are looked up in the image's own /etc/group, as Docker does.
+// Resolves a container's additional groups. As in Docker, numbers are used as given and names are looked up in the
+// image's /etc/group.
 
 import { lstat, readFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -7,7 +8,10 @@ import { SwarmError } from "../../proto/base/errors.ts";
 const GROUP_ID_MAX = 0x7fffffff;
 const FILE_BYTES_MAX = 1_048_576;
 
-/** Ids as text, in the order given. Throws InvalidArgument for a name that the image does not have. `layers`: topmost first. */
+/**
+ * Returns IDs as strings, in the given order. Throws InvalidArgument for a name that the image lacks. `layers` is
+ * topmost first.
+ */
 export async function groupIds(
   names: readonly string[],
   image: { readonly ref: string; readonly layers: readonly string[] },
@@ -23,7 +27,7 @@ export async function groupIds(
     if (id !== undefined) return id;
     throw new SwarmError(
       "InvalidArgument",
-      `Unable to find group ${name}: no matching entries in the group file of image ${image.ref}; name one it has, or a number`,
+      `Unable to find group ${name}: no matching entries in the group file of image ${image.ref}; use an existing group or a numeric ID`,
     );
   });
 }
@@ -32,7 +36,10 @@ function isNumber(text: string): boolean {
   return /^\d{1,10}$/.test(text) && Number(text) <= GROUP_ID_MAX;
 }
 
-/** Of the topmost layer that has one. What is a link, or no plain file, is nobody's group file: it could lead out of the image. */
+/**
+ * Reads the file from the topmost layer that has one. Symlinks and special files are treated as empty, because they
+ * could point outside the image.
+ */
 async function groupFile(layers: readonly string[]): Promise<string> {
   for (const layer of layers) {
     const path = join(layer, "etc", "group");

@@ -1,4 +1,4 @@
-// Looks up the devices of this machine that a container is given: those that it names, a folder of them, or all when it is privileged.
+// Looks up the host devices for a container: named devices, directories of devices, or all devices if it is privileged.
 
 import type { BigIntStats } from "node:fs";
 import { readdir, stat } from "node:fs/promises";
@@ -8,7 +8,7 @@ import { SwarmError, errorText } from "../../proto/base/errors.ts";
 import type { DeviceMapping, MachineOptions } from "../../proto/gen/containers.ts";
 import type { GivenDevice } from "./spec-devices.ts";
 
-/** A container has its own of these. */
+/** Each container has its own instance of these. */
 const OWN: readonly string[] = ["/dev/console", "/dev/mqueue", "/dev/ptmx", "/dev/pts", "/dev/shm"];
 const DEPTH_MAX = 6;
 
@@ -23,7 +23,7 @@ async function named({ access, source, target }: DeviceMapping): Promise<readonl
       "InvalidArgument",
       `error gathering device information while adding custom device "${source}": ${why}`,
     );
-  if (!/^[rwm]{0,3}$/.test(access)) throw because(`its permissions must be some of "rwm", not "${access}"`);
+  if (!/^[rwm]{0,3}$/.test(access)) throw because(`invalid permissions "${access}": must be a combination of "rwm"`);
   const mapping = { source, target: posix.resolve("/", target || source), access: access || "rwm" };
   const stats = await stat(source, { bigint: true }).catch((error: unknown) => {
     throw because((error as NodeJS.ErrnoException).code === "ENOENT" ? "no such file or directory" : errorText(error));
@@ -33,7 +33,7 @@ async function named({ access, source, target }: DeviceMapping): Promise<readonl
   return found;
 }
 
-/** What is unplugged while it is looked at is left out. */
+/** Devices that are unplugged during the scan are skipped. */
 async function devicesIn(folder: DeviceMapping, depth = 0): Promise<readonly GivenDevice[]> {
   const entries = await readdir(folder.source, { withFileTypes: true }).catch(() => []);
   const found = entries.map(async (entry) => {

@@ -1,5 +1,5 @@
-// Makes a container, up to the barrier before its program: address and ports, volumes, files, specification, namespaces, wires. What exists
-// so far is told on the way, so that unit.ts can take it away when a later part fails.
+// Creates a container up to the start barrier: addresses and ports, volumes, files, runtime spec, namespaces and
+// network interfaces. It reports progress so that unit.ts can clean up if a later step fails.
 
 import { join } from "node:path";
 import type { Container, LogOptions, RuntimeSpec } from "../../native/index.ts";
@@ -17,16 +17,16 @@ import type { ContainerRequest } from "./request.ts";
 import { withVolumes } from "./volumes.ts";
 
 const SIGTERM = 15;
-/** Where output goes that nobody is to keep; it is never rotated. */
+/** Discards the output, without rotation. */
 const NOWHERE: LogOptions = { path: "/dev/null", maxBytes: 0, maxFiles: 1 };
 
 export interface MakeOptions {
   readonly parts: ContainerParts;
   readonly request: ContainerRequest;
   readonly image: ContainerImage;
-  /** The container's folder, which exists and is empty. */
+  /** The container's directory, which must exist and be empty. */
   readonly dir: string;
-  /** Called whenever there is more to take away. */
+  /** Called whenever there is more to clean up. */
   readonly onProgress: (record: ContainerRecord, container: Container | undefined) => void;
 }
 
@@ -35,7 +35,10 @@ export interface Made {
   readonly check: HealthCheck | undefined;
 }
 
-/** The container, waiting at the barrier. Rejects with the reason for the user; nothing is taken away then. */
+/**
+ * Returns the container, waiting at the start barrier. On failure it rejects with a user-facing error and does not
+ * clean up.
+ */
 export async function makeContainer(options: MakeOptions, signal: AbortSignal): Promise<Made> {
   const { dir, image, parts } = options;
   const { id, network, spec } = options.request;
@@ -77,7 +80,7 @@ export async function makeContainer(options: MakeOptions, signal: AbortSignal): 
   return { container, check };
 }
 
-/** Writes its hosts, resolv.conf and hostname, and says how it is to run. */
+/** Writes hosts, resolv.conf and hostname, and returns the runtime spec. */
 export function composeContainer(
   { dir, image, parts, request }: Omit<MakeOptions, "onProgress">,
   { hasNames, namespace, ...reservation }: Reservation,
@@ -95,11 +98,11 @@ function logOf(spec: ContainerSpec, dir: string): LogOptions {
   return bounds === undefined ? NOWHERE : { path: join(dir, LOG_FILE), ...bounds };
 }
 
-/** As it was asked for, else the image's, else TERM. */
+/** The requested signal, or else the image's, or else SIGTERM. */
 function stopSignal(spec: ContainerSpec, image: ContainerImage): number {
   const text = spec.stopSignal || (image.config.config?.StopSignal ?? "");
   if (text === "") return SIGTERM;
   const number = signalNumber(text);
-  if (number === undefined) throw new SwarmError("InvalidArgument", `there is no stop signal "${text}"`);
+  if (number === undefined) throw new SwarmError("InvalidArgument", `invalid stop signal "${text}"`);
   return number;
 }

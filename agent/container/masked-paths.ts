@@ -1,5 +1,4 @@
-// What each processor of this machine tells of its heat, from which a container could read what others compute: it is hidden in
-// containers, as Docker does.
+// Masks the CPUs' thermal throttling counters, as Docker does, because they are a side channel into other workloads.
 
 import { existsSync } from "node:fs";
 import { readdir } from "node:fs/promises";
@@ -8,7 +7,7 @@ import { join } from "node:path";
 const HEAT = "thermal_throttle";
 const PROCESSORS = "/sys/devices/system/cpu";
 
-/** Paths in a container. `processors`: the folder of this machine's that lists them. */
+/** Returns paths inside the container. `processors` is the host directory that lists the CPUs. */
 export async function machineMasks(processors: string = PROCESSORS): Promise<readonly string[]> {
   const names = (await readdir(processors)).filter((name) => /^cpu\d+$/.test(name));
   const telling = names.filter((name) => existsSync(join(processors, name, HEAT)));

@@ -1,5 +1,5 @@
-// Names in a spec that each node has its own answer to: Docker's socket as the source of a bind, and host-gateway as an address.
-// Specs keep them as they were written; they are resolved each time a container is made.
+// Resolves the names in a spec that differ per node: the Docker socket as a bind source, and host-gateway as an
+// address. Specs store them as written, and they are resolved each time a container is created.
 
 import { stat } from "node:fs/promises";
 import { posix } from "node:path";
@@ -8,7 +8,7 @@ import { HOST_GATEWAY } from "../../proto/model/host-name.ts";
 import type { ContainerRequest } from "./request.ts";
 
 export interface NodeNames {
-  /** Where this daemon serves Docker's API. */
+  /** The path of this daemon's Docker API socket. */
   readonly dockerSocket: string;
   hostGateway(): Promise<string>;
 }

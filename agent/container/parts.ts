@@ -1,5 +1,4 @@
-// What a container is made of, as its controller sees it: the runtime, the images and the network of this node, and where
-// things lie. The rooms beside this one and native bring the real ones; tests bring scripted ones.
+// The dependencies of a container: this node's runtime, images, network, volumes and paths. Tests substitute fakes.
 
 import type { ContainerRuntime, RuntimeSpec } from "../../native/index.ts";
 import type { Clock } from "../../proto/base/clock.ts";
@@ -17,36 +16,39 @@ export interface ContainerParts {
   readonly volumes: ContainerVolumes;
   /** `<state>/containers`. */
   readonly dir: string;
-  /** Short folder of the shims' sockets. */
+  /** The directory of the shim sockets. Its path must be short. */
   readonly runDir: string;
-  /** Absolute below every cgroup hierarchy: "/tsswarm". */
+  /** An absolute path within every cgroup hierarchy, such as "/tsswarm". */
   readonly cgroupParent: string;
-  /** Writes the container's files (hosts, resolv.conf, hostname) and says how it is to run. */
+  /** Writes the container's hosts, resolv.conf and hostname, and returns the runtime spec. */
   readonly compose: (request: ComposeRequest) => Promise<RuntimeSpec>;
-  /** For a last look at its control group. */
+  /** The last opportunity to read the container's cgroup. */
   readonly onExit?: (id: string) => void;
-  /** What this machine is called. */
+  /** The host's name. */
   readonly hostname: string;
   readonly clock: Clock;
   readonly logger: Logger;
 }
 
-/** The addresses and host ports of containers on this node. */
+/** Manages the addresses and host ports of containers on this node. */
 export interface ContainerNetwork {
-  /** Chooses the address and the host ports, which stay taken until `detach`. Throws when a port is taken. */
+  /** Allocates the address and host ports, which stay reserved until `detach`. Throws if a port is in use. */
   reserve(
     request: { readonly containerId: string; readonly network: NetworkRequest },
     signal: AbortSignal,
   ): Promise<Reservation>;
-  /** Wires the namespace of process `pid` up. */
+  /** Connects the network namespace of process `pid`. */
   attach(request: ContainerWires, signal: AbortSignal): Promise<void>;
-  /** The same for a container that an earlier daemon wired up: what follows the cluster is taken up again. */
+  /** Like `attach`, for a container that an earlier daemon connected. Resumes tracking cluster changes for it. */
   resume(request: ContainerWires, signal: AbortSignal): Promise<void>;
-  /** Lets no new traffic come to it; settles when what was under way is through. At once where nothing leads there. Idempotent. */
+  /**
+   * Stops routing new traffic to the container and resolves when in-flight traffic has drained, or immediately if
+   * nothing routes to it. Idempotent.
+   */
   withdraw(containerId: string, signal: AbortSignal): Promise<void>;
-  /** Takes wires and reservation away. Idempotent. */
+  /** Removes the interfaces and the reservation. Idempotent. */
   detach(containerId: string, signal: AbortSignal): Promise<void>;
-  /** Takes away what belongs to none of these containers. */
+  /** Removes network state that belongs to none of these containers. */
   reconcile(containerIds: ReadonlySet<string>, signal: AbortSignal): Promise<void>;
 }
 
@@ -54,8 +56,8 @@ export type ContainerVolumes = Pick<LocalVolumes, "optionsOf" | "hold" | "releas
 
 export interface ContainerImages {
   /**
-   * The image of a container, which is fetched when this node has not got it: that takes as long as bytes come. `say` hears how far it is.
-   * Rejects in the words of whoever refused it, with "Unavailable" where another try may do.
+   * Returns a container's image, pulling it if needed. There is no timeout while data keeps arriving. `say` receives
+   * progress. Rejects with the source's own message, and with code Unavailable if a retry may succeed.
    */
   provide(wanted: WantedImage, say: (message: string) => void, signal: AbortSignal): Promise<ContainerImage>;
 }
@@ -63,23 +65,23 @@ export interface ContainerImages {
 export interface ContainerImage {
   /** "sha256:<hex>". */
   readonly id: string;
-  /** Its configuration document; the inner one says how it wants to be run. */
+  /** The image's config document. Its inner `config` holds the run settings. */
   readonly config: { readonly config?: ImageConfig | undefined };
-  /** Read-only folders, topmost first. */
+  /** Read-only directories, topmost first. */
   readonly layers: readonly string[];
 }
 
 export interface ComposeRequest {
-  /** It has this machine's network namespace. */
+  /** Whether the container uses the host's network namespace. */
   readonly onHostNetwork: boolean;
-  /** It has a DNS server of its own. */
+  /** Whether the container has an embedded DNS server. */
   readonly hasNames: boolean;
   readonly request: ContainerRequest;
   readonly image: ContainerImage;
   readonly cgroupParent: string;
   readonly hostname: string;
-  /** The container's folder. */
+  /** The container's directory. */
   readonly dir: string;
-  /** CIDR form. */
+  /** In CIDR notation. */
   readonly addresses: readonly string[];
 }

@@ -1,5 +1,5 @@
-// What the agent notes of a container in its folder, so that a restarted agent knows how to stop it, what it holds and which
-// image it keeps in use. The truth about the process is native's (shim socket, exit.json), never here.
+// The record in a container's directory that tells a restarted agent how to stop it, which resources it holds and which
+// image it uses. Process state is not stored here: it comes from the shim socket and exit.json.
 
 import { existsSync } from "node:fs";
 import { readFile, rm } from "node:fs/promises";
@@ -11,18 +11,17 @@ const FILE = "task.json";
 
 export interface ContainerRecord {
   readonly taskId: string;
-  /** False until every step of the making has succeeded: what such a record stands for is taken away and made again. */
+  /** False until every creation step has succeeded. An incomplete container is removed and recreated. */
   readonly made: boolean;
   readonly imageId: string;
-  /** Signal number of the polite stop. */
+  /** The signal number for a graceful stop. */
   readonly stopSignal: number;
-  /** CIDR form. */
+  /** In CIDR notation. */
   readonly addresses: readonly string[];
   /** Host ports actually bound. */
   readonly ports: readonly PortConfig[];
 }
 
-/** Replaces the record in `dir` whole. */
 export async function writeRecord(dir: string, record: ContainerRecord): Promise<void> {
   await writeAtomic(join(dir, FILE), JSON.stringify(record), { sync: false });
 }
@@ -35,7 +34,7 @@ export function removeRecord(dir: string): Promise<void> {
   return rm(join(dir, FILE), { force: true });
 }
 
-/** "damaged": a power cut can leave a file without its content. Rejects when the disk fails. */
+/** Returns "damaged" for a file that a power failure left without content. Rejects on a disk error. */
 export async function readRecord(dir: string): Promise<ContainerRecord | "damaged" | undefined> {
   let text: string;
   try {

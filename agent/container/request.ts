@@ -1,4 +1,4 @@
-// What the engine is asked to make, by whoever owns the container: a task's adapter, a person, a build.
+// A request to create a container for a task, a user or a build.
 
 import type { MachineOptions } from "../../proto/gen/containers.ts";
 import type { ContainerSpec, Resources } from "../../proto/gen/specs.ts";
@@ -7,33 +7,40 @@ import type { NetworkRequest } from "../network/request.ts";
 export interface ContainerRequest {
   /** [0-9a-f]{64} */
   readonly id: string;
-  /** As people know it, for sentences. */
+  /** The name used in messages. */
   readonly title: string;
-  /** Its templates are filled in. */
+  /** With templates already expanded. */
   readonly spec: ContainerSpec;
   readonly limits: Resources;
   readonly options: MachineOptions;
-  /** For its program, where neither the spec nor the image sets them. */
+  /** Environment variables that apply unless the spec or the image sets them. */
   readonly variables: Readonly<Record<string, string>>;
   readonly annotations: Readonly<Record<string, string>>;
   readonly network: NetworkRequest;
-  /** Volumes that hold its data already: it is refused rather than given new ones. */
+  /**
+   * Volumes that must already exist because they hold the container's data. Creation fails instead of creating empty
+   * ones.
+   */
   readonly requiredVolumes?: readonly string[] | undefined;
-  /** A bind of Docker's socket gets the one that the machine has at that path, if any, and not this daemon's. */
+  /**
+   * A bind mount of the Docker socket uses the host's socket at that path, if there is one, instead of this daemon's.
+   */
   readonly prefersMachineDocker?: boolean;
-  /** Its writable layer is used again after a restart of the machine. */
+  /** The writable layer must survive a host reboot. */
   readonly isLasting?: boolean;
-  /** It only shows that it can be made. It never counts as made, so it is not listed, adopted or started. */
+  /**
+   * A trial only verifies that creation works. It is never marked as created, so it is not listed, adopted or started.
+   */
   readonly isTrial?: boolean;
-  /** Of its terminal at first. */
+  /** The initial terminal size. */
   readonly size?: { readonly columns: number; readonly rows: number } | undefined;
-  /** The running containers whose namespaces it has. */
+  /** The running containers whose namespaces it joins. */
   readonly joins?: { readonly [Namespace in "network" | "pid" | "ipc"]?: Neighbour | undefined };
 }
 
 export interface Neighbour {
-  /** Of its first process. */
+  /** The PID of its first process. */
   readonly pid: number;
-  /** Its folder. */
+  /** Its directory. */
   readonly dir: string;
 }

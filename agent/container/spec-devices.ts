@@ -1,4 +1,5 @@
-// Which devices a container finds, and which it may use. Pure; machine-devices.ts looks them up.
+// The device nodes and device cgroup rules of a container's runtime spec. machine-devices.ts looks up the host's
+// devices.
 
 import { posix } from "node:path";
 import type { SpecDevice, SpecDeviceRule } from "../../native/index.ts";
@@ -6,10 +7,10 @@ import { SwarmError } from "../../proto/base/errors.ts";
 import type { MachineOptions } from "../../proto/gen/containers.ts";
 import { type Mount, Mount_Type } from "../../proto/gen/specs.ts";
 
-/** A device of the machine, with its path in the container. */
+/** A host device, with its path in the container. */
 export interface GivenDevice {
   readonly node: Required<SpecDevice> & { readonly type: "b" | "c" };
-  /** Some of "rwm". */
+  /** A combination of "rwm". */
   readonly access: string;
 }
 
@@ -25,7 +26,7 @@ const CHARACTER_DEVICES: readonly (readonly [number, number | undefined])[] = [
   [136, undefined], // terminals of the container's own devpts
 ];
 
-/** Nodes of any device may be made, those that are no device of the machine may be used. */
+/** By default a container may create any device node, but may use only the virtual devices above. */
 const DEVICE_RULES: readonly SpecDeviceRule[] = [
   { allow: false, type: "a", access: "rwm" },
   { allow: true, type: "c", access: "m" },
@@ -47,7 +48,7 @@ export function specDeviceRules(options: MachineOptions, given: readonly GivenDe
   return [...DEVICE_RULES, ...ofGiven, ...options.deviceRules.flatMap(parseRule)];
 }
 
-/** None is made in a folder of the machine: with `-v /dev:/dev` that would replace the machine's own. */
+/** Skips devices under a mounted host directory. With `-v /dev:/dev`, creating them would replace the host's nodes. */
 export function specDevices(given: readonly GivenDevice[], mounts: readonly Mount[]): readonly SpecDevice[] {
   const bound = mounts.filter(({ type }) => type !== Mount_Type.TMPFS).map(({ target }) => posix.resolve(target));
   return given
@@ -60,13 +61,13 @@ function parseRule(text: string): readonly SpecDeviceRule[] {
   if (access === undefined)
     throw new SwarmError(
       "InvalidArgument",
-      `invalid device cgroup rule format: '${text}'; write one like 'c 189:* rwm'`,
+      `invalid device cgroup rule format: '${text}'; expected a rule like 'c 189:* rwm'`,
     );
   const numbers = {
     ...(major === "*" ? {} : { major: Number(major) }),
     ...(minor === "*" ? {} : { minor: Number(minor) }),
   };
-  // To cgroup v1 "a" means everything, whatever follows it.
+  // Expand "a" into both types, because cgroup v1 treats it as "everything" and ignores the rest of the rule.
   return (["b", "c"] as const)
     .filter((type) => kind === "a" || kind === type)
     .map((type) => ({ allow: true, type, ...numbers, access }));

@@ -1,4 +1,4 @@
-// What a container may use of the machine: processors, memory, processes, and the kernel settings it may make.
+// The resource limits (CPU, memory, PIDs), cgroup parent and sysctls of a container's runtime spec.
 
 import { posix } from "node:path";
 import type { SpecResources } from "../../native/index.ts";
@@ -6,25 +6,25 @@ import { SwarmError } from "../../proto/base/errors.ts";
 import { isNetworkSysctl } from "../../proto/model/sysctl.ts";
 import type { ContainerRequest } from "./request.ts";
 
-/** The kernel's own, too. */
+/** Also the kernel's default. */
 export const PERIOD_US = 100_000;
-/** The kernel takes no shorter quota. */
+/** The kernel's minimum quota. */
 const QUOTA_US_MIN = 1_000;
 
 type Limited = Pick<ContainerRequest, "limits" | "options">;
 
-/** Limits of 0 are none. With a memory limit as much swap again may be used, which is Docker's default. */
-export function specResources(asked: Limited): SpecResources {
-  const cpu = specCpu(asked);
-  const memory = specMemory(asked);
+/** A limit of 0 means unlimited. As in Docker, a memory limit allows the same amount of swap by default. */
+export function specResources(requested: Limited): SpecResources {
+  const cpu = specCpu(requested);
+  const memory = specMemory(requested);
   return {
     ...(Object.keys(cpu).length > 0 ? { cpu } : {}),
     ...(Object.keys(memory).length > 0 ? { memory } : {}),
-    ...(asked.limits.pids > 0 ? { pids: { limit: asked.limits.pids } } : {}),
+    ...(requested.limits.pids > 0 ? { pids: { limit: requested.limits.pids } } : {}),
   };
 }
 
-/** What to set on a container that runs: the new limits, and "none" for those that it had and is to have no more. */
+/** The resources to apply to a running container: the new limits, and -1 (unlimited) for those that were removed. */
 export function changedResources({
   after,
   before,
@@ -64,7 +64,7 @@ function specMemory({ limits, options }: Limited): NonNullable<SpecResources["me
   };
 }
 
-/** Below which group a container runs: the `usual` one, a path, or a slice as systemd nests it ("a-b.slice" lies in "a.slice"). */
+/** The parent cgroup: `usual` by default, a path, or a slice nested as in systemd ("a-b.slice" is inside "a.slice"). */
 export function cgroupParentOf({ cgroupParent }: Limited["options"], usual: string): string {
   if (cgroupParent === "") return usual;
   const words = /^([^/]+)\.slice$/.exec(cgroupParent)?.[1]?.split("-");
@@ -72,37 +72,37 @@ export function cgroupParentOf({ cgroupParent }: Limited["options"], usual: stri
   return posix.resolve("/", ...(slices ?? [cgroupParent]));
 }
 
-/** What the kernel keeps per network or IPC namespace; anything else would change the whole machine. */
+/** Namespaced sysctls. Any other would affect the whole host. */
 const NAMESPACED =
   /^(?:net\..+|fs\.mqueue\..+|kernel\.(?:shmall|shmmax|shmmni|shm_rmid_forced|msgmax|msgmnb|msgmni|sem|domainname))$/;
 
-/** Docker's: ports below 1024 and ping need no privilege in a network of the container's own. */
+/** Docker's defaults: in a container's own network namespace, ping and ports below 1024 need no privileges. */
 const DEFAULT_SYSCTLS: Readonly<Record<string, string>> = {
   "net.ipv4.ip_unprivileged_port_start": "0",
   "net.ipv4.ping_group_range": "0 2147483647",
 };
 
 /**
- * On this machine's own network none of `net.*` is set, neither by default nor because it is asked: it would be the machine's.
- * Managers refuse it; services that were there before they did run on without.
+ * On the host network, all `net.*` sysctls are skipped because they would affect the host. Managers reject them, but
+ * services created before that check keep running without them.
  */
 export function specSysctls(
-  { joins, options, spec: { sysctls: asked } }: ContainerRequest,
+  { joins, options, spec: { sysctls: requested } }: ContainerRequest,
   { onHostNetwork }: { readonly onHostNetwork: boolean },
 ): Readonly<Record<string, string>> {
-  for (const name of Object.keys(asked)) {
+  for (const name of Object.keys(requested)) {
     if (name.includes("..") || !NAMESPACED.test(name.replaceAll("/", ".")))
       throw new SwarmError(
         "InvalidArgument",
-        `sysctl ${JSON.stringify(name)} is not kept per container and would change the machine; net.*, fs.mqueue.*, kernel.shm*, kernel.msg* and kernel.sem may be set`,
+        `sysctl ${JSON.stringify(name)} is not namespaced and would affect the host; only net.*, fs.mqueue.*, kernel.shm*, kernel.msg* and kernel.sem can be set`,
       );
     const namespace = name.endsWith("domainname") ? "uts" : "ipc";
     if (!isNetworkSysctl(name) && options[namespace] === "host")
       throw new SwarmError(
         "InvalidArgument",
-        `sysctl ${JSON.stringify(name)} would change the machine with --${namespace} host; leave one of the two out`,
+        `sysctl ${JSON.stringify(name)} would affect the host with --${namespace} host; remove one of the two`,
       );
   }
-  if (!onHostNetwork) return joins?.network === undefined ? { ...DEFAULT_SYSCTLS, ...asked } : asked;
-  return Object.fromEntries(Object.entries(asked).filter(([name]) => !isNetworkSysctl(name)));
+  if (!onHostNetwork) return joins?.network === undefined ? { ...DEFAULT_SYSCTLS, ...requested } : requested;
+  return Object.fromEntries(Object.entries(requested).filter(([name]) => !isNetworkSysctl(name)));
 }

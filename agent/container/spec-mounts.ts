@@ -1,4 +1,4 @@
-// What is mounted in a container: what every container has, the files that the agent writes for it, and what the service asks.
+// The mounts of a container's runtime spec: system mounts, the generated /etc files, and the requested mounts.
 
 import { posix } from "node:path";
 import type { SpecMount } from "../../native/index.ts";
@@ -9,20 +9,20 @@ import { systemMounts } from "./spec-system-mounts.ts";
 
 const TMPFS_MODE = 0o1777;
 
-/** The whole list, parents before what lies in them. A mount of the service takes the place of a standard one. */
+/** Returns all mounts, parents first. A requested mount replaces a standard one with the same target. */
 export function specMounts(
   request: Pick<ContainerRequest, "joins" | "options" | "spec">,
   etcFiles: readonly { readonly target: string; readonly source: string }[],
 ): readonly SpecMount[] {
   const container = request.spec;
-  const asked = new Map<string, SpecMount>();
+  const requested = new Map<string, SpecMount>();
   for (const mount of container.mounts) {
     const destination = checkTarget(mount.target);
-    if (asked.has(destination))
+    if (requested.has(destination))
       throw new SwarmError("InvalidArgument", `Duplicate mount point: ${destination}; mount each path once`);
     const { tmpfsOptions } = request.options;
     const further = tmpfsOptions[mount.target] ?? tmpfsOptions[destination] ?? "";
-    asked.set(
+    requested.set(
       destination,
       mount.type === Mount_Type.TMPFS ? tmpfs(mount, destination, further.split(",")) : bind(mount, destination),
     );
@@ -31,13 +31,13 @@ export function specMounts(
     const options = ["rbind", "rprivate", ...(container.readOnly ? ["ro"] : [])];
     return { destination: target, type: "bind", source, options };
   });
-  const provided = [...systemMounts(request), ...etc].filter((mount) => !asked.has(mount.destination));
-  const own = [...asked.values()].map((mount) => keepingIn(mount, provided));
-  // By depth, otherwise in the given order: sort() is stable.
+  const provided = [...systemMounts(request), ...etc].filter((mount) => !requested.has(mount.destination));
+  const own = [...requested.values()].map((mount) => keepingIn(mount, provided));
+  // sort() is stable, so mounts of equal depth keep their order.
   return [...provided, ...own].sort((a, b) => depth(a.destination) - depth(b.destination));
 }
 
-/** Those that hold files while the container does not run. */
+/** The mounts that still hold files while the container is stopped. */
 export function lastingMounts(mounts: readonly Mount[]): readonly SpecMount[] {
   return mounts
     .filter(({ type }) => type !== Mount_Type.TMPFS)
@@ -45,17 +45,20 @@ export function lastingMounts(mounts: readonly Mount[]): readonly SpecMount[] {
     .sort((a, b) => depth(a.destination) - depth(b.destination));
 }
 
-/** A shared bind of /dev, /sys or /etc only follows the machine: what every container has in there would cover the machine's own. */
+/**
+ * Downgrades a shared bind of /dev, /sys or /etc to a slave. Otherwise the standard mounts below it would propagate and
+ * hide the host's.
+ */
 function keepingIn(mount: SpecMount, provided: readonly SpecMount[]): SpecMount {
   if (!provided.some(({ destination }) => destination.startsWith(`${mount.destination}/`))) return mount;
   return { ...mount, options: (mount.options ?? []).map((option) => option.replace(/^(r?)shared$/, "$1slave")) };
 }
 
-/** Changes in a shared source are seen through the container's root only when that is shared, or follows, itself. */
+/** A shared or slave mount propagates only if the container's root is shared or a slave too. */
 export function specPropagation(mounts: readonly Mount[]): "rshared" | "rslave" | undefined {
-  const asked = mounts.map((mount) => mount.bindPropagation);
-  if (asked.some((name) => name === "shared" || name === "rshared")) return "rshared";
-  return asked.some((name) => name === "slave" || name === "rslave") ? "rslave" : undefined;
+  const requested = mounts.map((mount) => mount.bindPropagation);
+  if (requested.some((name) => name === "shared" || name === "rshared")) return "rshared";
+  return requested.some((name) => name === "slave" || name === "rslave") ? "rslave" : undefined;
 }
 
 function depth(path: string): number {
@@ -65,11 +68,11 @@ function depth(path: string): number {
 function checkTarget(target: string): string {
   const because = (why: string): SwarmError =>
     new SwarmError("InvalidArgument", `invalid mount target ${JSON.stringify(target)}: ${why}`);
-  if (!target.startsWith("/")) throw because("it must be an absolute path in the container");
+  if (!target.startsWith("/")) throw because("must be an absolute path in the container");
   const clean = posix.resolve(target);
-  if (clean === "/") throw because("the root of the container cannot be mounted over; choose a folder in it");
+  if (clean === "/") throw because("cannot mount over the container's root; choose a subdirectory");
   if (clean === "/proc" || clean.startsWith("/proc/"))
-    throw because("/proc belongs to the kernel; choose another folder");
+    throw because("cannot mount on or under /proc; choose another directory");
   return clean;
 }
 
@@ -79,7 +82,7 @@ function bind(mount: Mount, destination: string): SpecMount {
   if (!mount.source.startsWith("/"))
     throw new SwarmError(
       "InvalidArgument",
-      `bind mount on ${destination}: the source ${JSON.stringify(mount.source)} must be an absolute path of the node`,
+      `bind mount on ${destination}: the source ${JSON.stringify(mount.source)} must be an absolute path on the node`,
     );
   const propagation = mount.bindPropagation || "rprivate";
   if (!PROPAGATION.includes(propagation))
@@ -88,7 +91,7 @@ function bind(mount: Mount, destination: string): SpecMount {
       `bind mount on ${destination}: propagation ${JSON.stringify(propagation)} must be one of ${PROPAGATION.join(", ")}`,
     );
   const whole = !mount.bindNonRecursive;
-  // "rro" makes what is mounted below the source read-only too.
+  // "rro" also makes submounts read-only.
   const readOnly = mount.readOnly ? [whole ? "rro" : "ro"] : [];
   const below = mount.volumeSubpath === "" ? [] : [`subpath=${mount.volumeSubpath}`];
   const options = [whole ? "rbind" : "bind", propagation, ...readOnly, ...below];
@@ -108,7 +111,7 @@ function tmpfs(mount: Mount, destination: string, further: readonly string[]): S
   return { destination, type: "tmpfs", source: "tmpfs", options: [...last.values()] };
 }
 
-/** Of options with one subject the last counts: "exec" takes "noexec" back. */
+/** The setting that an option controls. The last option for a setting wins, so "exec" overrides "noexec". */
 function subjectOf(option: string): string {
   return option === "rw" ? "ro" : option.replace(/^(?:no|rel|strict)|=.*/g, "");
 }

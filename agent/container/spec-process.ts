@@ -1,5 +1,5 @@
-// The program of a container: what runs, as whom, where, with which environment and bounds. The service's words win over the
-// image's, as Docker merges them.
+// The process in a container's runtime spec: command, user, working directory, environment and ulimits. As in Docker,
+// the service's settings override the image's.
 
 import { posix } from "node:path";
 import type { SpecProcess } from "../../native/index.ts";
@@ -8,20 +8,20 @@ import type { ContainerSpec, Ulimit } from "../../proto/gen/specs.ts";
 import { checkUlimit } from "../../proto/model/ulimit.ts";
 import type { ImageHealthcheck } from "./health-config.ts";
 
-/** How an image wants to be run (OCI image-spec, "config"). Builders write null for what is absent. */
+/** An image's run settings ("config" in the OCI image spec). Builders write null for absent fields. */
 export interface ImageConfig {
   readonly ExposedPorts?: Readonly<Record<string, object>> | null;
   readonly Entrypoint?: readonly string[] | null | undefined;
   readonly Cmd?: readonly string[] | null | undefined;
-  /** KEY=VALUE each. */
+  /** KEY=VALUE entries. */
   readonly Env?: readonly string[] | null | undefined;
   readonly User?: string | null | undefined;
   readonly WorkingDir?: string | null | undefined;
-  /** Paths: {}. */
+  /** Maps each path to {}. */
   readonly Volumes?: Readonly<Record<string, object>> | null | undefined;
   readonly StopSignal?: string | null | undefined;
   readonly Healthcheck?: ImageHealthcheck | null | undefined;
-  /** What a line of shell is handed to: ["/bin/bash", "-c"]. */
+  /** The shell for shell-form commands, such as ["/bin/bash", "-c"]. */
   readonly Shell?: readonly string[] | null | undefined;
 }
 
@@ -31,9 +31,9 @@ export interface ProcessRequest {
   readonly container: ContainerSpec;
   readonly image: ImageConfig;
   readonly hostname: string;
-  /** "CAP_..." */
+  /** Names with the "CAP_" prefix. */
   readonly capabilities: readonly string[];
-  /** Of every container; the service's own win. */
+  /** The service's own ulimits override these. */
   readonly defaultUlimits: readonly Ulimit[];
 }
 
@@ -59,8 +59,8 @@ export function specProcess({ container, image, hostname, capabilities, defaultU
 }
 
 /**
- * The service's command replaces the image's entrypoint and with it the image's command; its args replace the command. An
- * entrypoint of one empty word is none, which is how an image takes back that of the image it is made from.
+ * The service's command replaces both the image's entrypoint and its command. The service's args replace only the
+ * image's command. An entrypoint of [""] means none, which is how an image clears its base image's entrypoint.
  */
 function commandLine(container: ContainerSpec, image: ImageConfig): readonly string[] {
   const ownCommand = container.command.length > 0;
@@ -71,11 +71,14 @@ function commandLine(container: ContainerSpec, image: ImageConfig): readonly str
   if ((line[0] ?? "") !== "") return line;
   throw new SwarmError(
     "InvalidArgument",
-    `No command specified: image ${container.image} names none, so give one after the image's name or with --entrypoint`,
+    `No command specified: image ${container.image} has no default command; pass one after the image name or with --entrypoint`,
   );
 }
 
-/** Later entries win; one without "=" takes the variable away. Order: defaults, image, service. */
+/**
+ * Merges the defaults, the image's and the service's variables, in that order. Later entries win, and one without "="
+ * unsets the variable.
+ */
 function environment(options: Pick<ProcessRequest, "container" | "image" | "hostname">): readonly string[] {
   const variables = new Map<string, string>();
   const defaults = [

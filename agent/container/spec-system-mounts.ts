@@ -1,4 +1,4 @@
-// The kernel's file systems that every container has, as its namespaces and privileges shape them.
+// The kernel file systems mounted in every container, adjusted for its namespaces and privileges.
 
 import type { SpecMount } from "../../native/index.ts";
 import type { ContainerRequest } from "./request.ts";
@@ -28,7 +28,7 @@ export function systemMounts(request: Pick<ContainerRequest, "joins" | "options"
   return [
     ...STANDARD,
     { destination: "/sys", type: "sysfs", source: "sysfs", options: [...INERT, ...readOnly] },
-    // Mounted anew from the machine's namespace, v2 would lose the options that the machine gave it.
+    // Bind it, because mounting cgroup v2 again in the host's namespace would reset the host's mount options.
     cgroupNamespace === "host"
       ? ofMachine("/sys/fs/cgroup", readOnly)
       : { destination: "/sys/fs/cgroup", type: "cgroup", source: "cgroup", options: [...readOnly, ...INERT] },

@@ -1,5 +1,5 @@
-// From what was asked and the image to an OCI runtime-spec document, by Docker's rules for what an absent field means. Pure: reads no
-// file and knows nothing of the machine; compose.ts brings what lies outside.
+// Builds an OCI runtime spec from a request and an image, with Docker's defaults for absent fields. It is pure:
+// compose.ts supplies all host information.
 
 import { posix } from "node:path";
 import {
@@ -21,30 +21,30 @@ import { type ImageConfig, specProcess } from "./spec-process.ts";
 
 export interface RuntimeSpecRequest {
   readonly request: ContainerRequest;
-  /** `config` is the image's configuration document (OCI image-spec); its inner `config` says how to run it. */
+  /** `config` is the OCI image config document. Its inner `config` holds the run settings. */
   readonly image: { readonly config: { readonly config?: ImageConfig | undefined } };
-  /** "/tsswarm" */
+  /** For example "/tsswarm". */
   readonly cgroupParent: string;
   readonly hostname: string;
-  /** The container's folder, which holds the files named in ETC_FILES. */
+  /** The container's directory, which holds the files in ETC_FILES. */
   readonly dir: string;
-  /** It has this machine's network namespace. */
+  /** Whether the container uses the host's network namespace. */
   readonly onHostNetwork: boolean;
-  /** Of every container on this machine. */
+  /** The defaults for all containers on this host. */
   readonly defaultUlimits: readonly Ulimit[];
-  /** What only this machine has to hide. */
+  /** Host-specific paths to mask, in addition to MASKED_PATHS. */
   readonly maskedPaths: readonly string[];
   readonly devices?: readonly GivenDevice[];
 }
 
-/** Files of the container's folder that are mounted over the image's, by what they cover. */
+/** Pairs of a path in the container and the file in the container's directory that is mounted over it. */
 export const ETC_FILES: readonly (readonly [string, string])[] = [
   ["/etc/hosts", "hosts"],
   ["/etc/resolv.conf", "resolv.conf"],
   ["/etc/hostname", "hostname"],
 ];
 
-/** What shows the kernel or the machine rather than the container, or lets it be changed. */
+/** Paths that expose, or allow changes to, the kernel or the host. */
 export const MASKED_PATHS: readonly string[] = [
   "/proc/acpi",
   "/proc/asound",
@@ -67,9 +67,9 @@ export const READ_ONLY_PATHS: readonly string[] = [
   "/proc/sysrq-trigger",
 ];
 
-/** The document. Throws InvalidArgument with a sentence for the user when it asks for what cannot be. */
-export function runtimeSpec(asked: RuntimeSpecRequest): RuntimeSpec {
-  const { defaultUlimits, dir, hostname, request } = asked;
+/** Throws InvalidArgument with a user-facing message if the request is invalid. */
+export function runtimeSpec(input: RuntimeSpecRequest): RuntimeSpec {
+  const { defaultUlimits, dir, hostname, request } = input;
   const { annotations, joins, options, size, spec: container } = request;
   const capabilities = containerCapabilities(
     options.privileged ? { add: ["ALL"], drop: [] } : { add: container.capabilityAdd, drop: container.capabilityDrop },
@@ -78,7 +78,7 @@ export function runtimeSpec(asked: RuntimeSpecRequest): RuntimeSpec {
     target,
     source: posix.join(joins?.network?.dir ?? dir, name),
   }));
-  const image = asked.image.config.config ?? {};
+  const image = input.image.config.config ?? {};
   return {
     ociVersion: "1.0.2",
     hostname,
@@ -94,20 +94,20 @@ export function runtimeSpec(asked: RuntimeSpecRequest): RuntimeSpec {
       ...annotations,
       ...(options.openStdin ? { [STDIN_ANNOTATION]: "true" } : {}),
     },
-    linux: specLinux(asked, capabilities),
+    linux: specLinux(input, capabilities),
   };
 }
 
-function specLinux(asked: RuntimeSpecRequest, capabilities: readonly string[]): SpecLinux {
-  const { cgroupParent, devices = [], maskedPaths, request } = asked;
+function specLinux(input: RuntimeSpecRequest, capabilities: readonly string[]): SpecLinux {
+  const { cgroupParent, devices = [], maskedPaths, request } = input;
   const { id, options, spec } = request;
   const propagation = specPropagation(spec.mounts);
   const isMasked = !options.privileged && !options.unmasked;
   return {
-    namespaces: specNamespaces(asked),
+    namespaces: specNamespaces(input),
     cgroupsPath: posix.join(cgroupParentOf(options, cgroupParent), id),
     resources: { ...specResources(request), devices: specDeviceRules(options, devices) },
-    sysctl: specSysctls(request, asked),
+    sysctl: specSysctls(request, input),
     ...(devices.length > 0 ? { devices: specDevices(devices, spec.mounts) } : {}),
     ...(isMasked ? { maskedPaths: [...MASKED_PATHS, ...maskedPaths], readonlyPaths: READ_ONLY_PATHS } : {}),
     ...specSeccomp(options, capabilities),
@@ -115,7 +115,7 @@ function specLinux(asked: RuntimeSpecRequest, capabilities: readonly string[]): 
   };
 }
 
-/** One that is not listed is the machine's. */
+/** A namespace that is not listed is shared with the host. */
 function specNamespaces({ onHostNetwork, request: { joins, options } }: RuntimeSpecRequest): SpecLinux["namespaces"] {
   const of = (type: NamespaceType, mode: string, other?: Neighbour): SpecLinux["namespaces"] => {
     if (other !== undefined) return [{ type, path: `/proc/${other.pid}/ns/${type === "network" ? "net" : type}` }];

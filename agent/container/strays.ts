@@ -1,5 +1,5 @@
-// Containers that nobody knows any more: their folder, and with it the record of their task, has gone (a wiped state folder, a lost
-// disk) while they ran on, holding ports and memory. They are ended by their control groups, which is all that is left of them.
+// Kills orphaned containers. Their directory and task record are gone (a wiped state directory, a lost disk), but they
+// still run and hold ports and memory. Only their cgroups remain to identify them.
 
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -10,18 +10,18 @@ import { errorText } from "../../proto/base/errors.ts";
 import type { Logger } from "../../proto/base/log.ts";
 
 const CONTAINER_ID = /^[0-9a-f]{64}$/;
-/** Longest that the processes of one may take to be gone. */
+/** How long to wait for one container's processes to exit. */
 const END_MS = 10_000;
 
 export interface StraysOptions {
-  /** Where containers have their folders. */
+  /** The parent directories of container directories. */
   readonly dirs: readonly string[];
   readonly cgroupParent: string;
   readonly clock: Clock;
   readonly logger: Logger;
 }
 
-/** Ends each container of this node's control group that has no folder; one that cannot be ended is named in the log. */
+/** Kills every container in this node's cgroup that has no directory, and logs those that cannot be killed. */
 export async function endStrays(options: StraysOptions, signal: AbortSignal): Promise<void> {
   const { cgroupParent, clock, dirs, logger } = options;
   const cgroups = openCgroups();
@@ -31,19 +31,19 @@ export async function endStrays(options: StraysOptions, signal: AbortSignal): Pr
     const pids = cgroups.find(path)?.procs() ?? [];
     const folder = pids.map(folderOf).find((found) => found !== undefined);
     if (folder !== undefined && existsSync(folder)) {
-      logger.warn("a container of another daemon runs in this daemon's control group", { container: id, folder });
+      logger.warn("a container of another daemon is running in this daemon's cgroup", { container: id, folder });
       continue;
     }
     try {
-      const bound = { clock, ms: END_MS, what: "the end of a container that nobody knows", parent: signal };
+      const bound = { clock, ms: END_MS, what: "killing an orphaned container", parent: signal };
       await withDeadline(bound, (until) => cgroups.removeTree(path, until));
-      logger.warn("ended a container that had lost its folder, and its task with it", {
+      logger.warn("killed an orphaned container whose state directory was missing", {
         container: id,
         pids: pids.length,
       });
     } catch (error) {
       signal.throwIfAborted();
-      logger.error("a container that nobody knows runs on", {
+      logger.error("failed to kill an orphaned container", {
         container: id,
         pids: pids.join(" "),
         error: errorText(error),
@@ -52,13 +52,13 @@ export async function endStrays(options: StraysOptions, signal: AbortSignal): Pr
   }
 }
 
-/** The container's folder, whether or not it is still there: the shim that started the process was given its plan from there. */
+/** Finds the container's directory, which may no longer exist, from the plan path on its shim's command line. */
 function folderOf(pid: number): string | undefined {
   try {
     const parent = /^PPid:\s+(\d+)$/m.exec(readFileSync(`/proc/${pid}/status`, "utf8"))?.[1] ?? "";
     return /\0(\/.+)\/plan\0$/.exec(readFileSync(`/proc/${parent}/cmdline`, "utf8"))?.[1];
   } catch (error) {
-    // It has just ended.
+    // The process has just exited.
     if (["ENOENT", "ESRCH"].includes((error as NodeJS.ErrnoException).code ?? "")) return undefined;
     throw error;
   }

@@ -1,6 +1,6 @@
-// What this machine has of one container: makes it, up to the barrier before its program, follows it to its end, and gives back what it
-// held as soon as it has ended; its folder with logs and exit record stays until it is removed. It knows neither who owns the container
-// nor why it runs.
+// The host resources of one container. A unit creates the container up to the start barrier, waits for it to exit, and
+// then releases its resources. The directory with logs and the exit record stays until removal. A unit does not know
+// who owns the container.
 
 import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
@@ -17,25 +17,25 @@ import type { ContainerImage, ContainerParts } from "./parts.ts";
 import type { ContainerRecord } from "./record.ts";
 import type { ContainerRequest } from "./request.ts";
 
-/** Longest a killed container may take to be gone, and a clean-up may take. */
+/** Timeout for a killed container to exit, and for cleanup. */
 export const CLEANUP_MS_MAX = 30_000;
-/** Containers made at once: more would only wait for each other's disk and processors. */
+/** Limit on concurrent creations. More would only compete for disk and CPU. */
 export const MAKING_MAX = 16;
 
 export interface UnitOptions {
   readonly parts: ContainerParts;
   readonly id: string;
-  /** For the log. */
+  /** The name used in logs. */
   readonly title: string;
   readonly existing: Existing;
   readonly record: ContainerRecord | undefined;
-  /** Bound on containers made at once. */
+  /** Limits concurrent creations. */
   readonly making: Slots;
-  /** Called when it has ended, and what it held is given back. */
+  /** Called after the container has exited and its resources are released. */
   readonly onEnd?: (exit: ExitRecord) => Promise<void>;
-  /** Called when it was made, started or removed, and when it has ended. */
+  /** Called after the container is created, starts, exits or is removed. */
   readonly onStep?: () => void;
-  /** Its folder and volumes are its owner's: its changes to its root and its log stay from one run to the next. */
+  /** The owner manages the directory and volumes, so the writable layer and the log persist across runs. */
   readonly keepsFiles?: boolean;
 }
 
@@ -45,12 +45,12 @@ export class ContainerUnit {
   readonly #options: UnitOptions;
   #existing: Existing;
   #record: ContainerRecord | undefined;
-  /** Of the image that it is about to be made of. */
+  /** Set while the container is being created. */
   #imageId: string | undefined;
   #pid: number;
-  /** False once everything was given back. */
-  #holds = true;
-  /** The making failed, or all was removed. */
+  /** False once all resources are released. */
+  #holdsResources = true;
+  /** Creation failed, or the container was removed. */
   #failed = false;
 
   constructor(options: UnitOptions) {
@@ -71,34 +71,37 @@ export class ContainerUnit {
     return this.#record;
   }
 
-  /** Of its first process; 0: it never had one. */
+  /** The PID of the first process, or 0 if there never was one. */
   get pid(): number {
     return this.#pid;
   }
 
-  /** Nothing will be made of it any more. */
+  /** True if the container will not be created again. */
   get hasFailed(): boolean {
     return this.#failed;
   }
 
-  /** The image it keeps in use; undefined before it has one and after it has ended. */
+  /** The image in use. Undefined before creation and after exit. */
   get imageId(): string | undefined {
     const { kind } = this.#existing;
     if (this.#imageId !== undefined) return this.#imageId;
     return kind === "half" || kind === "created" || kind === "running" ? this.#record?.imageId : undefined;
   }
 
-  /** Makes it anew, whatever there is of it. Answers its health check. When it rejects, nothing half-made stays. */
+  /**
+   * Creates the container, replacing any earlier one, and returns its health check. On failure, partial state is
+   * cleaned up.
+   */
   async make(request: ContainerRequest, image: ContainerImage, signal: AbortSignal): Promise<HealthCheck | undefined> {
     this.#imageId = image.id;
     try {
-      return await this.#options.making.run(() => this.#make(request, image, signal), signal);
+      return await this.#options.making.run(() => this.#create(request, image, signal), signal);
     } finally {
       this.#imageId = undefined;
     }
   }
 
-  /** Runs its program, which waits at the barrier. When that cannot be, everything is given back, and the reason told. */
+  /** Starts the process that waits at the barrier. On failure, it releases all resources and rejects with the cause. */
   async start(signal: AbortSignal): Promise<void> {
     const existing = this.#existing;
     if (existing.kind !== "created") return this.lost();
@@ -106,7 +109,7 @@ export class ContainerUnit {
     try {
       await existing.container.start(signal);
     } catch (error) {
-      // Broken off: it may have started, and is treated as if it had.
+      // Aborted: the process may have started, so treat it as running.
       if (signal.aborted) throw error;
       await this.release({ kind: "ended", exit: undefined });
       throw notDone(error);
@@ -114,7 +117,10 @@ export class ContainerUnit {
     this.#options.onStep?.();
   }
 
-  /** Settles when it has ended and has given back what it held, so that its ports are free when its end is told. */
+  /**
+   * Resolves once the container has exited and released its resources, so that its ports are free when the exit is
+   * reported.
+   */
   async ended(signal: AbortSignal): Promise<void> {
     const existing = this.#existing;
     if (existing.kind === "ended" && existing.exit !== undefined) return this.settle();
@@ -131,29 +137,32 @@ export class ContainerUnit {
     try {
       parts.onExit?.(this.id);
     } catch (error) {
-      parts.logger.debug("what a container used last is not known", { container: title, error: errorText(error) });
+      parts.logger.debug("failed to read a container's final resource usage", {
+        container: title,
+        error: errorText(error),
+      });
     }
     await this.release({ kind: "ended", exit });
   }
 
-  /** One that has ended may have done so while no agent was there to give back what it held. */
+  /** Releases the resources of a container that exited while the agent was down. */
   async settle(): Promise<void> {
-    if (this.#holds && this.#existing.kind === "ended") await this.release(this.#existing);
+    if (this.#holdsResources && this.#existing.kind === "ended") await this.release(this.#existing);
   }
 
-  /** There is less than there should be: gives back what there is. */
+  /** Releases whatever remains of a lost container, and rejects. */
   async lost(): Promise<never> {
     await this.release({ kind: "lost" });
     throw new SwarmError("Unavailable", LOST_CONTAINER);
   }
 
-  /** Gives back what it held. Its end is told even when that fails: removing it tries again. */
+  /** Releases the resources. If that fails, the exit is still reported and removal retries the cleanup. */
   async release(after: Existing): Promise<void> {
     const { onEnd, parts, title } = this.#options;
     try {
-      await this.#giveBack();
+      await this.#releaseResources();
     } catch (error) {
-      parts.logger.error("cannot give back all that a container held; trying again when it is removed", {
+      parts.logger.error("failed to release a container's resources; will retry on removal", {
         container: title,
         error: errorText(error),
       });
@@ -165,7 +174,7 @@ export class ContainerUnit {
 
   async remove(signal: AbortSignal): Promise<void> {
     signal.throwIfAborted();
-    await this.#giveBack();
+    await this.#releaseResources();
     await this.#options.parts.volumes.forget(this.id, signal);
     await removeTree(this.dir);
     this.#failed = true;
@@ -174,24 +183,28 @@ export class ContainerUnit {
     this.#options.onStep?.();
   }
 
-  /** Removes a container that never started, to be made again later. */
+  /** Removes a container that never started, so that it can be created again later. */
   async discard(signal: AbortSignal): Promise<void> {
     await this.remove(signal);
     this.#failed = false;
   }
 
-  /** Lets go; what runs, runs on. */
+  /** Disconnects from the shim. A running container keeps running. */
   close(): void {
     if ("container" in this.#existing) this.#existing.container?.close();
   }
 
-  async #make(request: ContainerRequest, image: ContainerImage, signal: AbortSignal): Promise<HealthCheck | undefined> {
-    if (this.#existing.kind !== "none") await this.#giveBack();
+  async #create(
+    request: ContainerRequest,
+    image: ContainerImage,
+    signal: AbortSignal,
+  ): Promise<HealthCheck | undefined> {
+    if (this.#existing.kind !== "none") await this.#releaseResources();
     if (this.#options.keepsFiles !== true) {
       await removeTree(this.dir);
       await mkdir(this.dir, { recursive: true, mode: 0o700 });
     }
-    this.#holds = true;
+    this.#holdsResources = true;
     this.#failed = false;
     try {
       const { container, check } = await makeContainer(
@@ -218,29 +231,32 @@ export class ContainerUnit {
     }
   }
 
-  /** Shim and cgroup, then network, volumes and layers: they are free only when nothing can use them any more. Idempotent. */
-  async #giveBack(): Promise<void> {
+  /**
+   * Removes the shim and cgroup first, so that nothing still uses the network, volumes and layers when they are
+   * released. Idempotent.
+   */
+  async #releaseResources(): Promise<void> {
     const { clock, network, volumes } = this.#options.parts;
     const existing = this.#existing;
     const container = "container" in existing ? existing.container : undefined;
-    // What has begun goes through even when the agent stops: bounded by its own deadline.
-    await withDeadline({ clock, ms: CLEANUP_MS_MAX, what: "the clean-up of a container" }, async (signal) => {
+    // Uses its own deadline, so that cleanup finishes even while the agent is stopping.
+    await withDeadline({ clock, ms: CLEANUP_MS_MAX, what: "cleaning up a container" }, async (signal) => {
       if (container !== undefined) await abortable(container.remove(signal), signal);
       await network.detach(this.id, signal);
       await volumes.release(this.id, signal);
     });
     if (this.#options.keepsFiles !== true) for (const part of ROOT_PARTS) await removeTree(join(this.dir, part));
-    this.#holds = false;
+    this.#holdsResources = false;
   }
 
-  /** After a making that failed: the reason is told, and nothing half-made stays. */
+  /** Cleans up after a failed creation. Errors are only logged, so that the caller can report the original one. */
   async #undo(): Promise<void> {
     const { parts, title } = this.#options;
     this.#failed = true;
     try {
-      await this.#giveBack();
+      await this.#releaseResources();
       if (this.#options.keepsFiles === true) return;
-      const what = "taking away the volumes of a container";
+      const what = "removing a container's volumes";
       await withDeadline({ clock: parts.clock, ms: CLEANUP_MS_MAX, what }, (signal) =>
         parts.volumes.forget(this.id, signal),
       );
@@ -248,7 +264,7 @@ export class ContainerUnit {
       this.#existing = { kind: "none" };
       this.#record = undefined;
     } catch (error) {
-      parts.logger.error("cannot clear away a container that could not be made", {
+      parts.logger.error("failed to clean up after a failed container creation", {
         container: title,
         error: errorText(error),
       });
@@ -256,7 +272,9 @@ export class ContainerUnit {
   }
 }
 
-/** "AlreadyExists" tells who asks that a step was done before: what a part means by it is something else. */
+/**
+ * Callers take AlreadyExists to mean that a step was already done, so a dependency's AlreadyExists must not reach them.
+ */
 export function notDone(error: unknown): unknown {
   if (!isSwarmError(error, "AlreadyExists")) return error;
   return new SwarmError("FailedPrecondition", error.message, { cause: error });

@@ -1,5 +1,5 @@
-// The volumes of a container: those that its service mounts, and one of its own for each VOLUME of the image that no volume covers. What it
-// holds them by is agent/volume's; for the rest of the making they are folders of this machine.
+// Resolves a container's volumes to host directories: the requested ones, plus an anonymous volume for each image
+// VOLUME that no mount covers. agent/volume tracks their use.
 
 import { posix } from "node:path";
 import { SwarmError } from "../../proto/base/errors.ts";
@@ -10,15 +10,18 @@ import type { ContainerImage, ContainerVolumes } from "./parts.ts";
 import type { ContainerRequest } from "./request.ts";
 import type { ImageConfig } from "./spec-process.ts";
 
-/** The request with a folder in place of each volume, readied and held until the container gives it back. */
+/**
+ * Returns the request with each volume replaced by its directory. The volumes are prepared, and held until the
+ * container releases them.
+ */
 export async function withVolumes<Request extends Pick<ContainerRequest, "id" | "requiredVolumes" | "spec" | "title">>(
   request: Request,
   { image, volumes }: { readonly image: ContainerImage; readonly volumes: ContainerVolumes },
   signal: AbortSignal,
 ): Promise<Request> {
   const { id, requiredVolumes: required, spec, title } = request;
-  const asked = spec.mounts;
-  const mounts = [...asked, ...imageVolumes(asked, Object.keys(image.config.config?.Volumes ?? {}))];
+  const requested = spec.mounts;
+  const mounts = [...requested, ...imageVolumes(requested, Object.keys(image.config.config?.Volumes ?? {}))];
   const ofVolumes = mounts.filter(({ type }) => type === Mount_Type.VOLUME);
   const uses = ofVolumes.map((mount) => useOf(mount, image));
   const folders = await volumes.hold({ containerId: id, task: title, uses, required }, signal);
@@ -29,9 +32,9 @@ export async function withVolumes<Request extends Pick<ContainerRequest, "id" | 
   return { ...request, spec: { ...spec, mounts: withFolders } };
 }
 
-/** All mounts of a container, its image's too, each volume with the name that it has. */
-export function namedMounts(id: string, asked: readonly Mount[], image: ImageConfig): readonly Mount[] {
-  return [...asked, ...imageVolumes(asked, Object.keys(image.Volumes ?? {}))].map((mount) => {
+/** Returns all mounts, including the image's volumes, with generated names for anonymous volumes. */
+export function namedMounts(id: string, requested: readonly Mount[], image: ImageConfig): readonly Mount[] {
+  return [...requested, ...imageVolumes(requested, Object.keys(image.Volumes ?? {}))].map((mount) => {
     if (mount.type !== Mount_Type.VOLUME || mount.source !== "") return mount;
     return {
       ...mount,
@@ -42,13 +45,13 @@ export function namedMounts(id: string, asked: readonly Mount[], image: ImageCon
 }
 
 /**
- * Mounts for the paths that the image wants to keep apart from its root. One that lies in a volume of the service is kept there: a volume of
- * the container's own would hide it, and go with the container.
+ * Returns mounts for the image's VOLUME paths. A path inside a requested volume is skipped, because an anonymous volume
+ * would hide its data and be removed with the container.
  */
-export function imageVolumes(asked: readonly Mount[], paths: readonly string[]): readonly Mount[] {
+export function imageVolumes(requested: readonly Mount[], paths: readonly string[]): readonly Mount[] {
   if (paths.length > IMAGE_VOLUMES_MAX)
-    throw new SwarmError("InvalidArgument", `the image has ${paths.length} volumes; ${IMAGE_VOLUMES_MAX} are allowed`);
-  return uncoveredPaths(asked, paths).map((target) => ({ ...Mount.create(), type: Mount_Type.VOLUME, target }));
+    throw new SwarmError("InvalidArgument", `the image has ${paths.length} volumes; the limit is ${IMAGE_VOLUMES_MAX}`);
+  return uncoveredPaths(requested, paths).map((target) => ({ ...Mount.create(), type: Mount_Type.VOLUME, target }));
 }
 
 function useOf(mount: Mount, { layers }: ContainerImage): VolumeUse {

@@ -1,4 +1,4 @@
-// A container's configuration: whole, merged with its image's as Docker does, and checked for what contradicts itself.
+// Normalizes a container's configuration, merges in the image's as Docker does, and validates it.
 
 import { availableParallelism, cpus } from "node:os";
 import { invalid } from "../../proto/base/errors.ts";
@@ -22,7 +22,7 @@ export function wholeConfig(config: ContainerConfig): WholeConfig {
   return { ...config, container, limits, options, restart };
 }
 
-/** What was asked wins. An entrypoint of one's own takes the image's command away too. */
+/** The container's settings win. Setting an entrypoint also clears the image's command. */
 export function withImage(spec: ContainerSpec, image: Labelled): ContainerSpec {
   const hasCommand = spec.command.length > 0;
   const command = hasCommand ? spec.command : (image.Entrypoint ?? []);
@@ -39,7 +39,7 @@ export function withImage(spec: ContainerSpec, image: Labelled): ContainerSpec {
   };
 }
 
-/** Of one that is merged. Throws InvalidArgument. */
+/** Validates a merged configuration. Throws InvalidArgument. */
 export function checkConfig({ autoRemove, container, limits, restart }: WholeConfig): void {
   const { args, command, stopSignal } = container;
   if (command.length + args.length === 0) throw invalid("no command specified");
@@ -47,7 +47,7 @@ export function checkConfig({ autoRemove, container, limits, restart }: WholeCon
   if (autoRemove && restart.condition !== RestartRule_Condition.NO)
     throw invalid("can't create 'AutoRemove' container with restart policy");
   if (container.logDriver === REDIS_DRIVER)
-    throw invalid("log driver redis is for services: a container has json-file, local or none");
+    throw invalid("log driver redis is only supported for services: use json-file, local or none");
   logBounds(container);
   checkCpus(limits);
 }
@@ -55,13 +55,13 @@ export function checkConfig({ autoRemove, container, limits, restart }: WholeCon
 /** Throws InvalidArgument. */
 export function checkCpus({ nanoCpus }: Resources): void {
   if (nanoCpus <= availableParallelism() * 1e9) return;
-  // The daemon itself may be held to fewer than its containers get.
+  // The daemon may be restricted to fewer CPUs than its containers.
   const count = cpus().length;
   if (nanoCpus > count * 1e9)
     throw invalid(`range of CPUs is from 0.01 to ${count}.00, as there are only ${count} CPUs available`);
 }
 
-/** The other container of a mode "container:<ref>"; undefined for any other mode. */
+/** Returns the reference in a "container:<ref>" mode, or undefined for any other mode. */
 export function peerOf(mode: string): string | undefined {
   return /^container:(.*)$/s.exec(mode)?.[1];
 }

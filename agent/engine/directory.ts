@@ -1,5 +1,5 @@
-// Which containers there are, by id and by name, and which images they keep in use. Name and image are claimed before the container
-// exists, so that two who ask at once do not both get the name, and nobody takes the image away meanwhile.
+// Indexes containers by ID and name, and counts image references. The name and image are claimed before the container
+// exists, so that concurrent requests cannot get the same name and the image cannot be removed in between.
 
 import { SwarmError, invalid } from "../../proto/base/errors.ts";
 import type { Random } from "../../proto/base/random.ts";
@@ -9,7 +9,7 @@ import type { EngineContainer } from "./types.ts";
 
 const NAME_LENGTH_MAX = 255;
 
-/** Without the slash. Throws InvalidArgument. */
+/** Returns the name without its leading slash. Throws InvalidArgument. */
 export function checkName(text: string): string {
   if (text.length > NAME_LENGTH_MAX)
     throw invalid(`Invalid container name: it is longer than ${NAME_LENGTH_MAX} characters`);
@@ -20,7 +20,7 @@ export function checkName(text: string): string {
 
 export class Directory {
   readonly #containers = new Map<string, { readonly container: EngineContainer; readonly createdAtMs: number }>();
-  /** Ids by name. */
+  /** Maps names to IDs. */
   readonly #names = new Map<string, string>();
   readonly #images = new Map<string, number>();
 
@@ -28,7 +28,7 @@ export class Directory {
     return this.#containers.size;
   }
 
-  /** How many containers use each image, by its id. */
+  /** The number of containers that use each image ID. */
   get images(): ReadonlyMap<string, number> {
     return this.#images;
   }

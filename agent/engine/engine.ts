@@ -1,5 +1,5 @@
-// The containers of this machine. People's are kept here from their making to their removal (kept/); those of tasks are run by their
-// owner and only shown here (guest.ts). What can be done with either while it runs is in live/.
+// The container engine of this node. It manages standalone containers from creation to removal, and exposes task
+// containers, which their controllers manage (guest.ts). Operations on a running container of either kind are in live/.
 
 import { Slots } from "../../proto/base/slots.ts";
 import type { ContainerImage } from "../container/parts.ts";
@@ -32,12 +32,18 @@ export class ContainerEngine implements Engine {
     };
   }
 
-  /** Takes up what an earlier daemon left. Before any other call, once; images and volumes are open. */
+  /**
+   * Restores the containers of an earlier daemon. Call it once, before any other method and after opening images and
+   * volumes.
+   */
   open(): Promise<void> {
     return restoreContainers(this.#parts);
   }
 
-  /** Once the daemon's sockets are there: a container that binds one would get an empty folder before. */
+  /**
+   * Call this once the daemon's sockets exist. Before that, a container that bind-mounts one would get an empty
+   * directory.
+   */
   beginRestarts(): void {
     this.#ready.resolve(undefined);
   }
@@ -46,7 +52,10 @@ export class ContainerEngine implements Engine {
     return createContainer(this.#parts, request, signal);
   }
 
-  /** For builds: containers can be made of an image that no store has, by its id. Its variables stay out of their records. */
+  /**
+   * Lets a build create containers from an image that is not in the store, by its ID. The image's environment is not
+   * written to their records.
+   */
   lend(image: ContainerImage): Disposable {
     this.#lent.set(image.id, image);
     return { [Symbol.dispose]: () => void this.#lent.delete(image.id) };
@@ -64,12 +73,12 @@ export class ContainerEngine implements Engine {
     return this.#parts.execs.find(id);
   }
 
-  /** Shows a container that somebody else runs, for as long as there is something of it. */
+  /** Exposes a container that a task controller manages, for as long as it exists. */
   show(guest: Guest): GuestContainer {
     return new GuestContainer(this.#parts, guest);
   }
 
-  /** Image ids, and how many of the containers that are kept here use each, running or not. */
+  /** The number of standalone containers, running or not, that use each image ID. */
   imagesInUse(): ReadonlyMap<string, number> {
     return this.#parts.directory.images;
   }

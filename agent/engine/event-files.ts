@@ -1,5 +1,5 @@
-// The machine's latest events over a restart of the daemon: a line of JSON each, in two files that take turns. Nothing is synced and
-// nobody waits for the disk; a line that cannot be read is passed over.
+// Persists recent events across daemon restarts, as JSON lines in two rotating files. Writes are asynchronous and never
+// synced, and unreadable lines are skipped.
 
 import { appendFile, mkdir, readFile, rename } from "node:fs/promises";
 import { join } from "node:path";
@@ -7,9 +7,9 @@ import { errorText } from "../../proto/base/errors.ts";
 import type { Logger } from "../../proto/base/log.ts";
 import { EVENTS_KEPT, type EngineEvent, type EventStore } from "./events.ts";
 
-/** With the version of the format. */
+/** The number is the format version. */
 const [OLDER, NEWER] = ["older-1.jsonl", "newer-1.jsonl"];
-/** Of a file, and of what waits for the disk: more than that is not written. */
+/** Size limit of each file and of the write queue. Events that do not fit in the queue are not written. */
 export const EVENT_FILE_BYTES = 4_194_304;
 
 interface Options {
@@ -29,7 +29,7 @@ export class EventFiles implements EventStore {
   }
 
   async load(): Promise<{ readonly events: readonly EngineEvent[]; readonly isAll: boolean }> {
-    // What is not there, or unreadable, must not keep the daemon from starting.
+    // A missing or unreadable file must not prevent the daemon from starting.
     const read = (name: string): Promise<string> => readFile(join(this.#options.dir, name), "utf8").catch(() => "");
     const [older, newer] = await Promise.all([read(OLDER), read(NEWER)]);
     this.#newer = { events: newer.split("\n").length - 1, bytes: Buffer.byteLength(newer) };
@@ -40,7 +40,7 @@ export class EventFiles implements EventStore {
   }
 
   add(event: EngineEvent): void {
-    // The line break comes first, and so ends a line that was torn.
+    // The leading newline terminates any torn line before it.
     const line = `\n${JSON.stringify(event)}`;
     const { events, text } = this.#waiting;
     const bytes = this.#waiting.bytes + Buffer.byteLength(line);
@@ -49,7 +49,7 @@ export class EventFiles implements EventStore {
     if (events === 0) this.#written = this.#written.then(() => this.#write());
   }
 
-  /** Settles when what was added is written, or lost. */
+  /** Resolves when all added events are written or have failed. */
   flush(): Promise<void> {
     return this.#written;
   }
@@ -69,7 +69,7 @@ export class EventFiles implements EventStore {
       this.#isFailing = false;
     } catch (error) {
       if (!this.#isFailing)
-        logger.warn("events cannot be written down: a restart forgets them", { error: errorText(error) });
+        logger.warn("failed to write events to disk; they will be lost on restart", { error: errorText(error) });
       this.#isFailing = true;
     }
   }

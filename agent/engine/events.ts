@@ -1,5 +1,5 @@
-// What happens on this machine, for whoever listens: one ring of the latest events, which every listener reads at its own pace. Publishing
-// never waits, and a listener costs no memory.
+// This node's event bus: one ring buffer of recent events, which each listener reads at its own pace. Publishing never
+// blocks, and listeners need no buffers.
 
 import { AsyncLocalStorage } from "node:async_hooks";
 import type { Clock } from "../../proto/base/clock.ts";
@@ -7,14 +7,14 @@ import { SwarmError } from "../../proto/base/errors.ts";
 import { Notice } from "../../proto/base/notice.ts";
 
 export interface EngineEvent {
-  /** "container", "image", "volume", "network", "service" ... */
+  /** For example "container", "image", "volume", "network" or "service". */
   readonly type: string;
   readonly action: string;
   readonly id: string;
   readonly attributes: Readonly<Record<string, string>>;
-  /** "local" when absent. */
+  /** Defaults to "local". */
   readonly scope?: "local" | "swarm";
-  /** Unix time; later than that of the event before. */
+  /** Unix time, strictly increasing from event to event. */
   readonly atUs: number;
 }
 
@@ -28,12 +28,15 @@ export interface EventStore {
 
 export const EVENTS_KEPT = 4_096;
 
-/** What a container does by itself, whichever request is under way. */
+/** Actions that originate in the container, and are never attributed to the current request. */
 const UNASKED = /^(die|oom|exec_die|health_status)/;
 
 const requests = new AsyncLocalStorage<{ by?: string }>();
 
-/** Events that `action` causes until it settles name the user. What it leaves behind, a restart by policy say, is nobody's. */
+/**
+ * Attributes to `user` the events that `action` causes before it settles. Later effects, such as a restart by policy,
+ * are not attributed.
+ */
 export async function askedBy<T>(user: string, action: () => T | Promise<T>): Promise<T> {
   const request: { by?: string } = { by: user };
   try {
@@ -57,7 +60,7 @@ export class EventBus {
     this.#clock = clock;
   }
 
-  /** One that goes on where the daemon before it ended. */
+  /** Opens a bus that starts with the previous daemon's events. */
   static async open(clock: Clock, files: EventStore): Promise<EventBus> {
     const bus = new EventBus(clock);
     const { events, isAll } = await files.load();
@@ -67,7 +70,7 @@ export class EventBus {
     return bus;
   }
 
-  /** For one who never waits, and so cannot be overtaken. */
+  /** Registers a synchronous listener, which therefore cannot fall behind. */
   copyTo(copy: (event: EngineEvent) => void): void {
     this.#copy = copy;
   }
@@ -76,7 +79,7 @@ export class EventBus {
     await this.#files?.flush();
   }
 
-  /** There may have been events before those that are kept. */
+  /** True if older events may have been dropped. */
   get hasForgotten(): boolean {
     return this.#hasForgotten || this.#count > EVENTS_KEPT;
   }
@@ -88,7 +91,7 @@ export class EventBus {
   publish(event: Omit<EngineEvent, "atUs">): void {
     this.#lastUs = Math.max(this.#lastUs + 1, Math.floor(this.#clock.now() * 1_000));
     const asked = UNASKED.test(event.action) ? undefined : requests.getStore();
-    // Labels are attributes too, and any image can bring one of that name.
+    // Labels become attributes, so drop any "by" label that an image could use to forge the user.
     const { by: _label, ...attributes } = event.attributes;
     const whole = { ...event, attributes: { ...attributes, ...asked }, atUs: this.#lastUs };
     this.#ring[this.#count++ % EVENTS_KEPT] = whole;
@@ -97,13 +100,16 @@ export class EventBus {
     for (const listener of this.#listeners) listener.raise();
   }
 
-  /** What is kept, oldest first. With `follow` called in the same turn, nothing is missed and nothing comes twice. */
+  /** The retained events, oldest first. Call `follow` in the same tick to avoid gaps and duplicates. */
   past(): readonly EngineEvent[] {
     const oldest = this.#count % EVENTS_KEPT;
     return [...this.#ring.slice(oldest), ...this.#ring.slice(0, oldest)];
   }
 
-  /** From the moment of the call. Rejects with the signal's reason, or ResourceExhausted for a listener that the ring has overtaken. */
+  /**
+   * Yields the events published after this call. Rejects with the signal's reason, or with ResourceExhausted if the
+   * listener falls behind the buffer.
+   */
   follow(signal: AbortSignal): AsyncGenerator<EngineEvent, never> {
     return this.#from(this.#count, signal);
   }
@@ -116,7 +122,7 @@ export class EventBus {
         while (next === this.#count) await more.wait(signal);
         const event = this.#ring[next % EVENTS_KEPT];
         if (event === undefined || this.#count - next > EVENTS_KEPT)
-          throw new SwarmError("ResourceExhausted", "events were not read as fast as they came; listen again");
+          throw new SwarmError("ResourceExhausted", "the client fell behind the event stream; reconnect to continue");
         yield event;
       }
     } finally {

@@ -1,5 +1,5 @@
-// A task's container among the others. The task's controller makes, starts and removes it; here it is seen, entered and stopped, and then
-// the task ends as with any end of its container.
+// Exposes a task's container through the engine. The task's controller creates, starts and removes it. Users can
+// inspect it, exec into it and stop it, which ends the task like any other exit.
 
 import type { ImageConfig } from "../container/spec-process.ts";
 import type { ContainerUnit } from "../container/unit.ts";
@@ -17,72 +17,72 @@ export interface Guest {
   readonly unit: ContainerUnit;
   readonly name: string;
   readonly createdAtMs: number;
-  /** Of one that runs already. */
+  /** Used if the container is already running. */
   readonly startedAtMs: number;
-  /** Of a task whose end was reported before this daemon started; else 0. */
+  /** Set if the task's exit was reported before this daemon started, otherwise 0. */
   readonly endedAtMs: number;
-  /** Without its image's. Asked only once it was made. */
+  /** Without the image's settings. Called only after the container is created. */
   readonly config: () => WholeConfig;
   readonly health: () => HealthView | undefined;
-  /** Leads traffic elsewhere. */
+  /** Drains traffic from the container. */
   readonly quiesce: (signal: AbortSignal) => Promise<void>;
 }
 
 export class GuestContainer {
   readonly live: Live;
   readonly #parts: EngineParts;
-  readonly #guest: Guest;
-  #isShown = false;
+  readonly #source: Guest;
+  #isRegistered = false;
   #imageId = "";
   #imageConfig: ImageConfig = {};
   #config: WholeConfig | undefined;
   #startedAtMs: number;
-  /** When its end was noticed, which stands in for the time of an end that nobody saw. */
+  /** When the exit was noticed. Used if the real exit time is unknown. */
   #endedAtMs: number;
 
   constructor(parts: EngineParts, guest: Guest) {
     this.#parts = parts;
-    this.#guest = guest;
+    this.#source = guest;
     this.#startedAtMs = guest.startedAtMs;
     this.#endedAtMs = guest.endedAtMs || parts.clock.now();
     this.live = new Live(parts, () => this.#view());
     const { existing, record } = guest.unit;
     if (record?.made !== true) return;
     if (existing.kind === "running") this.live.adopted(existing.container);
-    this.#show();
+    this.#register();
   }
 
-  /** Its unit has taken a step. */
+  /** Call this after each state change of the unit. */
   changed(): void {
-    const { existing } = this.#guest.unit;
-    if (existing.kind === "created" && !this.#isShown) {
-      this.#show();
+    const { existing } = this.#source.unit;
+    if (existing.kind === "created" && !this.#isRegistered) {
+      this.#register();
       this.live.publish("create");
     } else if (existing.kind === "running") {
       this.#startedAtMs = this.#parts.clock.now();
       this.live.started(existing.container);
-    } else if (this.#isShown) {
+    } else if (this.#isRegistered) {
       if (this.live.running !== undefined) this.#endedAtMs = this.#parts.clock.now();
       this.live.ended();
       if (existing.kind === "none") this.#destroy();
     }
   }
 
-  /** Its owner lets go of it. */
+  /** Called when the controller closes. */
   close(): void {
-    if (this.#isShown) this.live.removed();
-    this.#isShown = false;
+    if (this.#isRegistered) this.live.removed();
+    this.#isRegistered = false;
   }
 
   #destroy(): void {
-    if (this.#isShown) this.live.publish("destroy");
+    if (this.#isRegistered) this.live.publish("destroy");
     this.close();
   }
 
-  #show(): void {
+  #register(): void {
     const { directory, image } = this.#parts;
-    const { createdAtMs, name, unit } = this.#guest;
-    this.#isShown = true;
+    const { createdAtMs, name, unit } = this.#source;
+    this.#isRegistered = true;
     this.#imageId = unit.record?.imageId ?? "";
     if (directory.isFree(name)) directory.claimName({ id: unit.id, name });
     directory.add(this.#handle(), createdAtMs);
@@ -91,18 +91,18 @@ export class GuestContainer {
         this.#imageConfig = config.config ?? {};
         this.#config = undefined;
       },
-      // That of a task that has ended may be gone.
+      // The image of an exited task may be gone.
       () => undefined,
     );
   }
 
   #handle(): EngineContainer {
     const { live } = this;
-    const { name, unit } = this.#guest;
+    const { name, unit } = this.#source;
     const refusal = (why: string): Promise<never> =>
-      Promise.reject(conflict(`container ${name} is a task of a service: ${why}`));
+      Promise.reject(conflict(`container ${name} belongs to a service task: ${why}`));
     const unchangeable = (): Promise<never> => refusal('change the service with "service update"');
-    const once = (): Promise<never> => refusal("it runs once, and the service starts another in its place");
+    const once = (): Promise<never> => refusal("it cannot be started again; the service replaces it with a new task");
     return handleOf(live, {
       id: unit.id,
       view: () => this.#view(),
@@ -119,11 +119,11 @@ export class GuestContainer {
       remove: async ({ force }) => {
         if (force && live.running !== undefined) await live.kill(SIGKILL);
         if ("container" in unit.existing) await refusal("stop the container before removing or force remove");
-        // Its log is the task's, and goes with that.
+        // The log belongs to the task, and is removed with it.
         this.#destroy();
       },
       hold: async (signal) => {
-        if (live.running === undefined) await refusal("it has files only while it runs");
+        if (live.running === undefined) await refusal("its files are only available while it is running");
         return { ...(await holdFiles(this.#parts, this.#view(), signal)), running: live.running };
       },
     });
@@ -131,13 +131,13 @@ export class GuestContainer {
 
   async #stop(options: StopOptions): Promise<boolean> {
     if (this.live.running === undefined) return false;
-    await this.#guest.quiesce(this.#parts.signal);
+    await this.#source.quiesce(this.#parts.signal);
     await this.live.stop(options);
     return true;
   }
 
   #view(): ContainerView {
-    const { createdAtMs, name, unit } = this.#guest;
+    const { createdAtMs, name, unit } = this.#source;
     this.#config ??= this.#merged();
     const image = { imageId: this.#imageId, imageConfig: this.#imageConfig };
     const facts = { id: unit.id, dir: unit.dir, name, createdAtMs, config: this.#config, state: this.#state() };
@@ -145,15 +145,15 @@ export class GuestContainer {
   }
 
   #merged(): WholeConfig {
-    const { id } = this.#guest.unit;
-    const config = this.#guest.config();
+    const { id } = this.#source.unit;
+    const config = this.#source.config();
     const spec = withImage(config.container, this.#imageConfig);
     const mounts = namedMounts(id, spec.mounts, this.#imageConfig);
     return { ...config, container: { ...spec, mounts, hostname: spec.hostname || id.slice(0, 12) } };
   }
 
   #state(): ContainerState {
-    const { existing } = this.#guest.unit;
+    const { existing } = this.#source.unit;
     const exit = existing.kind === "ended" ? existing.exit : undefined;
     return {
       status: this.live.status ?? (exit !== undefined || existing.kind === "lost" ? "exited" : "created"),
@@ -164,7 +164,7 @@ export class GuestContainer {
       startedAtMs: exit?.startedAtMs ?? this.#startedAtMs,
       finishedAtMs: exit?.exitedAtMs ?? (existing.kind === "lost" ? this.#endedAtMs : 0),
       restarts: 0,
-      health: this.#guest.health(),
+      health: this.#source.health(),
     };
   }
 }

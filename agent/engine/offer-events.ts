@@ -1,5 +1,5 @@
-// Offers the life of this machine's containers to the Archive. Only what is listed here leaves the machine: labels and the commands of
-// execs may hold passwords.
+// Sends container lifecycle events to Redis. Only the actions and attributes listed here leave the node, because labels
+// and exec commands may contain passwords.
 
 import type { Archive } from "../../proto/model/archive.ts";
 import { CONTAINER_EVENTS, eventRecord } from "../../proto/model/archived-events.ts";

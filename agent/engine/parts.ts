@@ -1,4 +1,4 @@
-// What the engine works with: what every container is made of, and what its containers share.
+// The engine's dependencies, and the state that its containers share.
 
 import type { Random } from "../../proto/base/random.ts";
 import type { Slots } from "../../proto/base/slots.ts";
@@ -10,30 +10,30 @@ import type { EventBus } from "./events.ts";
 import type { Execs } from "./live/execs.ts";
 
 export interface EngineOptions extends ContainerParts {
-  /** `<state>/engine`: apart from the tasks' folder, in which a sweep removes whatever has no task. */
+  /** `<state>/engine`. It is separate from the tasks' directory, where anything without a task is removed. */
   readonly dir: string;
   readonly network: EngineNetworks;
   readonly volumes: LocalVolumes;
-  /** Of those that are here. Rejects with NotFound. */
+  /** Looks up a local image. Rejects with NotFound. */
   readonly image: (ref: string) => Promise<ContainerImage>;
   readonly events: EventBus;
   readonly random: Random;
-  /** The daemon stops: nothing more is done, and containers run on. */
+  /** Aborts when the daemon stops. Containers keep running. */
   readonly signal: AbortSignal;
 }
 
 export interface EngineParts extends EngineOptions {
   readonly directory: Directory;
   readonly execs: Execs;
-  /** Restarts wait for it. */
+  /** Restarts wait for this. */
   readonly ready: Promise<void>;
-  /** Bound on containers made at once. */
+  /** Limits concurrent creations. */
   readonly making: Slots;
-  /** Bound on folders deleted at once, which would keep every other file call waiting. */
+  /** Limits concurrent directory deletions, which would otherwise starve other file operations. */
   readonly clearing: Slots;
 }
 
-/** Of a container, an exec or a volume. */
+/** A random ID for a container, exec or volume. */
 export function longId(random: Random): string {
   return Buffer.from(random.bytes(32)).toString("hex");
 }

@@ -1,6 +1,7 @@
-// The containers of one machine, whoever owns them, as the HTTP API sees them. It knows nothing of Docker's JSON.
-// Every call rejects with a SwarmError in Docker's words: NotFound (404), InvalidArgument (400), AlreadyExists and FailedPrecondition (409).
-// What changes a container takes no signal: once begun it goes through, whether or not who asked is still there.
+// The engine's interface to all containers on one node, used by the HTTP API but independent of Docker's JSON. Calls
+// reject with a SwarmError in Docker's wording: NotFound (404), InvalidArgument (400), AlreadyExists or
+// FailedPrecondition (409). Calls that change a container take no signal, because they finish even if the client
+// disconnects.
 
 import type { Container, ExecOptions, LogLineRecord, Session } from "../../native/index.ts";
 import type { ContainerConfig, NetworkPlace, PublishedPort } from "../../proto/gen/containers.ts";
@@ -12,28 +13,28 @@ import type { EventBus } from "./events.ts";
 
 export interface Engine {
   readonly events: EventBus;
-  /** Of an image that is here: NotFound "No such image: x" otherwise. */
+  /** The image must be local. Otherwise it rejects with NotFound "No such image: x". */
   create(request: CreateRequest, signal: AbortSignal): Promise<EngineContainer>;
-  /** By id, name (with or without the slash) or the beginning of an id. */
+  /** Finds by ID, name (with or without the slash) or ID prefix. */
   find(ref: string): EngineContainer;
-  /** Newest first, those of tasks too. */
+  /** Newest first, including task containers. */
   list(): readonly EngineContainer[];
   findExec(id: string): EngineExec;
 }
 
-/** What a build owns is removed when the daemon starts. */
+/** Build containers are removed at daemon start. */
 export type Owner = "person" | "task" | "build";
 
 export type WholeConfig = { readonly [Key in keyof ContainerConfig]-?: NonNullable<ContainerConfig[Key]> };
 
 export interface CreateRequest {
-  /** Empty: one is made up. */
+  /** If empty, a name is generated. */
   readonly name: string;
-  /** As asked; the engine merges the image's configuration in. A command of one empty word takes the image's entrypoint away. */
+  /** As requested. The engine merges in the image's configuration. A command of [""] clears the image's entrypoint. */
   readonly config: ContainerConfig;
-  /** "container[:ro|rw]" each. */
+  /** Entries of the form "container[:ro|rw]". */
   readonly volumesFrom?: readonly string[];
-  /** "person" when absent. */
+  /** Defaults to "person", a user's standalone container. */
   readonly owner?: Exclude<Owner, "task">;
 }
 
@@ -41,46 +42,54 @@ export type TerminalSize = NonNullable<ExecOptions["size"]>;
 
 export interface EngineContainer {
   readonly id: string;
-  /** From memory. Of a container that does not run it is the same object until something changes. */
+  /** Does no I/O. For a stopped container it returns the same object until something changes. */
   view(): ContainerView;
-  /** False: it ran already. `size`: of its terminal at first. */
+  /** Returns false if it was already running. `size` is the initial terminal size. */
   start(options?: { readonly size?: TerminalSize | undefined }): Promise<boolean>;
-  /** False: it did not run. */
+  /** Returns false if it was not running. */
   stop(options: StopOptions): Promise<boolean>;
   restart(options: StopOptions): Promise<void>;
-  /** With SIGKILL it settles when the container has ended. */
+  /** With SIGKILL, resolves when the container has exited. */
   kill(signalNumber: number): Promise<void>;
   pause(): Promise<void>;
-  /** A pause that ends with the function it answers, or with this daemon; that function then rejects. */
+  /** Pauses until the returned function is called or the daemon stops. In the second case, that function rejects. */
   pauseBriefly(): Promise<() => Promise<void>>;
   unpause(): Promise<void>;
   rename(name: string): Promise<void>;
-  /** Of what `change` answers, limits, options, restart and description count; limits take effect at once. */
+  /**
+   * Applies the limits, options, restart policy and description that `change` returns. Limits take effect immediately.
+   */
   update(change: (config: WholeConfig) => WholeConfig): Promise<void>;
   remove(options: { readonly force: boolean; readonly volumes: boolean }): Promise<void>;
-  /** Listens from the moment of the call, before anything is awaited. */
+  /** Starts listening synchronously, before anything is awaited. */
   wait(condition: WaitCondition, signal: AbortSignal): Promise<WaitResult>;
-  /** To this run, or to the next where it does not run: nothing of that is missed. The streams end with the run. Close it. */
+  /**
+   * Attaches to the current run or, if stopped, to the whole of the next one. The streams end with the run. The caller
+   * must close the attachment.
+   */
   attach(options: { readonly stdin: boolean }, signal: AbortSignal): Promise<Attachment>;
   resize(size: TerminalSize): Promise<void>;
-  /** Throws at the call where no log is kept. Following ends with the run. */
+  /** Throws immediately if the container has no log. Following stops when the run ends. */
   logs(options: LogsOptions, signal: AbortSignal): AsyncIterable<LogLineRecord>;
   createExec(config: ExecConfig): EngineExec;
-  /** Running or not. `place.network` and `network` are ids. */
+  /** Works on running and stopped containers. `place.network` and `network` are IDs. */
   connect(place: NetworkPlace): Promise<void>;
   disconnect(network: string): Promise<void>;
-  /** Its files. Start and removal wait until `release`; it may end meanwhile. Any number may hold at once. */
+  /**
+   * Holds the container's files. Start and removal wait for `release`, but the container can still exit. Holds can
+   * overlap.
+   */
   hold(signal: AbortSignal): Promise<HeldContainer>;
-  /** While it runs, paused too. Holds nothing off. */
+  /** The running or paused container. This does not prevent it from exiting or being removed. */
   running(): Container | undefined;
-  /** Publishes an event of this container, with its name, image and labels: "commit", "export", "top". */
+  /** Publishes an event, such as "commit", "export" or "top", with the container's name, image and labels. */
   publish(action: string, attributes?: Readonly<Record<string, string>>): void;
 }
 
 export interface StopOptions {
-  /** Absent: the container's. */
+  /** Defaults to the container's stop signal. */
   readonly signalNumber?: number | undefined;
-  /** Until it is killed. Absent: the container's, else ten seconds. Negative: never. */
+  /** The time until SIGKILL. Defaults to the container's setting, then to ten seconds. Negative means never. */
   readonly graceMs?: number | undefined;
 }
 
@@ -88,18 +97,18 @@ export type WaitCondition = "not-running" | "next-exit" | "removed";
 
 export interface WaitResult {
   readonly exitCode: number;
-  /** Empty: none. */
+  /** Empty if there was no error. */
   readonly error: string;
 }
 
-/** `endInput` closes the container's input only with `stdin_once` and without a terminal. */
+/** `endInput` closes the container's stdin only with `stdin_once` and without a terminal. */
 export type Attachment = Pick<Session, "stdout" | "stderr" | "write" | "endInput" | "close">;
 
 export interface LogsOptions {
   readonly follow: boolean;
-  /** Undefined: all. */
+  /** Undefined means all lines. */
   readonly tail: number | undefined;
-  /** Unix time; 0: no bound. */
+  /** Unix time, or 0 for no limit. */
   readonly sinceMs: number;
   readonly untilMs: number;
   readonly stdout: boolean;
@@ -108,41 +117,44 @@ export interface LogsOptions {
 
 export interface ContainerView {
   readonly id: string;
-  /** Without the slash. */
+  /** Without the leading slash. */
   readonly name: string;
   readonly owner: Owner;
   readonly createdAtMs: number;
   readonly imageId: string;
-  /** How its image wants to be run, for what `config` has no place for: ExposedPorts, Volumes, Healthcheck. */
+  /** The image's run settings, for those that `config` lacks: ExposedPorts, Volumes and Healthcheck. */
   readonly imageConfig: NonNullable<ContainerImage["config"]["config"]>;
-  /** With the image's command (entrypoint), args, env, user, dir, labels and stop signal merged in, and a hostname. A task's has no description. */
+  /**
+   * Includes a hostname and the image's entrypoint, args, env, user, dir, labels and stop signal. Task containers have
+   * no description.
+   */
   readonly config: WholeConfig;
   readonly state: ContainerState;
-  /** Every network that it is on; with addresses while it runs. */
+  /** All attached networks. Addresses are set only while it is running. */
   readonly networks: readonly ContainerEndpoint[];
-  /** As bound, while it runs. */
+  /** The bound ports, while it is running. */
   readonly ports: readonly PublishedPort[];
-  /** Those of the image and of other containers too; every volume has its name as source. */
+  /** Includes mounts from the image and from other containers. A volume's source is its name. */
   readonly mounts: readonly MountView[];
   readonly execIds: readonly string[];
-  /** Has hosts, hostname and resolv.conf, once it was started. */
+  /** Contains hosts, hostname and resolv.conf after the first start. */
   readonly dir: string;
-  /** Empty: none is kept. */
+  /** Empty if there is no log. */
   readonly logPath: string;
 }
 
 export interface ContainerState {
   readonly status: "created" | "running" | "paused" | "restarting" | "removing" | "exited" | "dead";
-  /** 0 unless it runs. */
+  /** 0 unless it is running. */
   readonly pid: number;
   readonly exitCode: number;
   readonly oomKilled: boolean;
   readonly error: string;
-  /** 0: never. */
+  /** 0 if it never started. */
   readonly startedAtMs: number;
   readonly finishedAtMs: number;
   readonly restarts: number;
-  /** Undefined without a check, and before the first start. */
+  /** Undefined if there is no health check, and before the first start. */
   readonly health: HealthView | undefined;
 }
 
@@ -153,24 +165,24 @@ export interface HealthView {
 }
 
 export interface ContainerEndpoint extends Omit<Endpoint, "networkName"> {
-  /** Of the network. */
+  /** The network's name. */
   readonly name: string;
-  /** As asked. */
+  /** The attachment as requested. */
   readonly place: NetworkPlace;
 }
 
 export interface MountView {
   readonly mount: Mount;
-  /** On this machine; empty for a tmpfs. */
+  /** The host path. Empty for a tmpfs. */
   readonly path: string;
 }
 
 export interface HeldContainer {
-  /** Has `upper` and `work` of the overlay. */
+  /** Contains the overlay's `upper` and `work` directories. */
   readonly dir: string;
-  /** With its layers, topmost first. */
+  /** Its layers are topmost first. */
   readonly image: ContainerImage;
-  /** Volumes are mounted on the machine, and have their folder as source. */
+  /** Volumes are mounted on the host, and their source is their directory. */
   readonly mounts: readonly Mount[];
   readonly running: Container | undefined;
   /** Idempotent. */
@@ -178,7 +190,7 @@ export interface HeldContainer {
 }
 
 export interface ExecConfig extends ExecOptions {
-  /** Kept for who asks. */
+  /** Stored only to be reported by inspect. */
   readonly stdout: boolean;
   readonly stderr: boolean;
   readonly privileged: boolean;
@@ -192,8 +204,9 @@ export interface EngineExec {
   /** `exitCode` is set before the streams of `start` end. */
   view(): { readonly isRunning: boolean; readonly exitCode: number | undefined; readonly pid: number };
   /**
-   * Once. Read both streams or close it; the command runs on after `close`, which is how one is detached. One that cannot be run says so on
-   * stdout and has exit code 126 or 127; where nobody reads that (`isDetached`), it rejects.
+   * Can be called once. Read both streams or close the attachment. `close` detaches, and the command keeps running. If
+   * the command cannot be run, the error goes to stdout and the exit code is 126 or 127, or with `isDetached` the call
+   * rejects.
    */
   start(
     options: { readonly size?: TerminalSize | undefined; readonly isDetached?: boolean },

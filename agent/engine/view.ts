@@ -1,4 +1,4 @@
-// What is shown of a container beside its own facts: its networks and ports, and where its mounts and its log lie.
+// Completes a container's view with its networks, ports, mount paths and log path.
 
 import { join } from "node:path";
 import { NetworkPlace } from "../../proto/gen/containers.ts";

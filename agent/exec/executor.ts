@@ -1,53 +1,61 @@
-// What the worker needs of whoever runs tasks. The container executor is one; tests bring a scripted one.
-// SwarmKit's agent/exec is the model: a Controller is asked to go one step at a time, and step.ts decides which.
+// The interface through which the agent runs tasks, modeled on SwarmKit's agent/exec. The container executor implements
+// it, and tests use a fake. A Controller performs one step at a time, and step.ts chooses the step.
 
 import type { ContainerStatus, FileVersion, NodeDescription } from "../../proto/gen/objects.ts";
 import type { PortConfig } from "../../proto/gen/specs.ts";
 import type { Capsule, CapsulesOpen, StreamFrame, StreamOpen } from "../../proto/gen/streams.ts";
 import type { WholeTask } from "../../proto/model/objects.ts";
 
-/** Asks the leader for the secrets and configs of a task. */
+/** Fetches a task's secrets and configs from the leader. */
 export type ReadTaskFiles = (taskId: string, signal: AbortSignal) => AsyncIterable<FileVersion>;
 
 export interface Executor {
-  /** What this machine is and has. */
+  /** Describes this node's platform and resources. */
   describe(): Promise<NodeDescription>;
-  /** That part of the description alone, which costs little. */
+  /** A cheap way to get just this field of the description. */
   readonly isDiskNearlyFull?: (() => Promise<boolean>) | undefined;
   /**
-   * The controller of one task, bound to what already exists of it (container running, ended or half-made), so that the same
-   * call serves a new task and one that is adopted after a restart. Never starts anything by itself.
+   * Returns a task's controller, bound to its container if one exists in any state. The same call therefore serves new
+   * and adopted tasks. It never starts anything.
    */
   controller(task: WholeTask, signal: AbortSignal): Promise<Controller>;
-  /** Removes what is left on this machine of tasks that are not in `known`: containers, networks, folders. */
+  /** Removes the containers, networks and directories of tasks that are not in `known`. */
   sweep(known: ReadonlySet<string>, signal: AbortSignal): Promise<void>;
-  /** What is left of tasks that have ended here, the newest first. Absent: nothing is kept. */
+  /** Yields the capsules of tasks that ended on this node, newest first. Absent if capsules are not stored. */
   capsules?(wanted: CapsulesOpen): AsyncIterable<Capsule>;
-  /** Called with each connection to a manager, and with undefined when it is over. Absent: its tasks get no files. */
+  /**
+   * Called for each manager connection, and with undefined when it closes. If absent, tasks get no secrets or configs.
+   */
   connect?(read: ReadTaskFiles | undefined): void;
 }
 
 export interface Controller {
-  /** Takes a newer task object (same id). Only `desired_state` may differ. */
+  /** Accepts a newer version of the same task. Only `desired_state` may differ. */
   update(task: WholeTask): void;
   /**
-   * Gets the image and makes the container; one with a volume on a block device is made by `start`. Rejects with SwarmError:
-   * "AlreadyExists" when it was made before, else the task is rejected. `say` takes what goes on meanwhile,
-   * for the message of the task's status, as often as it likes.
+   * Gets the image and creates the container, unless it uses a block device volume, in which case `start` creates it.
+   * Rejects with AlreadyExists if it was already created. Any other SwarmError rejects the task. `say` receives
+   * progress for the task's status message, at any rate.
    */
   prepare(signal: AbortSignal, say?: (message: string) => void): Promise<void>;
-  /** Runs it. Settles when it serves (with a health check: when it is healthy) or ended before. "AlreadyExists" when it serves. */
+  /**
+   * Starts the container. Resolves when it is running (healthy, if it has a health check) or has exited. Rejects with
+   * AlreadyExists if it is already running.
+   */
   start(signal: AbortSignal): Promise<void>;
-  /** Settles when it has ended by itself or by shutdown. Rejects "Unavailable" when it was lost; when it became unhealthy, once stopped. */
+  /**
+   * Resolves when the container has exited. Rejects with Unavailable if it was lost. If it becomes unhealthy, stops it
+   * and then rejects.
+   */
   wait(signal: AbortSignal): Promise<void>;
-  /** Stop signal, grace, kill. Settles when it has ended. */
+  /** Sends the stop signal, and SIGKILL after the grace period. Resolves when the container has exited. */
   shutdown(signal: AbortSignal): Promise<void>;
-  /** Takes away what prepare made. Idempotent; allowed on an ended or never started one. */
+  /** Removes what `prepare` created. Idempotent, and allowed if the container has exited or never started. */
   remove(signal: AbortSignal): Promise<void>;
-  /** Last known facts; exit code and signal once it has ended. */
+  /** The last known status, including the exit code and signal after an exit. */
   status(): { readonly container: ContainerStatus | undefined; readonly ports: readonly PortConfig[] };
-  /** Serves one exec, logs or attach stream; frames in, frames out. The last frame is `exit` or `error`. */
+  /** Serves one exec, logs or attach stream. The last output frame is `exit` or `error`. */
   stream(open: StreamOpen, input: AsyncIterable<StreamFrame>, signal: AbortSignal): AsyncIterable<StreamFrame>;
-  /** Lets go; what runs, runs on. */
+  /** Releases the controller. A running container keeps running. */
   close(): void;
 }

@@ -1,10 +1,11 @@
-// The sentence for a container that ended badly, in Docker's words with what Docker leaves out: memory and signals.
+// The error message for a failed container: Docker's wording, plus the out-of-memory and signal details that Docker
+// omits.
 
 import { signalName } from "../../proto/base/signals.ts";
 import type { ContainerStatus } from "../../proto/gen/objects.ts";
 import type { Resources } from "../../proto/gen/specs.ts";
 
-/** Empty for exit code 0. */
+/** Returns an empty string for exit code 0. */
 export function exitError(container: ContainerStatus | undefined, limits: Resources): string {
   const code = container?.exitCode ?? 0;
   const signal = container?.signal ?? 0;

@@ -1,5 +1,6 @@
-// What the next step of a task is, and doing it: SwarmKit's exec.Do. `decide` is a pure function of the task; `step` asks the
-// controller for that one step and says which status came of it. Neither knows containers, journals or managers.
+// Chooses and performs a task's next step, like SwarmKit's exec.Do. `decide` is a pure function of the task, and `step`
+// runs that decision on the controller and returns the resulting status. Neither depends on containers, the journal or
+// managers.
 
 import { AssertionError, never } from "../../proto/base/assert.ts";
 import type { Clock } from "../../proto/base/clock.ts";
@@ -10,30 +11,30 @@ import { TaskState, isEnded, wantsToRun } from "../../proto/model/task-state.ts"
 import type { Controller } from "./executor.ts";
 import { exitError } from "./exit-error.ts";
 
-/** Longest error text in a status: it travels to the managers and lives in their store. */
+/** Limits the error text in a status, which is sent to the managers and stored there. */
 const ERROR_LENGTH_MAX = 1024;
 
 export type Decision =
-  /** Nothing but the state changes. */
+  /** Only the state changes. */
   | { readonly kind: "move"; readonly state: TaskState; readonly message: string }
   | { readonly kind: "prepare" | "start" | "wait" | "shutdown" }
-  /** Nothing to do until the task is updated or, when `ms` is given, that long from now. */
+  /** Wait for a task update, or for `ms` if it is set. */
   | { readonly kind: "pause"; readonly ms: number | undefined };
 
 export type Outcome =
   | { readonly kind: "status"; readonly status: TaskStatus }
   | { readonly kind: "pause"; readonly ms: number | undefined }
-  /** Trouble that may pass: the same step is worth another try. */
+  /** A transient failure, so the same step should be retried. */
   | { readonly kind: "retry"; readonly error: string }
-  /** The signal aborted; the task is as it was. */
+  /** The signal aborted, and the task is unchanged. */
   | { readonly kind: "interrupted" };
 
-/** The next step of a task. `holdMs`: how much longer it must not start (restart delay), 0 for not at all. */
+/** Chooses the next step. `holdMs` is the remaining restart delay, or 0 if there is none. */
 export function decide(task: WholeTask, holdMs: number): Decision {
   const { state } = task.status;
   if (isEnded(state)) return { kind: "pause", ms: undefined };
   if (!wantsToRun(task.desiredState)) return { kind: "shutdown" };
-  // These have begun and go on to their end whatever is desired.
+  // These steps have begun, and run to completion even if the desired state is lower.
   if (state === TaskState.PREPARING) return { kind: "prepare" };
   if (state === TaskState.STARTING) return { kind: "start" };
   if (state === TaskState.RUNNING) return { kind: "wait" };
@@ -49,14 +50,14 @@ export interface StepOptions {
   readonly holdMs: number;
   readonly controller: Controller;
   readonly clock: Clock;
-  /** False once temporary trouble has been tried often enough: it then counts as final. */
+  /** False once the retries are used up, which makes a transient failure final. */
   readonly mayRetry: boolean;
-  /** Called with what is to stand as the task's message from now on, though its state stays. */
+  /** Called with a new status message while the state stays the same. */
   readonly onMessage: (message: string) => void;
   readonly signal: AbortSignal;
 }
 
-/** Takes one step. Rejects only for failed assertions. */
+/** Performs one step. Rejects only on a failed assertion. */
 export async function step(options: StepOptions): Promise<Outcome> {
   const decision = decide(options.task, options.holdMs);
   switch (decision.kind) {
@@ -80,7 +81,7 @@ export async function step(options: StepOptions): Promise<Outcome> {
   }
 }
 
-/** What was said last stands on a task that gets no further. */
+/** A task that fails to prepare keeps its last progress message. */
 async function prepared(options: StepOptions): Promise<Outcome> {
   const { controller, onMessage, signal, task } = options;
   let { message } = task.status;
@@ -109,7 +110,7 @@ async function attempt(options: StepOptions, work: Promise<void>, target: Target
   return target === undefined ? ended(options) : reached(options, target);
 }
 
-/** It serves; or it ended before it did. */
+/** The container is either running or has already exited. */
 async function started(options: StepOptions): Promise<Outcome> {
   const target = { state: TaskState.RUNNING, message: "started" };
   const outcome = await attempt(options, options.controller.start(options.signal), target);
@@ -117,7 +118,7 @@ async function started(options: StepOptions): Promise<Outcome> {
   return over && outcome.status.container?.exitCode !== undefined ? ended(options) : outcome;
 }
 
-/** The container has ended by itself: its exit code decides. */
+/** The container exited on its own, so its exit code determines the state. */
 function ended(options: StepOptions): Outcome {
   const { container } = options.controller.status();
   const error = exitError(container, options.task.spec.limits);
@@ -132,7 +133,7 @@ function reached(options: StepOptions, target: Target): Outcome {
 function failed(options: StepOptions, error: unknown): Outcome {
   const { status, desiredState } = options.task;
   const text = errorText(error).slice(0, ERROR_LENGTH_MAX);
-  // What should stop and does not, may still run: it is never said to have ended before it has.
+  // A task that failed to stop may still be running, so it must not be reported as ended.
   if (!wantsToRun(desiredState)) return { kind: "retry", error: text };
   const temporary = status.state < TaskState.STARTING && isSwarmError(error, "Unavailable", "DeadlineExceeded");
   if (temporary && options.mayRetry) return { kind: "retry", error: text };

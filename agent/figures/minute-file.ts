@@ -1,5 +1,5 @@
-// A week of minutes in one file of fixed size. Each minute has its slot, which it takes from the one a week before: a checksum, a length,
-// and Figures. Nothing is synced and no slot depends on another, so a torn write costs that minute.
+// Stores a week of per-minute stats in a fixed-size ring file. Each slot holds a checksum, a length and a Figures
+// message. Slots are independent and never synced, so a torn write loses only that minute.
 
 import { constants } from "node:fs";
 import { mkdir, open } from "node:fs/promises";
@@ -9,7 +9,7 @@ import { diskErrorCode } from "../../proto/base/disk.ts";
 import { Figures } from "../../proto/gen/figures.ts";
 import { MINUTE_MS, busiest } from "../../proto/model/figures.ts";
 
-/** Seven days and some hours. */
+/** A little over seven days. */
 const SLOTS = 10_240;
 const SLOT_BYTES = 8_192;
 const HEAD_BYTES = 8;
@@ -20,7 +20,7 @@ export class MinuteFile {
   readonly path: string;
 
   constructor(dir: string) {
-    // Another format gets another number.
+    // The number is the format version.
     this.path = join(dir, "figures-1");
   }
 
@@ -40,7 +40,7 @@ export class MinuteFile {
     }
   }
 
-  /** The minutes that are there, in their order. The range is of whole minutes, without its end. */
+  /** Yields the stored minutes in order. The range must be aligned to minutes, and excludes its end. */
   async *read(
     { sinceMs, untilMs }: Readonly<Record<"sinceMs" | "untilMs", number>>,
     signal: AbortSignal,

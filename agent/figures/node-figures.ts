@@ -1,4 +1,4 @@
-// A node's figures as managers ask for them: of the last seconds, or of recorded minutes in the steps that are wanted.
+// Serves a node's stats to managers: either current usage, or recorded minutes aggregated into the requested steps.
 
 import type { Figures, FiguresOpen } from "../../proto/gen/figures.ts";
 import type { StreamFrame } from "../../proto/gen/streams.ts";
@@ -8,13 +8,13 @@ import { KEPT_MS } from "./minute-file.ts";
 import { figuresBetween } from "./rates.ts";
 import { Recorder, type RecorderOptions } from "./recorder.ts";
 
-/** How long the span is that counts as now. */
+/** The length of the window that counts as current usage. */
 const NOW_MS = { min: 1_000, max: 5_000 } as const;
 
 export class NodeFigures {
   readonly #options: RecorderOptions;
   readonly #recorder: Recorder;
-  /** Who asks again and again costs one sample each time. */
+  /** Reused, so that a polling client costs only one sample per request. */
   #last: NodeSample | undefined;
 
   constructor(options: RecorderOptions) {

@@ -1,4 +1,4 @@
-// What was used between two samples. Pure.
+// Computes usage rates between two samples.
 
 import { type Figures, Usage } from "../../proto/gen/figures.ts";
 import { sumOf, sumsByName } from "../../proto/model/figures.ts";
@@ -6,17 +6,18 @@ import type { ContainerSample, PortSample, Run, Span } from "../measure/types.ts
 
 const US_A_SECOND = 1_000_000;
 
-/** `tasksOf`: names of the services whose tasks are listed. */
+/** `tasksOf` names the services whose tasks are listed individually. */
 export function figuresBetween(
   { before, after }: Span,
   ended: readonly Run[],
   tasksOf: readonly string[] = [],
 ): Figures {
   const seconds = (after.monotonicMs - before.monotonicMs) / 1_000;
-  // A counter that fell has begun again.
+  // A counter that decreased was reset.
   const rate = (now: number, was = 0): number => (now < was ? now : now - was) / seconds;
   const earlier = new Map(before.containers.map((container) => [runKey(container), container]));
-  // One that ran before it was first seen has not used it all in this span.
+  // A container that started before this span but was not sampled yet has no baseline, so its earlier usage is not
+  // counted.
   const baseOf = <T extends Run>(now: T): T | ContainerSample | undefined =>
     earlier.get(runKey(now)) ?? (now.startedAtMs < before.atMs ? now : undefined);
   const usedBy = (now: Run): Usage => {
@@ -76,7 +77,7 @@ function runKey({ id, startedAtMs }: Run): string {
   return `${id} ${startedAtMs}`;
 }
 
-/** Without its service, which is not known for the port of a task that is still to be adopted. */
+/** Omits the service, which is unknown for the port of a task that has not been adopted yet. */
 function portKey({ port, protocol }: PortSample): string {
   return `${port}/${protocol}`;
 }

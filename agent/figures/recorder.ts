@@ -1,4 +1,5 @@
-// Takes a sample at each full minute, and gives what was used since the last one to the file and to the archive.
+// Samples the node at the start of each minute, and writes the usage since the previous sample to the stats file and to
+// Redis.
 
 import { AssertionError } from "../../proto/base/assert.ts";
 import type { Clock } from "../../proto/base/clock.ts";
@@ -17,16 +18,16 @@ export interface RecorderOptions {
   readonly file: Pick<MinuteFile, "read" | "write">;
   readonly sampler: Sampler;
   readonly endedRuns: { within(span: Span): readonly Run[] };
-  /** Whether the sampler sees the containers that an earlier daemon left. */
+  /** Whether the sampler already sees the containers of an earlier daemon. */
   readonly hasAdopted: () => boolean;
   readonly archive: Pick<Archive, "isSet" | "offer">;
   readonly clock: Clock;
   readonly logger: Logger;
 }
 
-/** Minutes that wait for a disk that takes none; the oldest are dropped. */
+/** Minutes to queue while disk writes fail. Beyond this, the oldest are dropped. */
 const UNWRITTEN_MAX = 120;
-/** A timer that comes a little early does not make a minute of what is left. */
+/** Prevents a timer that fires slightly early from recording the remainder as a separate minute. */
 const SPAN_MS_MIN = 2_000;
 
 export class Recorder {
@@ -50,8 +51,7 @@ export class Recorder {
       } catch (error) {
         signal.throwIfAborted();
         if (error instanceof AssertionError) throw error;
-        if (!this.#isFailing)
-          logger.warn("figures cannot be recorded; it is tried each minute", { error: errorText(error) });
+        if (!this.#isFailing) logger.warn("failed to record stats; retrying every minute", { error: errorText(error) });
         this.#isFailing = true;
       }
       const nowMs = clock.now();
@@ -59,7 +59,7 @@ export class Recorder {
     }
   }
 
-  /** As the file's `read`, with what it has not taken yet. */
+  /** Like the file's `read`, but includes minutes that have not been written yet. */
   async *minutes(...[range, signal]: Parameters<MinuteFile["read"]>): AsyncGenerator<Figures, void, undefined> {
     const unwritten = this.#unwritten.filter(({ atMs }) => atMs >= range.sinceMs && atMs < range.untilMs);
     yield* this.#options.file.read({ sinceMs: range.sinceMs, untilMs: unwritten[0]?.atMs ?? range.untilMs }, signal);

@@ -1,4 +1,4 @@
-// What one container uses, from its control group (v1 or v2) and its network namespace.
+// Samples one container's usage from its cgroup (v1 or v2) and network namespace.
 
 import { type CgroupMeter, type CgroupUsage, type Container, readBriefly } from "../../native/index.ts";
 import { isSwarmError } from "../../proto/base/errors.ts";
@@ -8,7 +8,7 @@ import { netDevices } from "../engine/usage/proc.ts";
 import { interfacesOf } from "../engine/usage/stats.ts";
 import type { DetailedSample, TaskIdentity } from "./types.ts";
 
-/** Undefined for a step of a build, and for one that has just ended. */
+/** Returns undefined for a build container, and for one that has just exited. */
 export function sampleContainer(
   running: Container,
   view: ContainerView,
@@ -18,10 +18,10 @@ export function sampleContainer(
   const { period = PERIOD_US, quota } = specResources(view.config).cpu ?? {};
   try {
     const usage = running.usage(meter?.read ?? readBriefly);
-    // Processes are counted last: with some left, all before was read of a group that was there.
+    // The process count is read last. If it is not zero, the cgroup still existed for all earlier reads.
     if (usage.pids.current === 0) return undefined;
     const { details, usedBytes } = usage.memory;
-    // Traffic counts for the owner of a namespace alone.
+    // Traffic is attributed only to the container that owns the network namespace.
     const interfaces = /^(host$|container:)/.test(view.config.networkMode)
       ? []
       : interfacesOf(meter?.tryRead(`/proc/${running.pid}`, "net/dev") ?? netDevices(running.pid));

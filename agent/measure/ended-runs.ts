@@ -1,5 +1,5 @@
-// What containers had used when they ended, so that jobs and crash loops count though no sample meets them. Memory and network devices are
-// gone by then.
+// Records the final usage of exited containers, so that jobs and crash loops between two samples are counted. Memory
+// and network counters are already gone by then.
 
 import { readBriefly } from "../../native/index.ts";
 import type { Clock } from "../../proto/base/clock.ts";
@@ -9,7 +9,7 @@ import { taskOf, totalsOf } from "./container.ts";
 import type { Run, Span } from "./types.ts";
 
 const KEPT_MS = 2 * MINUTE_MS;
-/** The oldest are dropped. */
+/** Beyond this limit, the oldest runs are dropped. */
 const RUNS_MAX = 5_000;
 
 export class EndedRuns {
@@ -20,7 +20,7 @@ export class EndedRuns {
     this.#clock = clock;
   }
 
-  /** Its processes have ended, and its control group is still there. */
+  /** Call this after the container's processes have exited and before its cgroup is removed. */
   note(container: EngineContainer): void {
     const [running, view, endMs] = [container.running(), container.view(), this.#clock.monotonicMs()];
     const run = { id: view.id, startedAtMs: view.state.startedAtMs, task: taskOf(view), endMs };

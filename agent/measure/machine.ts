@@ -1,4 +1,4 @@
-// What the machine as a whole has and uses.
+// Samples the host's CPU, memory and disk capacity and usage.
 
 import { readFileSync } from "node:fs";
 import { statfs } from "node:fs/promises";
@@ -17,7 +17,7 @@ export async function sampleMachine(stateDir: string): Promise<MachineSample> {
     cpuUs: (user + nice + system + irq + softirq) * TICK_MS * 1000,
     memoryBytes,
     memoryUsedBytes: memoryBytes - freemem(),
-    // Without what is reserved for root, so that the share in use is that of df.
+    // Excludes the blocks reserved for root, so that the used percentage matches df.
     diskBytes: diskUsedBytes + bavail * bsize,
     diskUsedBytes,
   };

@@ -1,10 +1,11 @@
-// Which containers have their files kept open. They are closed when the container ends: the network's file keeps its namespace alive.
+// Keeps containers' stats files open between samples. They are closed when the container exits, because the open
+// net/dev file would keep its network namespace alive.
 
 import { CgroupMeter, type Container } from "../../native/index.ts";
 
 const METERS_MAX = 400;
 const FILES_A_METER = 8;
-/** Of the files that the daemon may have open. */
+/** The share of the daemon's open file limit that meters may use. */
 const SHARE = 1 / 4;
 
 export class Meters {
@@ -15,7 +16,7 @@ export class Meters {
     this.#max = Math.min(METERS_MAX, Math.floor((fileLimit * SHARE) / FILES_A_METER));
   }
 
-  /** To be used at once. Undefined while all are taken. */
+  /** Use the result immediately. Returns undefined if the limit on meters is reached. */
   of(running: Container): CgroupMeter | undefined {
     if (this.#meters.has(running) || this.#meters.size >= this.#max) return this.#meters.get(running);
     const meter = new CgroupMeter();

@@ -1,4 +1,4 @@
-// The counters of all published ports, each with the service that it belongs to.
+// Samples the counters of all published ports, and attributes each to its service.
 
 import type { Engine } from "../engine/types.ts";
 import type { PortCounters } from "../network/counters/port-counters.ts";

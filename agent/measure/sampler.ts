@@ -1,5 +1,5 @@
-// Looks at the machine and all its containers when asked, and does nothing in between. The kernel makes these files in memory, so they are
-// read on the main thread, a few containers a turn.
+// Samples the host and all its containers on demand. The kernel generates these files in memory, so they are read on
+// the main thread, a few containers per event loop turn.
 
 import { readFileSync } from "node:fs";
 import type { Container } from "../../native/index.ts";
@@ -12,21 +12,21 @@ import { Meters } from "./meters.ts";
 import type { DetailedSample, PortSample, Sampler } from "./types.ts";
 
 const CONTAINERS_A_TURN = 20;
-/** A view is costly, and what samples take from a task's does not change while it runs. */
+/** Cached, because building a view is expensive and the fields that samples use do not change while a task runs. */
 const TASK_VIEWS = new WeakMap<Container, ContainerView>();
 
 export interface SamplerOptions {
   readonly engine: Pick<Engine, "list">;
   readonly stateDir: string;
   readonly ports: (signal: AbortSignal) => Promise<readonly PortSample[]>;
-  /** Makes frequent looks cheaper. */
+  /** Makes frequent sampling cheaper. */
   readonly keepsFilesOpen?: boolean;
   readonly clock: Clock;
 }
 
 export function createSampler(options: SamplerOptions): Sampler<DetailedSample> {
   const { clock, keepsFilesOpen = false, stateDir } = options;
-  // Node raises its soft limit to the hard one.
+  // Node.js raises its soft limit to the hard limit.
   const meters = new Meters(keepsFilesOpen ? openFilesHard(readFileSync("/proc/self/limits", "utf8")) : 0);
   return {
     async sample(signal) {

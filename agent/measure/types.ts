@@ -1,4 +1,5 @@
-// One look at what this machine and its containers use. Counters rise until what they count is made anew; readers make rates of them.
+// Samples of host and container usage. Counters increase until the counted object is recreated, and readers convert
+// them to rates.
 
 import type { CgroupUsage } from "../../native/index.ts";
 import type { UnixMs } from "../../proto/base/clock.ts";
@@ -7,7 +8,7 @@ import type { StatsSample } from "../engine/usage/stats.ts";
 
 export interface TaskIdentity {
   readonly id: string;
-  /** "web.1" */
+  /** For example "web.1". */
   readonly name: string;
   readonly serviceId: string;
   readonly serviceName: string;
@@ -26,9 +27,9 @@ export interface ContainerSample {
   readonly task: TaskIdentity | undefined;
   readonly startedAtMs: UnixMs;
   readonly cpuUs: number;
-  /** Without the page cache that the kernel can take back. */
+  /** Excludes reclaimable page cache. */
   readonly workingSetBytes: number;
-  /** 0: none. */
+  /** 0 means unlimited. */
   readonly memoryLimitBytes: number;
   readonly readBytes: number;
   readonly writtenBytes: number;
@@ -36,23 +37,23 @@ export interface ContainerSample {
   readonly devices: readonly DeviceSample[];
 }
 
-/** With all that it was made from. */
+/** A sample together with the raw data behind it. */
 export interface DetailedSample extends ContainerSample {
   readonly view: ContainerView;
   readonly cpuLimit: { readonly quotaUs: number; readonly periodUs: number } | undefined;
-  /** Without what `readBriefly` leaves out. */
+  /** Lacks the fields that `readBriefly` skips. */
   readonly usage: CgroupUsage;
   readonly interfaces: StatsSample["interfaces"];
 }
 
-/** What came in at a published port of this node, wherever it was led. */
+/** Traffic that arrived at a published port of this node, wherever it was routed. */
 export interface PortSample {
   readonly port: number;
   readonly protocol: string;
-  /** Both empty for a container that is no task. */
+  /** Both are empty for a standalone container. */
   readonly serviceId: string;
   readonly serviceName: string;
-  /** Begun. */
+  /** The number of connections opened. */
   readonly connections: number;
   readonly receivedBytes: number;
   readonly sentBytes: number;
@@ -60,11 +61,11 @@ export interface PortSample {
 
 export interface MachineSample {
   readonly cpus: number;
-  /** Busy, of all CPUs together. */
+  /** Busy time, summed over all CPUs. */
   readonly cpuUs: number;
   readonly memoryBytes: number;
   readonly memoryUsedBytes: number;
-  /** Of the file system that the state folder is on. */
+  /** For the file system that holds the state directory. */
   readonly diskBytes: number;
   readonly diskUsedBytes: number;
 }
@@ -73,7 +74,7 @@ export interface NodeSample<Container = ContainerSample> {
   readonly atMs: UnixMs;
   readonly monotonicMs: number;
   readonly machine: MachineSample;
-  /** Those that run. */
+  /** Running containers only. */
   readonly containers: readonly Container[];
   readonly ports: readonly PortSample[];
 }
@@ -84,5 +85,5 @@ export interface Sampler<Container = ContainerSample> {
 
 export type Span = Readonly<Record<"before" | "after", NodeSample>>;
 
-/** What can still be read of a container that has ended. */
+/** The counters that can still be read after a container has exited. */
 export type Run = Pick<ContainerSample, "id" | "startedAtMs" | "task" | "cpuUs" | "readBytes" | "writtenBytes">;

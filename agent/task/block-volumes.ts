@@ -1,5 +1,5 @@
-// Volumes on block devices. A file system such as ext4 on iSCSI is corrupted when two nodes mount it, even read-only, so a task has it
-// mounted only between its start and the report of its end.
+// Volumes on block devices. A file system such as ext4 on iSCSI is corrupted if two nodes mount it, even read-only. A
+// task therefore mounts it only from its start until just before its exit is reported.
 
 import { containerIdOf } from "../../proto/base/container-id.ts";
 import { withDeadline } from "../../proto/base/abort.ts";
@@ -14,7 +14,7 @@ import type { TaskParts } from "./parts.ts";
 
 const RETRY_MS = 2_000;
 
-/** A volume that exists on this node has the options that it was created with, whatever the service says. */
+/** An existing volume uses the options that it was created with, not those in the service. */
 export function usesBlockDevice({ node, volumes }: TaskParts, task: WholeTask): boolean {
   if (!task.spec.container.mounts.some(({ type }) => type === Mount_Type.VOLUME)) return false;
   try {
@@ -29,7 +29,10 @@ export function usesBlockDevice({ node, volumes }: TaskParts, task: WholeTask): 
   }
 }
 
-/** Settles once the volumes of a task that has ended are unmounted, or held by other containers only. Tries until `signal` aborts. */
+/**
+ * Resolves once an exited task's volumes are unmounted, or held only by other containers. Retries until `signal`
+ * aborts.
+ */
 export async function untilUnmounted(parts: TaskParts, taskId: string, signal: AbortSignal): Promise<void> {
   const { clock, logger, volumes } = parts;
   const bound = { clock, ms: CLEANUP_MS_MAX, what: "unmounting a volume", parent: signal };
@@ -40,7 +43,7 @@ export async function untilUnmounted(parts: TaskParts, taskId: string, signal: A
     } catch (error) {
       signal.throwIfAborted();
       if (error instanceof AssertionError) throw error;
-      logger.warn("the end of a task is not reported until its block device is unmounted", {
+      logger.warn("failed to unmount a block device; the task's exit is not reported until it is unmounted", {
         task: taskId,
         error: errorText(error),
       });

@@ -1,4 +1,4 @@
-// Makes the capsule of a task that has ended: how it ended, what its last health checks said, and the end of its log.
+// Builds the capsule of an exited task: its exit status, its last health check results, and the tail of its log.
 
 import { type ExitRecord, readLogs } from "../../native/index.ts";
 import type { Clock } from "../../proto/base/clock.ts";
@@ -10,7 +10,7 @@ import { exitError } from "../exec/exit-error.ts";
 import type { HealthResult } from "../container/health-log.ts";
 
 const LOG_BYTES_MAX = 65_536;
-/** Read from the end of the log; shorter lines than these make less than there is room for. */
+/** Lines to read from the end of the log. With very short lines, this limit is reached before the byte limit. */
 const LOG_LINES_MAX = 4_096;
 
 export interface CapsuleSource {
@@ -18,7 +18,7 @@ export interface CapsuleSource {
   readonly exit: ExitRecord;
   readonly status: ContainerStatus | undefined;
   readonly checks: readonly HealthResult[];
-  /** Why it was stopped by its node; empty: it was not. */
+  /** Why the node stopped the task, or empty if it did not. */
   readonly reason: string;
   readonly logPath: string;
   readonly clock: Clock;

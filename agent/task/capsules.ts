@@ -1,5 +1,5 @@
-// What is left of tasks that have ended: a file for each, on this node, readable after the task and its container are gone. The oldest
-// go when there are too many, when they take too much, and when they are too old.
+// Stores the capsules of exited tasks on this node, one file each, so that they outlive the task and its container. The
+// oldest are deleted when a count, size or age limit is exceeded.
 
 import { mkdir, readFile, readdir, rm, stat } from "node:fs/promises";
 import { join } from "node:path";
@@ -20,25 +20,28 @@ export interface CapsuleFolderOptions {
 const COUNT_MAX = 1_000;
 const BYTES_MAX = 67_108_864;
 const AGE_MS_MAX = 7 * 86_400_000;
-/** `<end of the task, ms, 15 digits>-<task id>`: names sort by age. */
+/** `<exit time in ms, 15 digits>-<task ID>`, so that names sort by age. */
 const NAME = /^(\d{15})-([0-9a-z]{1,64})$/;
 
 export class CapsuleFolder {
   readonly #options: CapsuleFolderOptions;
-  /** Bytes by file, read from the disk once. */
+  /** File sizes by name, read from disk once. */
   #sizes: Map<string, number> | undefined;
-  /** One change at a time. */
+  /** Serializes changes. */
   #turn: Promise<void> = Promise.resolve();
 
   constructor(options: CapsuleFolderOptions) {
     this.#options = options;
   }
 
-  /** Writes it down, in place of an earlier one of the same task, and makes room. It never rejects: what is missing is told. */
+  /**
+   * Stores a capsule, replacing any earlier one of the same task, and enforces the limits. It never rejects, and logs
+   * failures instead.
+   */
   put(capsule: Capsule): Promise<void> {
     this.#turn = this.#turn.then(() =>
       this.#put(capsule).catch((error: unknown) => {
-        this.#options.logger.warn("what is left of a task that ended cannot be written down", {
+        this.#options.logger.warn("failed to write a task's capsule", {
           task: capsule.taskId,
           error: errorText(error),
         });
@@ -47,7 +50,7 @@ export class CapsuleFolder {
     return this.#turn;
   }
 
-  /** Those asked for, the newest first. A damaged one is passed over. */
+  /** Yields the matching capsules, newest first. Corrupt ones are skipped. */
   async *read(wanted: CapsulesOpen): AsyncGenerator<Capsule, void, undefined> {
     for (const name of (await this.#names()).reverse()) {
       const capsule = await this.#read(name);
@@ -92,7 +95,7 @@ export class CapsuleFolder {
     return sizes;
   }
 
-  /** The oldest first. */
+  /** Oldest first. */
   async #names(): Promise<string[]> {
     try {
       return (await readdir(this.#options.dir)).filter((name) => NAME.test(name)).sort();
@@ -106,9 +109,9 @@ export class CapsuleFolder {
     try {
       return Capsule.decode(await readFile(join(this.#options.dir, name)));
     } catch (error) {
-      // It may have had to make room meanwhile.
+      // The file may have been evicted in the meantime.
       if ((error as NodeJS.ErrnoException).code !== "ENOENT")
-        this.#options.logger.warn("what was left of a task cannot be read", { file: name, error: errorText(error) });
+        this.#options.logger.warn("failed to read a task's capsule", { file: name, error: errorText(error) });
       return undefined;
     }
   }

@@ -1,6 +1,6 @@
-// One task's container, a step at a time: makes it, runs it, waits, stops it, as unit.ts does with every container; and what is a task's
-// alone: its health decides, traffic is led elsewhere before it stops, and a capsule is left of it. Which step comes next is not decided
-// here: agent/exec/step.ts does.
+// Controls one task's container through a ContainerUnit, and adds what is specific to tasks: an unhealthy container is
+// stopped, traffic is drained before a stop, and a capsule is saved after the exit. agent/exec/step.ts chooses the next
+// step.
 
 import { join } from "node:path";
 import type { Container, ExitRecord } from "../../native/index.ts";
@@ -38,7 +38,7 @@ import { serveStream } from "./streams.ts";
 import { mayHaveTrial, needsTrial, withoutNetworks } from "./trial.ts";
 
 const SIGKILL = 9;
-/** Longest the stop of a container waits for traffic to be led elsewhere. */
+/** How long a stop waits for traffic to drain. */
 const WITHDRAW_MS_MAX = 30_000;
 
 interface Making {
@@ -50,17 +50,17 @@ interface Making {
 export class ContainerController implements Controller {
   readonly #parts: TaskParts;
   readonly #unit: ContainerUnit;
-  readonly #shown: GuestContainer | undefined;
+  readonly #engineView: GuestContainer | undefined;
   readonly #files: TaskFiles;
   #task: WholeTask;
   readonly #onClose: (controller: ContainerController) => void;
-  /** Undefined without a health check. */
+  /** Undefined if there is no health check. */
   #health: HealthRecord | undefined;
-  /** From the start on, of a container with a check. */
+  /** Set at start if the container has a health check. */
   #monitor: HealthMonitor | undefined;
-  /** No traffic is led to it any more. */
+  /** True once traffic has been drained, or the attempt has failed. */
   #withdrawn = false;
-  /** Of a task that is prepared, and whose container is made only when it starts (block-volumes.ts, trial.ts). */
+  /** Set for a prepared task whose container is created only at start (see block-volumes.ts and trial.ts). */
   #readyImage: ContainerImage | undefined;
 
   constructor(options: {
@@ -68,7 +68,7 @@ export class ContainerController implements Controller {
     readonly task: WholeTask;
     readonly found: Found;
     readonly files: TaskFiles;
-    /** Bound on containers made at once. */
+    /** Limits concurrent creations. */
     readonly making: Slots;
     readonly onClose: (controller: ContainerController) => void;
   }) {
@@ -84,13 +84,13 @@ export class ContainerController implements Controller {
       making,
       id: containerIdOf(task.id),
       title: `${taskName(task)} (${task.id})`,
-      onEnd: (exit) => this.#seal(exit),
+      onEnd: (exit) => this.#saveCapsule(exit),
       onStep: () => {
-        this.#shown?.changed();
+        this.#engineView?.changed();
         this.#shipLog();
       },
     });
-    this.#shown = parts.engine?.show({
+    this.#engineView = parts.engine?.show({
       ...guestOf(task, parts.node),
       unit: this.#unit,
       health: () =>
@@ -105,12 +105,12 @@ export class ContainerController implements Controller {
     return this.#task.serviceName;
   }
 
-  /** What its service says of it, also when it has ended. */
+  /** Also available after the task has ended. */
   get spec(): ContainerSpec {
     return this.#task.spec.container;
   }
 
-  /** The image it keeps in use; undefined before it has one and after it has ended. */
+  /** The image in use. Undefined before the task has one and after it has exited. */
   get imageId(): string | undefined {
     return this.#unit.imageId ?? this.#readyImage?.id;
   }
@@ -120,7 +120,7 @@ export class ContainerController implements Controller {
     return this.#monitor?.results ?? [];
   }
 
-  /** What it takes of the disk; undefined where there is nothing of it. */
+  /** The container's disk usage, or undefined if it does not exist. */
   async usage(signal: AbortSignal): Promise<ContainerUsage | undefined> {
     const { dir, existing, id } = this.#unit;
     if (existing.kind === "none") return undefined;
@@ -137,15 +137,15 @@ export class ContainerController implements Controller {
   async prepare(signal: AbortSignal, say: (message: string) => void = ignored): Promise<void> {
     const { kind } = this.#unit.existing;
     if (kind === "created" || kind === "running" || kind === "ended") {
-      throw new SwarmError("AlreadyExists", `the container of task ${this.#task.id} was made before`);
+      throw new SwarmError("AlreadyExists", `the container of task ${this.#task.id} was already created`);
     }
     const image = await this.#image(say, signal);
     if (usesBlockDevice(this.#parts, this.#task)) this.#readyImage = image;
     else if (needsTrial(this.#task)) {
-      await this.#make(image, { task: withoutNetworks(this.#task), say, isTrial: true }, signal);
+      await this.#create(image, { task: withoutNetworks(this.#task), say, isTrial: true }, signal);
       this.#readyImage = image;
       await this.#unit.discard(signal);
-    } else await this.#make(image, { task: this.#task, say }, signal);
+    } else await this.#create(image, { task: this.#task, say }, signal);
   }
 
   start(signal: AbortSignal): Promise<void> {
@@ -191,7 +191,7 @@ export class ContainerController implements Controller {
         isLogged: logBounds(this.#task.spec.container) !== undefined,
         container: existing.kind === "running" ? existing.container : undefined,
         logPath: join(dir, LOG_FILE),
-        ended: () => this.#writesNoMore(),
+        ended: () => this.#isLogComplete(),
         clock: this.#parts.clock,
       },
       input,
@@ -200,13 +200,16 @@ export class ContainerController implements Controller {
   }
 
   close(): void {
-    this.#shown?.close();
+    this.#engineView?.close();
     this.#parts.shipper?.release(this.#unit.dir);
     this.#unit.close();
     this.#onClose(this);
   }
 
-  /** Whichever way a step ends the task, its successor may mount the device as soon as that is reported. */
+  /**
+   * Unmounts before the step returns, because the next task may mount the device as soon as this one is reported as
+   * ended.
+   */
   async #thenUnmounted(step: Promise<void>, signal: AbortSignal): Promise<void> {
     try {
       await step;
@@ -218,7 +221,7 @@ export class ContainerController implements Controller {
     }
   }
 
-  async #make(image: ContainerImage, { task, say, isTrial = false }: Making, signal: AbortSignal): Promise<void> {
+  async #create(image: ContainerImage, { task, say, isTrial = false }: Making, signal: AbortSignal): Promise<void> {
     const check = await this.#files.provide(
       task,
       { make: (request) => this.#unit.make({ ...request, isTrial }, image, signal), say },
@@ -229,20 +232,20 @@ export class ContainerController implements Controller {
 
   async #start(signal: AbortSignal): Promise<void> {
     const isUnmade = this.#unit.existing.kind === "none" || this.#unit.existing.kind === "half";
-    // A daemon that restarted since the task was prepared has no #readyImage.
+    // #readyImage is lost if the daemon restarted after the task was prepared.
     const isDeferred = mayHaveTrial(this.#task) || usesBlockDevice(this.#parts, this.#task);
     if (isUnmade && (this.#readyImage !== undefined || isDeferred)) {
       const image = this.#readyImage ?? (await this.#image(ignored, signal));
-      await this.#make(image, { task: this.#task, say: ignored }, signal);
+      await this.#create(image, { task: this.#task, say: ignored }, signal);
     }
     const { existing } = this.#unit;
     const checked = this.#health !== undefined && this.#task.status.state < TaskState.RUNNING;
     if (checked && existing.kind === "running") return this.#untilHealthy(signal);
     if (checked && existing.kind === "ended" && existing.exit !== undefined) return this.#unit.settle();
     if (existing.kind === "running" || existing.kind === "ended") {
-      throw new SwarmError("AlreadyExists", `the container of task ${this.#task.id} was started before`);
+      throw new SwarmError("AlreadyExists", `the container of task ${this.#task.id} was already started`);
     }
-    if (existing.kind === "created") await this.#noteStart();
+    if (existing.kind === "created") await this.#recordStart();
     await this.#unit.start(signal);
     await this.#untilHealthy(signal);
   }
@@ -269,7 +272,7 @@ export class ContainerController implements Controller {
     }
   }
 
-  /** Outside the bound on containers in the making: one that waits for a slow line holds no other up. */
+  /** Runs outside the limit on concurrent creations, so that a slow pull does not block other tasks. */
   async #image(say: (message: string) => void, signal: AbortSignal): Promise<ContainerImage> {
     try {
       const { serviceId, spec } = this.#task;
@@ -289,7 +292,7 @@ export class ContainerController implements Controller {
     this.#parts.shipper?.follow(dir, { task, isEnded: existing.kind !== "running" });
   }
 
-  #writesNoMore(): boolean {
+  #isLogComplete(): boolean {
     const { existing, hasFailed } = this.#unit;
     if (existing.kind === "none") return hasFailed || isEnded(this.#task.status.state);
     return existing.kind === "ended" || existing.kind === "lost";
@@ -301,8 +304,8 @@ export class ContainerController implements Controller {
     return this.#monitor?.health ?? (known === ContainerStatus_Health.NONE ? ContainerStatus_Health.STARTING : known);
   }
 
-  /** A restarted daemon counts the start period from here. */
-  async #noteStart(): Promise<void> {
+  /** Stores the start time, from which a restarted daemon measures the start period. */
+  async #recordStart(): Promise<void> {
     if (this.#health === undefined) return;
     this.#health = { ...this.#health, startedAtMs: this.#parts.clock.now() };
     await writeHealth(this.#unit.dir, this.#health);
@@ -316,19 +319,22 @@ export class ContainerController implements Controller {
       clock: this.#parts.clock,
       initial:
         this.#task.status.state >= TaskState.RUNNING ? ContainerStatus_Health.HEALTHY : ContainerStatus_Health.STARTING,
-      onChange: () => this.#shown?.live.healthChanged(),
+      onChange: () => this.#engineView?.live.healthChanged(),
       phase: adopted ? Number.parseInt(this.#unit.id.slice(0, 8), 16) / 2 ** 32 : undefined,
     });
   }
 
-  /** Until it is healthy or has ended. At once without a check. Rejects when it is unhealthy, and then it was stopped. */
+  /**
+   * Waits until the container is healthy or has exited, and not at all without a health check. If it becomes unhealthy,
+   * stops it and rejects.
+   */
   async #untilHealthy(signal: AbortSignal): Promise<void> {
     const { existing } = this.#unit;
     if (this.#monitor === undefined || existing.kind !== "running") return;
     await this.#watch({ container: existing.container, until: "healthy" }, signal);
   }
 
-  /** Until it has ended, or what else is waited for. One that is unhealthy is stopped, and its end is that error. */
+  /** Waits until the container exits or reaches the `until` state. If it becomes unhealthy, stops it and rejects. */
   async #watch(
     { container, until }: { readonly container: Container; readonly until: "healthy" | "ended" },
     signal: AbortSignal,
@@ -345,7 +351,7 @@ export class ContainerController implements Controller {
     try {
       await Promise.race(waits);
     } finally {
-      child.abort(new SwarmError("Cancelled", "the wait is over"));
+      child.abort(new SwarmError("Cancelled", "no longer waiting for the container"));
       child.release();
       await Promise.allSettled(waits);
     }
@@ -354,7 +360,7 @@ export class ContainerController implements Controller {
     throw new SwarmError("FailedPrecondition", `task: unhealthy container: ${monitor.reason}`);
   }
 
-  /** A process that hangs on a file server can outlast SIGKILL. Reporting its end before it ends would start a second writer. */
+  /** A process blocked on a file server can survive SIGKILL. Reporting its exit early would start a second writer. */
   async #stopUntilEnded(container: Container, signal: AbortSignal): Promise<void> {
     for (;;) {
       try {
@@ -362,22 +368,25 @@ export class ContainerController implements Controller {
         return;
       } catch (error) {
         if (signal.aborted || !isSwarmError(error, "DeadlineExceeded")) throw error;
-        this.#parts.logger.warn("an unhealthy container does not end; trying again", { task: this.#task.id });
+        this.#parts.logger.warn("an unhealthy container did not stop; retrying", { task: this.#task.id });
       }
     }
   }
 
-  /** Out of load balancing before the stop: what is under way is answered, nothing new comes. It never keeps the stop. */
+  /**
+   * Removes the container from load balancing, so that current requests finish and no new ones arrive. A failure does
+   * not prevent the stop.
+   */
   async #quiesce(signal: AbortSignal): Promise<void> {
     if (this.#withdrawn) return;
     const { clock, logger, network } = this.#parts;
     try {
-      await withDeadline({ clock, ms: WITHDRAW_MS_MAX, what: "leading traffic elsewhere", parent: signal }, (soon) =>
+      await withDeadline({ clock, ms: WITHDRAW_MS_MAX, what: "draining traffic", parent: signal }, (soon) =>
         abortable(network.withdraw(this.#unit.id, soon), soon),
       );
     } catch (error) {
       signal.throwIfAborted();
-      logger.warn("a container is stopped before traffic is led elsewhere", {
+      logger.warn("failed to drain traffic; stopping the container anyway", {
         task: this.#task.id,
         error: errorText(error),
       });
@@ -389,31 +398,33 @@ export class ContainerController implements Controller {
     const { clock } = this.#parts;
     await this.#quiesce(signal);
     const send = async (number: number): Promise<void> => {
-      await this.#shown?.live.thaw();
-      if (this.#unit.existing.kind === "running") this.#shown?.live.publish("kill", { signal: String(number) });
+      await this.#engineView?.live.thaw();
+      if (this.#unit.existing.kind === "running") this.#engineView?.live.publish("kill", { signal: String(number) });
       await container.kill(number, signal);
     };
     const graceMs = this.#task.spec.container.stopGraceMs ?? DEFAULTS.stopGraceMs;
     await send(this.#unit.record?.stopSignal ?? SIGKILL);
     try {
-      await withDeadline({ clock, ms: graceMs, what: "the stop", parent: signal }, (soon) => this.#unit.ended(soon));
+      await withDeadline({ clock, ms: graceMs, what: "stopping the container", parent: signal }, (soon) =>
+        this.#unit.ended(soon),
+      );
       return;
     } catch (error) {
       if (this.#unit.existing.kind !== "running") return;
       if (signal.aborted || !isSwarmError(error, "DeadlineExceeded")) throw error;
     }
     await send(SIGKILL);
-    const what = "the end of a killed container";
+    const what = "waiting for a killed container to exit";
     await withDeadline({ clock, ms: CLEANUP_MS_MAX, what, parent: signal }, (soon) => this.#unit.ended(soon));
   }
 
-  /** What is left of it is written down, for people who ask when it is gone. */
-  async #seal(exit: ExitRecord): Promise<void> {
+  /** Saves a capsule, so that users can investigate after the container is gone. */
+  async #saveCapsule(exit: ExitRecord): Promise<void> {
     const { archive, capsules, clock, logger, node } = this.#parts;
     const monitor = this.#monitor;
     const isUnhealthy = monitor?.health === ContainerStatus_Health.UNHEALTHY;
     try {
-      await withDeadline({ clock, ms: CLEANUP_MS_MAX, what: "reading the end of a log" }, async (signal) => {
+      await withDeadline({ clock, ms: CLEANUP_MS_MAX, what: "reading the log tail" }, async (signal) => {
         const source = {
           task: this.#task,
           exit,
@@ -429,11 +440,11 @@ export class ContainerController implements Controller {
         await capsules.put(capsule);
       });
     } catch (error) {
-      logger.warn("what is left of a task that ended is not kept", { task: this.#task.id, error: errorText(error) });
+      logger.warn("failed to save a task's capsule", { task: this.#task.id, error: errorText(error) });
     }
   }
 }
 
 function ignored(): void {
-  // Nobody is told how far it is.
+  // Progress is not reported.
 }

@@ -1,5 +1,5 @@
-// Runs tasks as containers of this machine. The worker asks it for a controller per task and to clear away what belongs to
-// none; the image store asks it which images are in use.
+// Runs tasks as containers on this node. It creates a controller for each task, removes leftovers that belong to no
+// task, and tells the image store which images are in use.
 
 import { mkdir, readdir } from "node:fs/promises";
 import { join } from "node:path";
@@ -23,11 +23,11 @@ import { TaskFiles } from "./files/task-files.ts";
 import type { TaskParts } from "./parts.ts";
 import { networkRequestOf } from "./request.ts";
 
-/** Longest a leftover container may take to be gone. */
+/** Timeout for removing a leftover container. */
 const REMOVE_MS_MAX = 30_000;
 
 export interface ContainerExecutorOptions extends TaskParts {
-  /** What this machine is and has (agent/describe.ts). */
+  /** Describes this node (agent/describe.ts). */
   readonly describe: () => Promise<NodeDescription>;
   readonly isDiskNearlyFull?: () => Promise<boolean>;
 }
@@ -37,7 +37,7 @@ export class ContainerExecutor implements Executor {
   readonly #options: ContainerExecutorOptions;
   readonly #controllers = new Set<ContainerController>();
   readonly #making = new Slots(MAKING_MAX);
-  /** Tasks that the sweep knew and that have no controller yet; undefined before the sweep. */
+  /** Tasks that were known to the sweep and have no controller yet. Undefined before the sweep. */
   #awaited: Set<string> | undefined;
   readonly #files: TaskFiles;
 
@@ -47,7 +47,7 @@ export class ContainerExecutor implements Executor {
     this.#files = new TaskFiles(options);
   }
 
-  /** The containers that an earlier daemon left are taken up. */
+  /** True once all containers of an earlier daemon are adopted. */
   get hasAdopted(): boolean {
     return this.#awaited?.size === 0;
   }
@@ -84,7 +84,7 @@ export class ContainerExecutor implements Executor {
     return controller;
   }
 
-  /** Image ids ("sha256:<hex>") and how many containers that have not ended use each, added to `others`. */
+  /** Counts the live containers that use each image ID ("sha256:<hex>"), added to the counts in `others`. */
   imagesInUse(others?: ReadonlyMap<string, number>): ReadonlyMap<string, number> {
     const counts = new Map(others);
     for (const { imageId } of this.#controllers) {
@@ -93,13 +93,13 @@ export class ContainerExecutor implements Executor {
     return counts;
   }
 
-  /** What the tasks of this node call their images, those that ended included: names and digests. */
+  /** The image names and digests that this node's tasks refer to, including tasks that have ended. */
   imagesNamed(): ReadonlySet<string> {
     const specs = [...this.#controllers].map(({ spec }) => spec);
     return new Set(specs.flatMap((spec) => [spec.image, imageDigestOf(spec) ?? spec.image]));
   }
 
-  /** The same, with the services that the tasks belong to. */
+  /** The same images, with the service of each task. */
   taskImages(): readonly ImageNeed[] {
     return [...this.#controllers].map(({ serviceName, spec }) => ({
       service: serviceName,
@@ -108,7 +108,7 @@ export class ContainerExecutor implements Executor {
     }));
   }
 
-  /** What each container takes of the disk, those that have ended too. */
+  /** Yields the disk usage of each container, including exited ones. */
   async *usage(signal: AbortSignal): AsyncGenerator<ContainerUsage> {
     for (const controller of [...this.#controllers]) {
       const usage = await controller.usage(signal);
@@ -116,11 +116,11 @@ export class ContainerExecutor implements Executor {
     }
   }
 
-  /** Without waiting: the container runs whether or not its names can be kept up again now. */
+  /** Not awaited, because the container keeps running whether or not its networks can be resumed now. */
   #resume(wires: ContainerWires, signal: AbortSignal): void {
     this.#options.network.resume(wires, signal).catch((error: unknown) => {
       if (signal.aborted) return;
-      this.#options.logger.error("the networks of a container that runs on are not kept up", {
+      this.#options.logger.error("failed to resume the networks of a running container", {
         container: wires.containerId,
         error: errorText(error),
       });
@@ -137,11 +137,11 @@ export class ContainerExecutor implements Executor {
       if (wanted.has(id)) continue;
       try {
         await this.#removeLeftover(id, signal);
-        this.#options.logger.info("cleared away a container that belongs to no task", { container: id });
+        this.#options.logger.info("removed a container that belongs to no task", { container: id });
       } catch (error) {
         signal.throwIfAborted();
         wanted.add(id);
-        this.#options.logger.error("cannot clear away a container that belongs to no task", {
+        this.#options.logger.error("failed to remove a container that belongs to no task", {
           container: id,
           error: errorText(error),
         });
@@ -153,7 +153,7 @@ export class ContainerExecutor implements Executor {
 
   async #removeLeftover(id: string, parent: AbortSignal): Promise<void> {
     const { clock, dir, network, volumes } = this.#options;
-    await withDeadline({ clock, ms: REMOVE_MS_MAX, what: "the clean-up of a container", parent }, async (signal) => {
+    await withDeadline({ clock, ms: REMOVE_MS_MAX, what: "cleaning up a container", parent }, async (signal) => {
       const { existing } = await findContainer(this.#options, id, signal);
       if ("container" in existing) await existing.container?.remove(signal);
       await network.detach(id, signal);

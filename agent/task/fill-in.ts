@@ -1,4 +1,5 @@
-// Fills the templates of a task's spec in: environment, hostname and mounts may speak of the service, the task and this node.
+// Expands the templates in a task's environment, hostname and mounts, which can refer to the service, the task and the
+// node.
 
 import { SwarmError } from "../../proto/base/errors.ts";
 import { type Mount, Mount_Type } from "../../proto/gen/specs.ts";
@@ -6,7 +7,7 @@ import type { WholeTask } from "../../proto/model/objects.ts";
 import { type NodeFacts, factsOf, hostnameOf } from "../../proto/model/task-facts.ts";
 import { type TemplateFacts, fillIn, isTemplate } from "../../proto/model/task-template.ts";
 
-/** The task as its container is made. Throws InvalidArgument for what a template makes that cannot be. */
+/** Returns the task with its templates expanded. Throws InvalidArgument if a result is invalid. */
 export function filledIn(task: WholeTask, node: NodeFacts): WholeTask {
   const { container } = task.spec;
   const texts = [
@@ -33,5 +34,8 @@ function mountOf(mount: Mount, facts: TemplateFacts): Mount {
 function pathOf(text: string, facts: TemplateFacts): string {
   const path = fillIn(text, facts);
   if (path === text || (path.startsWith("/") && !path.split("/").includes(".."))) return path;
-  throw new SwarmError("InvalidArgument", `mount path ${text} becomes ${path}: it must be absolute, without ".."`);
+  throw new SwarmError(
+    "InvalidArgument",
+    `mount path ${text} expands to ${path}: it must be absolute and must not contain ".."`,
+  );
 }

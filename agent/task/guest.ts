@@ -1,4 +1,5 @@
-// A task's container as the engine shows it: with the name and the labels that Docker gives, which people's filters and tools look for.
+// Describes a task's container to the engine, with the name and labels that Docker uses and that filters and tools
+// expect.
 
 import { ContainerConfig, NetworkPlace } from "../../proto/gen/containers.ts";
 import type { WholeTask } from "../../proto/model/objects.ts";

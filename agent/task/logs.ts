@@ -1,5 +1,5 @@
-// The log of one container as frames: in the order it was written, several lines to a frame, followed until the container has
-// ended. What rotation took away is told where it is missing.
+// Streams a container's log as frames of several lines, in order, and follows it until the container exits. Lines lost
+// to rotation are reported at the gap.
 
 import { type LogLineRecord, readLogs } from "../../native/index.ts";
 import { childOf } from "../../proto/base/abort.ts";
@@ -8,20 +8,20 @@ import { SwarmError } from "../../proto/base/errors.ts";
 import { Notice } from "../../proto/base/notice.ts";
 import type { LogLine, LogsOpen, StreamFrame } from "../../proto/gen/streams.ts";
 
-/** Lines gather until they hold this much; with one more line of 16 KiB a frame stays within 64 KiB. */
+/** A batch is full at this size. With one more line of 16 KiB, a frame stays within 64 KiB. */
 const BATCH_BYTES = 49_152;
 const BATCH_LINES = 512;
-/** Lines that come while a frame is not full wait this long for others. */
+/** How long a partial batch waits for more lines. */
 const GATHER_MS = 5;
 
 export interface LogSource {
   readonly logPath: string;
   readonly clock: Clock;
-  /** True once the container writes no more. */
+  /** True once the container has stopped writing. */
   readonly ended: () => boolean;
 }
 
-/** Frames `logs` and `dropped`. A log that is not there is empty. */
+/** Yields `logs` and `dropped` frames. A missing log counts as empty. */
 export async function* serveLogs(
   open: LogsOpen,
   source: LogSource,
@@ -53,15 +53,15 @@ export async function* serveLogs(
     }
     await pumping;
   } finally {
-    child.abort(new SwarmError("Cancelled", "the reader of the log is gone"));
+    child.abort(new SwarmError("Cancelled", "the log reader disconnected"));
     child.release();
     await pumping.catch(() => undefined);
   }
 }
 
-/** Between the file and the frames; bounded, so that a slow reader holds the reading back. */
+/** A bounded buffer between the file and the frames, so that a slow client slows down reading. */
 class Gathered {
-  /** Raised when there is something, or nothing more. */
+  /** Raised when there are records, or at the end. */
   readonly more = new Notice();
   readonly #room = new Notice();
   #records: LogLineRecord[] = [];

@@ -1,4 +1,4 @@
-// What a task's container is made of, beside what every container is.
+// The dependencies of a task's container, in addition to those of every container.
 
 import type { Archive } from "../../proto/model/archive.ts";
 import type { ContainerParts } from "../container/parts.ts";
@@ -11,8 +11,8 @@ export interface TaskParts extends ContainerParts {
   readonly capsules: Pick<CapsuleFolder, "put" | "read">;
   readonly archive?: Archive;
   readonly shipper?: LogShipper;
-  /** Where people see its container among the others of this machine. */
+  /** Makes the container visible alongside the node's other containers. */
   readonly engine?: Pick<ContainerEngine, "show">;
-  /** This machine, as templates name it. */
+  /** The node's values for templates. */
   readonly node: NodeFacts;
 }

@@ -1,5 +1,5 @@
-// A task as the engine is asked to run it: with its templates filled in, and what it is told of itself in its environment, for logs and
-// answers of its program.
+// Builds the ContainerRequest for a task: expands its templates and adds environment variables that identify the task
+// to its process.
 
 import { containerIdOf } from "../../proto/base/container-id.ts";
 import { MachineOptions } from "../../proto/gen/containers.ts";
@@ -11,9 +11,9 @@ import type { ContainerRequest } from "../container/request.ts";
 import type { NodeFacts } from "../../proto/model/task-facts.ts";
 import { filledIn } from "./fill-in.ts";
 
-/** Throws InvalidArgument for what a template makes that cannot be. */
-export function requestOf(asked: WholeTask, node: NodeFacts): ContainerRequest {
-  const task = filledIn(asked, node);
+/** Throws InvalidArgument if a template expands to an invalid value. */
+export function requestOf(requested: WholeTask, node: NodeFacts): ContainerRequest {
+  const task = filledIn(requested, node);
   const { container, limits } = task.spec;
   const name = taskName(task);
   return {
@@ -32,7 +32,8 @@ export function requestOf(asked: WholeTask, node: NodeFacts): ContainerRequest {
     annotations: { "tsswarm.task": task.id, "tsswarm.service": task.serviceName },
     network: networkRequestOf(task),
     requiredVolumes: task.volumes?.required,
-    // Single services could bind a real Docker's socket before this daemon had one; stacks are as new as that.
+    // Existing services may bind a real Docker daemon's socket, from before tsswarm had its own. Stacks were introduced
+    // later, so they never do.
     prefersMachineDocker: container.labels[STACK_LABEL] === undefined,
   };
 }

@@ -1,5 +1,5 @@
-// Serves people's streams of one container: a command in it (exec), its live output (attach), its log. Output is pulled, so the
-// slowest reader on the way sets the pace; what the shim then drops it tells by cutting the session off.
+// Serves the exec, attach and logs streams of one container. Output is pulled, so the slowest reader sets the pace. If
+// the shim has to drop output as a result, it closes the session.
 
 import type { Container, Session } from "../../native/index.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
@@ -7,18 +7,21 @@ import { Notice } from "../../proto/base/notice.ts";
 import type { ExecOpen, StreamFrame, StreamOpen } from "../../proto/gen/streams.ts";
 import { type LogSource, serveLogs } from "./logs.ts";
 
-/** Data of one frame. */
+/** Limit on the data in one frame. */
 const FRAME_BYTES_MAX = 65_536;
 
 export interface StreamSource extends LogSource {
   readonly open: StreamOpen;
-  /** Somebody keeps what it says. */
+  /** Whether the container's output is logged. */
   readonly isLogged: boolean;
-  /** While it runs. */
+  /** Set while the container is running. */
   readonly container: Container | undefined;
 }
 
-/** The frames of one stream. The last is `exit`; trouble is thrown, and the caller makes the `error` frame of it. */
+/**
+ * Yields the frames of one stream, ending with `exit`. Errors are thrown, and the caller turns them into an `error`
+ * frame.
+ */
 export async function* serveStream(
   source: StreamSource,
   input: AsyncIterable<StreamFrame>,
@@ -51,7 +54,7 @@ export async function* serveStream(
     case "probe":
     case "image":
     case undefined:
-      throw new SwarmError("InvalidArgument", "the stream says neither exec, attach nor logs");
+      throw new SwarmError("InvalidArgument", "invalid stream request: expected exec, attach or logs");
   }
 }
 
@@ -61,7 +64,7 @@ function running({ container, open }: StreamSource): Container {
 }
 
 function execOptions(open: ExecOpen): Parameters<Container["exec"]>[0] {
-  if (open.args.length === 0) throw new SwarmError("InvalidArgument", "exec needs a command");
+  if (open.args.length === 0) throw new SwarmError("InvalidArgument", "exec requires a command");
   return {
     args: open.args,
     env: open.env,
@@ -87,7 +90,7 @@ async function* serveSession(
   }
 }
 
-/** Input to the session until either ends. What a command no longer reads is dropped, as a pipe without a reader does. */
+/** Copies input to the session until either ends. Input that the command no longer reads is discarded. */
 async function feed(session: Session, input: AsyncIterable<StreamFrame>): Promise<void> {
   let open = true as boolean;
   try {
@@ -101,12 +104,12 @@ async function feed(session: Session, input: AsyncIterable<StreamFrame>): Promis
       }
     }
   } catch {
-    // The sender's end broke off: its stream says so to whom it concerns, the session goes by its own end.
+    // The input stream failed and reports that itself. The session continues until its process exits.
     session.endInput();
   }
 }
 
-/** Output of both streams in the order in which it came, as far as that is known. */
+/** Yields stdout and stderr in arrival order, as far as it is known. */
 async function* output(session: Session, signal: AbortSignal): AsyncGenerator<StreamFrame, void, undefined> {
   const changed = new Notice();
   const sources = [
@@ -117,7 +120,7 @@ async function* output(session: Session, signal: AbortSignal): AsyncGenerator<St
   let failure: { readonly error: unknown } | undefined;
   for (const source of sources) {
     source.stream.on("readable", () => changed.raise());
-    // A session that is cut off closes its streams without ending them.
+    // A session that is disconnected closes its streams without ending them.
     for (const event of ["end", "close"]) {
       source.stream.on(event, () => {
         open.delete(source);

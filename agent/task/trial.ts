@@ -1,5 +1,6 @@
-// Preparing a standby whose host ports may still be held by the task it replaces. Its container is made without networks and removed
-// again, which finds what would make it fail (image, mounts, user, disk space). The real container is made when the task starts.
+// Prepares a standby whose host ports may still be held by the task that it replaces. A trial container is created
+// without networks and then removed, which reveals problems with the image, mounts, user or disk space. The real
+// container is created when the task starts.
 
 import type { WholeTask } from "../../proto/model/objects.ts";
 import { isFixedPort } from "../../proto/model/port.ts";
@@ -9,7 +10,7 @@ export function needsTrial(task: WholeTask): boolean {
   return task.desiredState === TaskState.READY && mayHaveTrial(task);
 }
 
-/** True throughout the task's life, so also for a daemon that restarts after the trial. */
+/** Does not change during the task's life, so it also works after a daemon restart. */
 export function mayHaveTrial({ ports, replaces }: WholeTask): boolean {
   return replaces !== "" && ports.some(isFixedPort);
 }

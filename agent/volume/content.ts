@@ -1,4 +1,4 @@
-// What is in a volume: the file system that its options name, and at first what the image has where it is mounted.
+// A volume's contents: mounts the file system in its options, and populates an empty volume from the image.
 
 import { lookup } from "node:dns/promises";
 import { lstat, mkdir, opendir, rename } from "node:fs/promises";
@@ -12,11 +12,11 @@ import { SwarmError, errorText } from "../../proto/base/errors.ts";
 import { MS_RDONLY, type VolumeMount, isBlockDevice, volumeMount } from "../../proto/model/volume.ts";
 import { DATA, type VolumeRecord } from "./record.ts";
 
-/** Longest that a file server may take to answer. */
+/** How long a file server may take to respond. */
 const MOUNT_MS_MAX = 60_000;
-/** What was copied whole and is not in place yet (native/volume/staging.c). */
+/** Marks a copy that is complete but not yet moved into place (native/volume/staging.c). */
 const FILLED = ".tsswarm-filled";
-/** Their option addr may be a name, which the kernel does not look up. */
+/** File systems whose addr option can be a hostname, which the kernel does not resolve. */
 const OF_SERVERS: readonly string[] = ["nfs", "nfs4", "cifs"];
 const ADDR = "addr=";
 
@@ -31,7 +31,7 @@ export class VolumeContent {
     this.#clock = options.clock;
   }
 
-  /** Mounts what the volume's options ask for, unless it is. `path` is the volume's folder. */
+  /** Mounts the file system in the volume's options, unless it is already mounted. `path` is the volume's directory. */
   async mount(record: VolumeRecord, path: string, signal: AbortSignal): Promise<void> {
     const mount = volumeMount(record.options);
     if (mount === undefined) return;
@@ -47,14 +47,17 @@ export class VolumeContent {
     }
   }
 
-  /** After it nothing that happens to the volume's folder can reach another file system. */
+  /** After this, operations on the volume's directory cannot affect another file system. */
   async unmount(record: VolumeRecord, path: string, signal: AbortSignal): Promise<void> {
     if (volumeMount(record.options) === undefined) return;
     await this.#tool.unmount(join(path, DATA), signal);
     if (isBlockDevice(record.options)) await replaceMountPoint(join(path, DATA));
   }
 
-  /** Copies what the image has there into a volume that is empty and can be written. Without an image it ends what a crash cut short. */
+  /**
+   * Populates an empty, writable volume from the image. Without an image, it only finishes a copy that a crash
+   * interrupted.
+   */
   async fill(
     record: VolumeRecord,
     from: { readonly path: string; readonly scratch: string; readonly image: ImageFolder | undefined },
@@ -65,7 +68,8 @@ export class VolumeContent {
     const mount = volumeMount(record.options);
     const isMounted = mount !== undefined;
     if (isMounted && (mount.flags & MS_RDONLY) !== 0) return;
-    // Not where something is mounted: a silent file server would hold a thread of the daemon.
+    // Skip these checks for a mounted volume, because an unresponsive file server would block one of the daemon's
+    // threads.
     if (!isMounted && !(await exists(join(path, FILLED))) && (image === undefined || !(await isEmpty(data)))) return;
     const beside = isMounted ? data : path;
     await this.#tool.fill({ data, beside, scratch, lasting: record.containerId === "" }, image, signal);
@@ -73,15 +77,15 @@ export class VolumeContent {
 }
 
 /**
- * A container that binds a folder above the volume, as monitoring agents bind "/", has a copy of the mount, which keeps the file system
- * alive. The kernel drops all copies when their mount point is deleted.
+ * A container that binds a parent directory, as monitoring agents do with "/", has a copy of the mount that keeps the
+ * file system alive. The kernel drops all copies when their mount point is deleted.
  */
 async function replaceMountPoint(folder: string): Promise<void> {
   try {
     await mkdir(`${folder}.new`, { recursive: true, mode: 0o755 });
     await rename(`${folder}.new`, folder);
   } catch (error) {
-    // The disk is full, or somebody has put files under the mount. Neither may keep a task from ending.
+    // The disk is full, or there are files under the mount point. Neither may prevent a task from ending.
     if (!["ENOSPC", "EDQUOT", "ENOTEMPTY"].includes(diskErrorCode(error))) throw error;
   }
 }

@@ -1,4 +1,4 @@
-// What this node can say about its named volumes: which exist, which have files, and how large they are.
+// The inventory of this node's named volumes: which exist, which contain files, and their sizes.
 
 import type { StreamFrame } from "../../proto/gen/streams.ts";
 import { NodeVolume, type VolumeReport, type VolumesOpen } from "../../proto/gen/volumes.ts";
@@ -10,11 +10,11 @@ import type { VolumeRecord } from "./record.ts";
 import type { Removal } from "./removals.ts";
 import { folderBytes } from "./size.ts";
 
-/** Volumes that were empty last time and are looked at again in one check. With more of them, they take turns. */
+/** Limit on previously empty volumes to recheck in one pass. Beyond it, they are rechecked in rotation. */
 const RECHECKS_MAX = 256;
 
 export interface Inventory {
-  /** By name. */
+  /** Sorted by name. */
   readonly reports: readonly VolumeReport[];
   readonly removals: ReadonlyMap<string, Removal>;
 }
@@ -30,7 +30,7 @@ export class VolumeInventory {
     this.#volumes = volumes;
   }
 
-  /** Volumes and removals are those of one moment. */
+  /** The volumes and removals form a consistent snapshot. */
   async take(signal: AbortSignal): Promise<Inventory> {
     await this.#volumes.rescan(signal);
     await this.#check(signal);
@@ -49,7 +49,7 @@ export class VolumeInventory {
     return { reports, removals };
   }
 
-  /** Names come first, so that a listing is complete even if measuring takes longer than the manager waits. */
+  /** Sends the names first, so that the listing is complete even if measuring sizes outlasts the manager's timeout. */
   async *list({ labels, sizes }: VolumesOpen, signal: AbortSignal): AsyncGenerator<StreamFrame, void, undefined> {
     const label = byLabels((record: VolumeRecord) => record.labels);
     const records = this.#volumes.named().filter(compileFilters([{ key: "label", values: labels }], { label }));
@@ -60,7 +60,7 @@ export class VolumeInventory {
     yield { frame: { $case: "exit", value: { code: 0 } } };
   }
 
-  /** A shared volume is never opened: its file server may hang. */
+  /** Never opens a shared volume, because its file server may hang. */
   async #check(signal: AbortSignal): Promise<void> {
     this.#checks += 1;
     const lastCheck = (record: VolumeRecord): number => this.#emptyAt.get(record) ?? 0;
@@ -82,7 +82,7 @@ function frameOf(volumes: readonly NodeVolume[]): StreamFrame {
   return { frame: { $case: "volumes", value: { volumes } } };
 }
 
-/** A folder that cannot be read counts as having files, unless it is gone. */
+/** An unreadable directory counts as having files, unless it does not exist. */
 async function hasFiles(folder: string): Promise<boolean> {
   try {
     return !(await isEmpty(folder));

@@ -1,8 +1,8 @@
-// The volumes of this machine: made when somebody asks or the first container needs them, kept while there is one that uses them, and those
-// without a name taken away with their container. reporter.ts tells the cluster about the named ones.
-//
-// On the disk: <name>/_data and volume.json (record.ts), .users/<container id> (users.ts), .removed/<name> (removals.ts), .tmp/ (half made
-// or half removed; emptied at the start). Names of volumes do not begin with a dot.
+// This node's volumes. A volume is created on request or on first use, and cannot be removed while a container uses it.
+// Anonymous volumes are removed with their container. reporter.ts reports the named ones to the cluster.
+// Layout: <name>/_data and <name>/volume.json (record.ts), .users/<container ID> (users.ts), .removed/<name>
+// (removals.ts), and .tmp/ (partly created or removed volumes, emptied at startup). Volume names cannot start with a
+// dot.
 
 import { createHash } from "node:crypto";
 import { mkdir, readdir, rename } from "node:fs/promises";
@@ -24,7 +24,7 @@ import { folderBytes } from "./size.ts";
 import { type VolumeUser, VolumeUsers } from "./users.ts";
 
 export interface LocalVolumesOptions {
-  /** `<state>/volumes`; this object alone writes there. */
+  /** `<state>/volumes`. Nothing else writes there. */
   readonly dir: string;
   readonly clock: Clock;
   readonly random: Random;
@@ -32,42 +32,41 @@ export interface LocalVolumesOptions {
   readonly onChange?: (change: { readonly action: "create" | "destroy"; readonly name: string }) => void;
 }
 
-/** A volume as somebody asks for it. */
 export interface VolumeRequest {
-  /** Empty: one of its own. */
+  /** Empty for an anonymous volume. */
   readonly name: string;
-  /** Empty: "local". */
+  /** Empty means "local". */
   readonly driver: string;
   readonly labels: Readonly<Record<string, string>>;
   readonly options: Readonly<Record<string, string>>;
 }
 
 export interface VolumeUse extends VolumeRequest {
-  /** Where the container sees it. */
+  /** The path in the container. */
   readonly target: string;
-  /** What an empty volume is filled from. */
+  /** The image directory from which an empty volume is populated. */
   readonly image: ImageFolder | undefined;
 }
 
 export interface HoldRequest {
   readonly containerId: string;
-  /** As people know it. */
+  /** The display name. */
   readonly task: string;
   readonly uses: readonly VolumeUse[];
-  /** Names of volumes that must exist already, unless they were removed on request. */
+  /** Names of volumes that must already exist, unless they were removed on request. */
   readonly required?: readonly string[] | undefined;
 }
 
 export interface Volume extends VolumeRecord {
   readonly mountpoint: string;
-  /** Containers that use it, those that ended and are not removed too. */
+  /** The number of containers that use it, including exited ones. */
   readonly containers: number;
 }
 
 const TMP = ".tmp";
 const USERS = ".users";
 const REMOVED = ".removed";
-/** Docker's mark of a volume that nobody gave a name. */
+/** Docker's label for anonymous volumes. */
 export const ANONYMOUS_LABEL = "com.docker.volume.anonymous";
 
 export function isAnonymous({ labels }: VolumeRecord): boolean {
@@ -82,7 +81,7 @@ export class LocalVolumes {
   readonly #users: VolumeUsers;
   readonly #removals: VolumeRemovals;
   readonly #volumes = new Map<string, VolumeRecord>();
-  /** By name: a volume is made, filled, mounted or removed, one of these at a time. */
+  /** Serializes creating, populating, mounting and removing each volume, by name. */
   readonly #lock = new KeyedLock();
 
   constructor(options: LocalVolumesOptions) {
@@ -92,7 +91,7 @@ export class LocalVolumes {
     this.#removals = new VolumeRemovals({ dir: join(options.dir, REMOVED), discard: (path) => this.#discard(path) });
   }
 
-  /** Reads what is there and sweeps what a crash left. Before any other call, once. */
+  /** Loads the volumes and cleans up after a crash. Call it once, before any other method. */
   async open(): Promise<void> {
     const { dir, logger } = this.#options;
     await mkdir(dir, { recursive: true, mode: 0o700 });
@@ -103,41 +102,44 @@ export class LocalVolumes {
       if (name.startsWith(".")) continue;
       const record = await readVolume(join(dir, name));
       if (record !== "damaged" && record.name === name) this.#volumes.set(name, record);
-      else logger.error("a volume is left out: its volume.json is damaged", { volume: name });
+      else logger.error("ignoring a volume whose volume.json is corrupt", { volume: name });
     }
     await this.#removals.open((name) => this.#volumes.has(name));
   }
 
-  /** Notices volumes whose folder has vanished or come back while the daemon runs, as when a disk is unmounted and mounted again. */
+  /**
+   * Detects volumes whose directory has disappeared or reappeared while the daemon runs, such as when a disk is
+   * remounted.
+   */
   async rescan(signal: AbortSignal): Promise<void> {
     const found = new Set((await readdir(this.#options.dir)).filter((name) => !name.startsWith(".")));
     const differing = [...found, ...this.#volumes.keys()].filter((name) => found.has(name) !== this.#volumes.has(name));
-    for (const name of differing) await this.#inTurn(name, () => this.#reread(name), signal);
+    for (const name of differing) await this.#withLock(name, () => this.#reread(name), signal);
   }
 
-  /** A volume has the same record for as long as it exists. */
+  /** A volume's record is the same object for as long as the volume exists. */
   named(): readonly VolumeRecord[] {
     return [...this.#volumes.values()].filter((record) => !isAnonymous(record));
   }
 
-  /** Removals on request that the leader has not acknowledged. */
+  /** Requested removals that the leader has not acknowledged. */
   removals(): readonly Removal[] {
     return this.#removals.pending();
   }
 
   async acknowledge(removals: readonly Removal[], signal: AbortSignal): Promise<void> {
-    for (const removal of removals) await this.#inTurn(removal.name, () => this.#removals.drop(removal), signal);
+    for (const removal of removals) await this.#withLock(removal.name, () => this.#removals.drop(removal), signal);
   }
 
-  /** The one of that name, made where there is none. Throws InvalidArgument for what cannot be. */
+  /** Returns the volume, and creates it if it does not exist. Throws InvalidArgument for an invalid request. */
   async create(request: VolumeRequest, signal: AbortSignal): Promise<Volume> {
     const ownName = Buffer.from(this.#options.random.bytes(32)).toString("hex");
     const named = request.name === "" ? anonymous(request, ownName) : request;
-    const { name } = await this.#inTurn(named.name, () => this.#need(named, ""), signal);
+    const { name } = await this.#withLock(named.name, () => this.#ensure(named, ""), signal);
     return this.get(name);
   }
 
-  /** By name. */
+  /** Sorted by name. */
   list(): readonly Volume[] {
     const counts = this.#users.counts();
     return [...this.#volumes.values()]
@@ -152,15 +154,15 @@ export class LocalVolumes {
 
   /** Throws NotFound, or FailedPrecondition while a container uses it. */
   async remove(name: string, signal: AbortSignal): Promise<void> {
-    await this.#inTurn(name, () => this.#takeOut(this.#find(name), signal), signal);
+    await this.#withLock(name, () => this.#removeVolume(this.#find(name), signal), signal);
   }
 
-  /** Of what it holds; of one that something is mounted on 0, for that stays where it is. */
+  /** The size of the contents, or 0 for a mounted file system, whose data is not deleted with the volume. */
   async sizeBytes({ mountpoint, options }: Volume, signal: AbortSignal): Promise<number> {
     return volumeMount(options) === undefined ? folderBytes(mountpoint, signal) : 0;
   }
 
-  /** Removes those of them that no container uses, and tells of each what it held. */
+  /** Removes the matching volumes that no container uses, and yields the size of each. */
   async *prune(
     isWanted: (volume: Volume) => boolean,
     signal: AbortSignal,
@@ -172,45 +174,45 @@ export class LocalVolumes {
         await this.remove(volume.name, signal);
         yield { name: volume.name, sizeBytes };
       } catch (error) {
-        // Somebody was faster: it is gone, or in use.
+        // In the meantime it was removed or came into use.
         if (!isSwarmError(error, "NotFound", "FailedPrecondition")) throw error;
       }
     }
   }
 
-  /** Undefined: there is no such volume. */
+  /** Returns undefined if the volume does not exist. */
   optionsOf(name: string): VolumeRecord["options"] | undefined {
     return this.#volumes.get(name)?.options;
   }
 
-  /** What containers see of a volume. */
+  /** The directory that containers mount. */
   folderOf(name: string): string {
     return join(this.#path(name), DATA);
   }
 
-  /** A user that is no task: it counts until `forget` or the daemon's end, and `reconcile` leaves it alone. */
+  /** Registers a user that is not a task. It lasts until `forget` or daemon exit, and `reconcile` ignores it. */
   keep(user: VolumeUser): void {
     this.#users.keep(user);
   }
 
   /**
-   * Readies the volumes of a container, and keeps them until `forget`. Answers the folders to mount, in the order of `uses`. What it made
-   * when it rejects goes with `release` and `forget`, too.
+   * Prepares a container's volumes and holds them until `forget`. Returns the directories to mount, in the order of
+   * `uses`. After a failure, `release` and `forget` still clean up.
    */
   async hold({ containerId, required = [], task, uses }: HoldRequest, signal: AbortSignal): Promise<readonly string[]> {
     if (uses.length === 0) return [];
     const named = uses.map((use) => (use.name === "" ? anonymous(use, ownName(containerId, use.target)) : use));
     const volumes = named.map(({ name }) => name);
     await this.#users.put({ containerId, task, volumes, hasEnded: false });
-    for (const name of required) await this.#inTurn(name, () => this.#require(name), signal);
+    for (const name of required) await this.#withLock(name, () => this.#require(name), signal);
     for (const [index, use] of named.entries()) {
       const owner = uses[index]?.name === "" ? containerId : "";
-      await this.#inTurn(use.name, () => this.#ready(use, owner, signal), signal);
+      await this.#withLock(use.name, () => this.#prepare(use, owner, signal), signal);
     }
     return volumes.map((name) => this.folderOf(name));
   }
 
-  /** The container has ended: what was mounted for it alone is mounted no longer. Idempotent. */
+  /** Unmounts the volumes that only this exited container was using. Idempotent. */
   async release(containerId: string, signal: AbortSignal): Promise<void> {
     const user = this.#users.get(containerId);
     if (user === undefined || user.hasEnded) return;
@@ -219,13 +221,18 @@ export class LocalVolumes {
     await this.#users.put({ ...user, hasEnded: true });
   }
 
-  /** Unmounts what the last daemon had mounted for a copy or an export. Call it once all users are known. */
+  /**
+   * Unmounts volumes that the previous daemon had mounted for a copy or an export. Call it once all users are known.
+   */
   async unmountUnused(signal: AbortSignal): Promise<void> {
     for (const { name, options } of [...this.#volumes.values()])
       if (volumeMount(options) !== undefined) await this.#unmountIfUnused(name, signal);
   }
 
-  /** The container is removed, and the volumes without a name that it had and nobody else uses. Idempotent. */
+  /**
+   * Drops a removed container's references, and deletes its anonymous volumes unless another container uses them.
+   * Idempotent.
+   */
   async forget(containerId: string, signal: AbortSignal): Promise<void> {
     await this.release(containerId, signal);
     await this.#users.remove(containerId);
@@ -233,7 +240,7 @@ export class LocalVolumes {
     for (const { name } of own) if (this.#users.of(name).length === 0) await this.remove(name, signal);
   }
 
-  /** Lets go of what belongs to none of these containers. */
+  /** Releases the volumes of all containers that are not in this set. */
   async reconcile(containerIds: ReadonlySet<string>, signal: AbortSignal): Promise<void> {
     const owners = [...this.#volumes.values()].map((record) => record.containerId).filter((id) => id !== "");
     for (const id of new Set([...this.#users.ids(), ...owners])) {
@@ -242,7 +249,7 @@ export class LocalVolumes {
         await this.forget(id, signal);
       } catch (error) {
         signal.throwIfAborted();
-        this.#options.logger.error("cannot clear away the volumes of a container that is gone", {
+        this.#options.logger.error("failed to clean up the volumes of a removed container", {
           container: id,
           error: errorText(error),
         });
@@ -250,8 +257,8 @@ export class LocalVolumes {
     }
   }
 
-  /** Does something with a volume that nobody else does anything with. Who gives up is not kept by a disk or a server that hangs. */
-  #inTurn<T>(name: string, action: () => Promise<T>, signal: AbortSignal): Promise<T> {
+  /** Runs `action` under the volume's lock. An aborted caller returns immediately, even if a disk or server hangs. */
+  #withLock<T>(name: string, action: () => Promise<T>, signal: AbortSignal): Promise<T> {
     const turn = this.#lock.run(name, () => {
       signal.throwIfAborted();
       return action();
@@ -265,7 +272,7 @@ export class LocalVolumes {
     else if (!this.#volumes.has(name)) this.#volumes.set(name, record);
   }
 
-  /** Throws FailedPrecondition if the volume is gone although nobody removed it. */
+  /** Throws FailedPrecondition if the volume is missing and was not removed on request. */
   async #require(name: string): Promise<void> {
     checkVolumeName(name);
     await this.#reread(name);
@@ -284,18 +291,20 @@ export class LocalVolumes {
       if (record === undefined || this.#users.needsMounted(name)) return;
       await this.#content.unmount(record, this.#path(name), signal);
     };
-    return this.#inTurn(name, unmount, signal);
+    return this.#withLock(name, unmount, signal);
   }
 
-  async #ready(use: VolumeUse, owner: string, signal: AbortSignal): Promise<void> {
-    const record = await this.#need(use, owner);
+  async #prepare(use: VolumeUse, owner: string, signal: AbortSignal): Promise<void> {
+    const record = await this.#ensure(use, owner);
     const path = this.#path(use.name);
     await this.#content.mount(record, path, signal);
     await this.#content.fill(record, { path, scratch: this.#temporary(), image: use.image }, signal);
   }
 
-  /** As it is where it exists, whatever else is asked for: so does Docker. */
-  async #need(request: VolumeRequest, containerId: string): Promise<VolumeRecord> {
+  /**
+   * Creates the volume if needed. As in Docker, an existing volume is used as it is, whatever the request specifies.
+   */
+  async #ensure(request: VolumeRequest, containerId: string): Promise<VolumeRecord> {
     const { driver, labels, name, options } = request;
     const existing = this.#volumes.get(name);
     checkVolumeDriver(driver);
@@ -305,7 +314,7 @@ export class LocalVolumes {
     if (this.#volumes.size >= VOLUMES_MAX)
       throw new SwarmError(
         "ResourceExhausted",
-        `this node has ${VOLUMES_MAX} volumes; remove some with "tsswarm volume prune"`,
+        `this node has reached the limit of ${VOLUMES_MAX} volumes; remove some with "tsswarm volume prune"`,
       );
     const record: VolumeRecord = { name, labels, options, createdAtMs: this.#options.clock.now(), containerId };
     try {
@@ -320,8 +329,8 @@ export class LocalVolumes {
     return record;
   }
 
-  /** After it the volume does not exist; what it held goes by and by. */
-  async #takeOut(record: VolumeRecord, signal: AbortSignal): Promise<void> {
+  /** Removes the volume immediately, and deletes its files in the background. */
+  async #removeVolume(record: VolumeRecord, signal: AbortSignal): Promise<void> {
     const { name } = record;
     const users = this.#users.of(name);
     if (users.length > 0) throw inUse(name, users);
@@ -335,25 +344,22 @@ export class LocalVolumes {
     this.changed.raise();
   }
 
-  /** Frees the path at once; the files are deleted in the background. */
+  /** Frees the path immediately, and deletes the files in the background. */
   async #discard(path: string): Promise<void> {
     const rest = this.#temporary();
     await rename(path, rest);
     this.#clear(rest);
   }
 
-  /** Removes what belongs to no volume any more, one after the other: it may take long, and nobody waits for it. */
+  /** Deletes directories in the background, one at a time, because it can take long. */
   #clear(path: string): void {
     this.#lock
       .run(TMP, () => removeTree(path))
       .catch((error: unknown) => {
-        this.#options.logger.warn(
-          "what a removed volume held is not gone yet; the next start of the daemon tries again",
-          {
-            path,
-            error: errorText(error),
-          },
-        );
+        this.#options.logger.warn("failed to delete a removed volume's files; will retry at the next daemon start", {
+          path,
+          error: errorText(error),
+        });
       });
   }
 
@@ -380,14 +386,14 @@ function anonymous<T extends VolumeRequest>(request: T, name: string): T {
   return { ...request, name, labels: { ...request.labels, [ANONYMOUS_LABEL]: "" } };
 }
 
-/** Those that ended are named where no other is in the way. */
+/** Lists exited containers only if no running container uses the volume. */
 function inUse(name: string, users: readonly VolumeUser[]): SwarmError {
   const running = users.filter(({ hasEnded }) => !hasEnded).map(({ task }) => task);
   const tasks = running.length > 0 ? running : users.map(({ task }) => `${task}, ended`);
   return new SwarmError("FailedPrecondition", `remove ${name}: volume is in use - [${tasks.join(", ")}]`);
 }
 
-/** Always the same, so that a container that is made again finds it, or takes it away. */
+/** The name of an anonymous volume. It is deterministic, so that a recreated container can find or remove it. */
 export function ownName(containerId: string, target: string): string {
   return createHash("sha256").update(`tsswarm volume ${containerId} ${target}`).digest("hex");
 }
@@ -397,7 +403,7 @@ function notMade(error: unknown, path: string): unknown {
   if (code !== "ENOTEMPTY" && code !== "EEXIST") return diskError(error, path);
   return new SwarmError(
     "FailedPrecondition",
-    `${path} is there and is no volume: its volume.json is damaged; move the folder away, or mend the file`,
+    `${path} exists but is not a valid volume: its volume.json is corrupt; move the directory away or repair the file`,
     { cause: error },
   );
 }

@@ -1,18 +1,18 @@
-// Pruning on a node of a cluster: a volume that a service names is kept, although no container uses it at the moment.
+// Prunes volumes on a cluster node. A volume that a service refers to is kept, even if no container currently uses it.
 
 import { SwarmError } from "../../proto/base/errors.ts";
 import type { PruneVolumesResponse } from "../../proto/gen/local.ts";
 import { type LocalVolumes, type Volume, isAnonymous } from "./local.ts";
 import type { VolumeReporter } from "./reporter.ts";
 
-/** Volumes asked about at a time, just before they are removed, so that the answer is still true. */
+/** Volumes are checked with the leader in batches just before removal, so that the response is still current. */
 const BATCH = 50;
 
 export type ClusterLink = Pick<VolumeReporter, "flush" | "isConnected" | "needed">;
 
 /**
- * Yields what was removed. If the leader cannot say what is needed, only anonymous volumes are removed; the prune then ends with
- * Unavailable, or with a warning if the leader is of an older release.
+ * Yields the removed volumes. If the leader cannot say which are needed, only anonymous volumes are removed. The prune
+ * then ends with Unavailable, or with a warning if the leader runs an older release.
  */
 export async function* pruneUnneeded(
   { cluster, volumes }: { readonly cluster: ClusterLink; readonly volumes: LocalVolumes },
@@ -20,7 +20,7 @@ export async function* pruneUnneeded(
   signal: AbortSignal,
 ): AsyncGenerator<PruneVolumesResponse, void, undefined> {
   const unused = volumes.list().filter((volume) => volume.containers === 0 && isWanted(volume));
-  // Anonymous volumes are not worth waiting for a leader, although a service can name one too.
+  // Do not wait for a leader if all volumes are anonymous, although a service could refer to one.
   let unknown: string | undefined = cluster.isConnected || !unused.every(isAnonymous) ? undefined : "no leader";
   let kept = 0;
   for (let from = 0; from < unused.length; from += BATCH) {
@@ -40,9 +40,9 @@ export async function* pruneUnneeded(
   if (unknown === "no leader")
     throw new SwarmError(
       "Unavailable",
-      `${what}: no manager answered which volumes the services need; try again later, or ${remedy}`,
+      `${what}: no manager is available to confirm which volumes the services need; try again later, or ${remedy}`,
     );
-  const warning = `${what}: the leader is older than 0.3.0 and cannot say which volumes the services need; upgrade the managers, or ${remedy}`;
+  const warning = `${what}: the leader is older than 0.3.0 and cannot report which volumes the services need; upgrade the managers, or ${remedy}`;
   yield { name: "", sizeBytes: 0, warning };
 }
 

@@ -1,5 +1,5 @@
-// A volume on the disk: a folder with `_data`, which containers see, and `volume.json`, which says what it is. It appears whole or not
-// at all.
+// A volume on disk: a directory with `_data`, which containers mount, and the metadata in `volume.json`. It is created
+// atomically.
 
 import { mkdir, readFile, rename, rm, stat, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
@@ -8,18 +8,21 @@ import { syncFolder, writeAtomic } from "../../proto/base/durable.ts";
 export interface VolumeRecord {
   readonly name: string;
   readonly labels: Readonly<Record<string, string>>;
-  /** type, device and o; empty for a plain folder. */
+  /** The type, device and o options. Empty for a plain directory. */
   readonly options: Readonly<Record<string, string>>;
   readonly createdAtMs: number;
-  /** The container that it goes with; empty: none. */
+  /** The container with which the volume is removed, or empty if there is none. */
   readonly containerId: string;
 }
 
-/** What containers see. */
+/** The subdirectory that containers mount. */
 export const DATA = "_data";
 const FILE = "volume.json";
 
-/** Makes the volume's folder by way of `temporary`, on the same disk. What goes with a container need not outlast a power cut. */
+/**
+ * Creates the volume's directory by renaming `temporary`, which must be on the same disk. A volume owned by a container
+ * is not synced, because it need not survive a power failure.
+ */
 export async function makeVolume(
   record: VolumeRecord,
   at: { readonly path: string; readonly temporary: string },
@@ -49,7 +52,7 @@ export async function hasDataFolder(path: string): Promise<boolean> {
   }
 }
 
-/** "damaged" when its file is missing or cannot be read as what it should be. */
+/** Returns "damaged" if volume.json is missing or cannot be parsed. */
 export async function readVolume(path: string): Promise<VolumeRecord | "damaged"> {
   try {
     return JSON.parse(await readFile(join(path, FILE), "utf8")) as VolumeRecord;

@@ -1,19 +1,20 @@
-// Named volumes that were removed on request, until the leader has acknowledged it. Without this record the leader could not tell a
-// removal from a lost disk. The record is the volume's own folder, renamed and then emptied: that is atomic and needs no free space.
+// Records requested removals of named volumes until the leader acknowledges them, so that it can tell a removal from a
+// lost disk. The record is the volume's own directory, renamed and then emptied, which is atomic and needs no free
+// space.
 
 import { lstat, mkdir, readdir, rename } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { syncFolder } from "../../proto/base/durable.ts";
 import { VOLUMES_MAX } from "../../proto/model/volume.ts";
 
-/** Each removal is an object of its own, so that acknowledging one does not drop a later one of the same name. */
+/** Each removal is a distinct object, so that acknowledging one does not drop a later removal of the same name. */
 export interface Removal {
   readonly name: string;
 }
 
 interface RemovalsOptions {
   readonly dir: string;
-  /** Moves a file or folder away and deletes it. */
+  /** Moves a file or directory away and deletes it. */
   readonly discard: (path: string) => Promise<void>;
 }
 
@@ -21,16 +22,19 @@ interface RemovalsOptions {
 export class VolumeRemovals {
   readonly #options: RemovalsOptions;
   readonly #pending = new Map<string, Removal>();
-  /** The pending removals that have a folder. */
+  /** The pending removals that are recorded on disk. */
   readonly #recorded = new Set<string>();
-  /** Removed and not created since, acknowledged or not: a task that was placed before the removal may still arrive. Oldest first. */
+  /**
+   * Volumes that were removed and not recreated, oldest first. They stay after the acknowledgment, because a task
+   * scheduled before the removal may still arrive.
+   */
   readonly #requested = new Set<string>();
 
   constructor(options: RemovalsOptions) {
     this.#options = options;
   }
 
-  /** `exists` says whether there is a volume of that name again. */
+  /** `exists` reports whether a volume with that name has been recreated. */
   async open(exists: (name: string) => boolean): Promise<void> {
     if (!(await unlessFull(mkdir(this.#options.dir, { recursive: true, mode: 0o700 })))) return;
     for (const name of await readdir(this.#options.dir)) {
@@ -54,8 +58,8 @@ export class VolumeRemovals {
   }
 
   /**
-   * Removes the volume's folder. `onGone` is called at the moment the removal becomes pending. A removal that cannot be recorded still
-   * happens; the leader may then take the volume for missing, which loses nothing.
+   * Removes the volume's directory, and calls `onGone` when the removal becomes pending. If it cannot be recorded it
+   * still happens, and the leader may consider the volume missing, which loses no data.
    */
   async remove({ name, path }: { readonly name: string; readonly path: string }, onGone: () => void): Promise<void> {
     const { dir, discard } = this.#options;
@@ -91,14 +95,14 @@ export class VolumeRemovals {
 
   async #empty(name: string): Promise<void> {
     const path = join(this.#options.dir, name);
-    // A volume may have been a link to another disk, whose files are not ours to delete.
+    // A volume may have been a symlink to another disk, whose files must not be deleted.
     if (!(await lstat(path)).isDirectory()) return;
-    // What cannot be moved, such as a mount point, goes with the folder once the removal is acknowledged.
+    // Entries that cannot be moved, such as mount points, are deleted with the directory after the acknowledgment.
     await Promise.allSettled((await readdir(path)).map((entry) => this.#options.discard(join(path, entry))));
   }
 }
 
-/** False if the action failed because the disk is full. */
+/** Returns false if the action failed because the disk is full. */
 async function unlessFull(action: Promise<unknown>): Promise<boolean> {
   try {
     await action;

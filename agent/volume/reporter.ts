@@ -1,5 +1,5 @@
-// The link between this node's volumes and the leader: reports all of them at the start of a session and changes after that, and asks
-// which ones the services need.
+// Reports this node's volumes to the leader: all of them at the start of a session, and then only changes. Also asks
+// the leader which volumes the services need.
 
 import { abortable, withDeadline } from "../../proto/base/abort.ts";
 import { AssertionError } from "../../proto/base/assert.ts";
@@ -17,14 +17,14 @@ import type { LocalVolumes } from "./local.ts";
 
 const CHECK_EVERY_MS = 5_000;
 const REPORT_MS_MAX = 10_000;
-/** How long a command waits for the leader to hear of its change. */
+/** How long a command waits for its change to reach the leader. */
 const FLUSH_MS_MAX = 2_000;
-/** How long a prune waits for the leader: enough for an election. */
+/** How long a prune waits for the leader. It is long enough for an election. */
 const ASK_MS_MAX = 10_000;
 const ASK_AGAIN_MS = 200;
 
 type Leader = Pick<Client<typeof DispatcherService>, "neededVolumes" | "reportVolumes">;
-/** What the leader has stored, by name. */
+/** The reports that the leader has stored, by volume name. */
 type Stored = ReadonlyMap<string, VolumeReport>;
 
 interface ReporterOptions {
@@ -67,7 +67,7 @@ export class VolumeReporter {
           signal.throwIfAborted();
           if (error instanceof AssertionError) throw error;
           stored = undefined;
-          logger.warn("cannot report this node's volumes; trying again", { error: errorText(error) });
+          logger.warn("failed to report this node's volumes; retrying", { error: errorText(error) });
         }
         const cancel = clock.after(CHECK_EVERY_MS, () => volumes.changed.raise());
         await volumes.changed.wait(signal).finally(cancel);
@@ -77,7 +77,7 @@ export class VolumeReporter {
     }
   }
 
-  /** Waits briefly until the leader knows the volumes as they are now. If it does not answer, it is told later. */
+  /** Waits briefly for the leader to receive the current state. If it does not respond, the report is sent later. */
   async flush(signal: AbortSignal): Promise<void> {
     const { promise, resolve } = Promise.withResolvers<undefined>();
     const wake = (): void => resolve(undefined);
@@ -92,7 +92,7 @@ export class VolumeReporter {
     }
   }
 
-  /** Those of the volumes (a page at most) that a service names, or why that is not known. */
+  /** Returns which of the given volumes (at most one page) a service refers to, or the reason why that is unknown. */
   async needed(
     names: readonly string[],
     parent: AbortSignal,
@@ -117,7 +117,7 @@ export class VolumeReporter {
     }
   }
 
-  /** Returns what the leader has stored afterwards; undefined if it cannot store volumes yet. */
+  /** Returns what the leader has stored afterwards, or undefined if it cannot store volumes yet. */
   async #report(
     to: { readonly leader: Leader; readonly sessionId: string; readonly stored: Stored | undefined },
     signal: AbortSignal,
@@ -126,7 +126,7 @@ export class VolumeReporter {
     const { volumes } = this.#options;
     const { removals, reports } = await this.#inventory.take(signal);
     const names = new Set(reports.map(({ name }) => name));
-    // Only a complete report says that a volume has vanished.
+    // Only a complete report can convey that a volume has disappeared.
     const isComplete = stored === undefined || [...stored.keys()].some((name) => !names.has(name));
     const due = isComplete ? reports : reports.filter((report) => differs(report, stored.get(report.name)));
     for (let from = 0; from < due.length || (isComplete && from === 0); from += VOLUME_PAGE_MAX) {
@@ -140,7 +140,7 @@ export class VolumeReporter {
           throw error;
         });
       if (!answer.stored) {
-        // Such a cluster has no home to give up, and a removal that was kept could end a later one.
+        // Such a cluster has no home to release, and a retained removal could wrongly release a later one.
         await volumes.acknowledge([...removals.values()], signal);
         return undefined;
       }

@@ -1,9 +1,12 @@
-// How much a folder holds.
+// Measures the size of a directory.
 
 import { lstat, opendir } from "node:fs/promises";
 import { join } from "node:path";
 
-/** Bytes of all files below `path`. What goes away meanwhile, or lies deeper than a path can say, is not counted. */
+/**
+ * The total size of the files under `path`. Files that disappear during the scan, or whose path is too long, are not
+ * counted.
+ */
 export async function folderBytes(path: string, signal: AbortSignal): Promise<number> {
   let bytes = 0;
   const folders = [path];

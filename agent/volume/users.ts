@@ -1,5 +1,6 @@
-// Which containers use which volumes: a file for each container, written before its volumes are made, so that no restart of the daemon
-// forgets that data is in use. One that has ended counts until it is removed: the next task of its slot may be on its way.
+// Tracks which containers use which volumes. Each container's file is written before its volumes are created, so that a
+// restarted daemon knows the data is in use. An exited container counts until it is removed, because the next task of
+// its slot may be about to start.
 
 import { mkdir, readFile, readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
@@ -8,9 +9,9 @@ import { writeAtomic } from "../../proto/base/durable.ts";
 
 export interface VolumeUser {
   readonly containerId: string;
-  /** As people know it: "db.1 (<task id>)". */
+  /** The display name, such as "db.1 (<task id>)". */
   readonly task: string;
-  /** Names of volumes. */
+  /** Volume names. */
   readonly volumes: readonly string[];
   readonly hasEnded: boolean;
 }
@@ -18,17 +19,22 @@ export interface VolumeUser {
 export class VolumeUsers {
   readonly #dir: string;
   readonly #users = new Map<string, VolumeUser>();
-  /** Ids of those whose owner has records of its own, and tells of them at every start: they have no file. */
+  /** IDs of containers that have no file here, because their owner stores them and registers them at every start. */
   readonly #kept = new Set<string>();
 
-  /** Ids of those whose volumes are being unmounted: two that end at once must not each leave that to the other. */
+  /**
+   * IDs of containers whose volumes are being unmounted. Without this, two that exit together would each leave the
+   * unmount to the other.
+   */
   readonly #leaving = new Set<string>();
 
   constructor(dir: string) {
     this.#dir = dir;
   }
 
-  /** Reads what is there. A file that a power cut damaged is of a container that the same cut ended. */
+  /**
+   * Loads the files. A corrupt one is deleted, because the power failure that corrupted it also killed its container.
+   */
   async open(): Promise<void> {
     await mkdir(this.#dir, { recursive: true, mode: 0o700 });
     for (const containerId of await readdir(this.#dir)) {
@@ -38,7 +44,7 @@ export class VolumeUsers {
     }
   }
 
-  /** In place of what was noted of it before. Counts at once, and is on the disk when it settles. */
+  /** Replaces the container's record. It takes effect immediately, and is written when the promise resolves. */
   async put(user: VolumeUser): Promise<void> {
     this.#users.set(user.containerId, user);
     this.#leaving.delete(user.containerId);
@@ -48,12 +54,12 @@ export class VolumeUsers {
       await writeAtomic(path, JSON.stringify(user), { sync: false });
     } catch (error) {
       await rm(`${path}.tmp`, { force: true });
-      // A full disk must not prevent a removal. The next daemon finds out by itself that the container has ended.
+      // A full disk must not prevent a removal. The next daemon detects by itself that the container has exited.
       if (!user.hasEnded || !isDiskFull(error)) throw error;
     }
   }
 
-  /** It needs nothing mounted any more, until the next `put`. */
+  /** Marks the container as needing no mounts until the next `put`. */
   leave(containerId: string): void {
     this.#leaving.add(containerId);
   }
@@ -81,7 +87,7 @@ export class VolumeUsers {
     return [...this.#users.values()].filter(({ volumes }) => volumes.includes(volume));
   }
 
-  /** How many use each volume that is used. */
+  /** The number of users of each volume that is in use. */
   counts(): ReadonlyMap<string, number> {
     const counts = new Map<string, number>();
     for (const { volumes } of this.#users.values())
@@ -89,7 +95,7 @@ export class VolumeUsers {
     return counts;
   }
 
-  /** Without those that are kept. */
+  /** Excludes the containers registered with `keep`. */
   ids(): readonly string[] {
     return [...this.#users.keys()].filter((id) => !this.#kept.has(id));
   }

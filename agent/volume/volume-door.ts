@@ -1,4 +1,4 @@
-// The volume calls of the Local service, over the volumes of this machine. Whoever serves Local adds these to its handlers.
+// The Local service's handlers for this node's volumes.
 
 import { SwarmError } from "../../proto/base/errors.ts";
 import { ListVolumesResponse, type LocalService, type PruneVolumesResponse, Volume } from "../../proto/gen/local.ts";
@@ -21,9 +21,9 @@ const LABEL_LENGTH_MAX = 4_096;
 
 const PRUNE_FILTERS = labelFilters<FoundVolume>(({ labels }) => labels);
 
-/** `clusterOf` returns undefined while this node is in no cluster. */
+/** `clusterOf` returns undefined while this node is not in a cluster. */
 export function createVolumeDoor(volumes: LocalVolumes, clusterOf: () => ClusterLink | undefined): VolumeHandlers {
-  /** So that the next command, on any node, finds the homes given up. */
+  /** Report now, so that the next command on any node sees the homes released. */
   const reportRemovals = async (signal: AbortSignal): Promise<void> => {
     const removals = volumes.removals();
     if (removals.length > 0) await (clusterOf()?.flush(signal) ?? volumes.acknowledge(removals, signal));
@@ -33,7 +33,7 @@ export function createVolumeDoor(volumes: LocalVolumes, clusterOf: () => Cluster
       checkLabels(request.labels);
       const volume = await volumes.create(request, signal);
       const cluster = clusterOf();
-      // Where a service that is created next may run depends on the shared volumes.
+      // Report now, because shared volumes affect the placement of a service that is created next.
       if (cluster?.isConnected === true && "device" in volume.options) await cluster.flush(signal);
       return { volume: volumeMessage(volume) };
     },
@@ -60,7 +60,7 @@ export function createVolumeDoor(volumes: LocalVolumes, clusterOf: () => Cluster
   };
 }
 
-/** A volume as calls tell of it. */
+/** Converts a volume to its protobuf message. */
 export function volumeMessage({ containers, createdAtMs, labels, mountpoint, name, options }: FoundVolume): Volume {
   return { name, driver: VOLUME_DRIVER, labels, options, createdAtMs, mountpoint, containers };
 }
@@ -71,6 +71,6 @@ function checkLabels(labels: Readonly<Record<string, string>>): void {
     return;
   throw new SwarmError(
     "InvalidArgument",
-    `a volume may have ${LABELS_MAX} labels of ${LABEL_LENGTH_MAX} characters each at most`,
+    `a volume can have at most ${LABELS_MAX} labels of up to ${LABEL_LENGTH_MAX} characters each`,
   );
 }

@@ -30,7 +30,7 @@ test("a task is starting until its check says that it serves, and one that no lo
     return task !== undefined && isEnded(task.status.state) ? task : undefined;
   });
   assert.equal(ended.status.state, TaskState.FAILED);
-  assert.match(ended.status.error, /^task: unhealthy container: its health check failed 2 times in a row/);
+  assert.match(ended.status.error, /^task: unhealthy container: health check failed 2 times in a row/);
   const [next] = await lab.untilRunning("web", 1);
   assert.notEqual(next?.id, ended.id);
   await lab.remove("web");

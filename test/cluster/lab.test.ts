@@ -99,7 +99,7 @@ test("lab kill, cut and logs act on one node", async () => {
     const ran = await lab("exec", "m1", "--", "curl", "-s", "--max-time", "1", "http://10.77.0.13:8080/");
     return ran.code === 0 ? true : undefined;
   });
-  assert.match(await succeed("logs", "w1"), /this node is a member of a cluster|session with a manager/);
+  assert.match(await succeed("logs", "w1"), /this node is a member of a cluster|manager session/);
 });
 
 test("lab down leaves nothing of running containers, dead daemons and cut cables", async () => {

@@ -29,7 +29,7 @@ test("a node with a damaged identity says so, and leaves when it is told to, wit
   await writeFile(`${stateDir}/node/cert.pem`, "");
   await lab.start("w1");
   const info = await lab.tsswarm("w1", ["info", "--format", "{{.Swarm.LocalNodeState}} {{.Swarm.Error}}"]);
-  assert.match(info.stdout, /^error this node's identity in .* cannot be used: .* `tsswarm swarm leave --force`/);
+  assert.match(info.stdout, /^error invalid node identity in .*: .* `tsswarm swarm leave --force`/);
   assert.ok(running() > 0, "its containers run on meanwhile");
   const left = await lab.tsswarm("w1", ["swarm", "leave", "--force"]);
   assert.equal(left.code, 0, left.stderr);

@@ -59,7 +59,7 @@ test("a task's container has Docker's name and labels, and killing it ends the t
   const listed = await api.ok(`GET /containers/json?${filtersQuery({ label: ["com.docker.swarm.service.name=job"] })}`);
   assert.partialDeepStrictEqual(listed, [{ Names: [`/${name}`], State: "running" }]);
   await until(async () => (await logOf(name)) === "up\n");
-  assert.match(await api.refusal(`POST /containers/${name}/rename?name=mine`), /^409 .* is a task of a service/);
+  assert.match(await api.refusal(`POST /containers/${name}/rename?name=mine`), /^409 .* belongs to a service task/);
   await api.ok(`POST /containers/${name}/kill`);
   assert.partialDeepStrictEqual(await stateOf(name), { Status: "exited", ExitCode: 137 });
   await lab.until((view) => view.wanted("job").find(({ id }) => id !== task?.id));

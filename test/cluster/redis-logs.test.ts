@@ -48,7 +48,10 @@ test("without a Redis a service is warned and has its local log; a container is 
   assert.match(made.stderr, /the cluster has no Redis/);
   await lab.untilRunning("chat", 1);
   assert.equal(await lab.run("service", "logs", "--raw", "chat"), "said-1\n");
-  assert.match((await lab.tsswarm("m1", ["run", "--log-driver", "redis", DEMO])).stderr, /redis is for services/);
+  assert.match(
+    (await lab.tsswarm("m1", ["run", "--log-driver", "redis", DEMO])).stderr,
+    /redis is only supported for services/,
+  );
 });
 
 test("each line arrives once over an outage and a killed daemon, also of a service that was removed meanwhile", async () => {

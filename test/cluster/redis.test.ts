@@ -168,7 +168,7 @@ describe("with a real Redis", { concurrency: true }, () => {
     await first.write(EVENTS, [record("before")], bound());
     await redis.cli("config", "set", "maxmemory", "1");
     first.offer(EVENTS, record("lost"));
-    assert.match(await failing(first), /it is full/);
+    assert.match(await failing(first), /out of memory/);
     assert.deepEqual(await texts(first, EVENTS), ["before"]);
     await first.close();
     const next = open(t, redis.url, path);
@@ -206,8 +206,11 @@ describe("with a real Redis", { concurrency: true }, () => {
     const url = `rediss+sentinel://:${REDIS_PASSWORD}@${HOST}:1,${sentinel.addr}/main?sentinelPassword=${REDIS_PASSWORD}`;
     const archive = open(t, url);
     await assert.rejects(archive.check(settingOf(`${url}x`), bound()), /check sentinelPassword/);
-    await assert.rejects(archive.check(settingOf(url.replace("main", "other")), bound()), /the master's name/);
-    await assert.rejects(archive.check(settingOf(replica.url.replace("redis", "rediss")), bound()), /it is a replica/);
+    await assert.rejects(archive.check(settingOf(url.replace("main", "other")), bound()), /the master name/);
+    await assert.rejects(
+      archive.check(settingOf(replica.url.replace("redis", "rediss")), bound()),
+      /is a read-only replica/,
+    );
     archive.offer(EVENTS, record("before"));
     await eventually(async () => (await replica.cli("keys", "*events*")) !== "" || undefined);
     await master.kill();

@@ -293,7 +293,7 @@ test("a health check runs in the container, and an unhealthy container is stoppe
   assert.equal(controller.status().container?.health, ContainerStatus_Health.HEALTHY);
   const waiting = assert.rejects(
     controller.wait(live),
-    /task: unhealthy container: its health check failed 2 times in a row, at last with exit code 1: broken$/,
+    /task: unhealthy container: health check failed 2 times in a row, last exit code 1: broken$/,
   );
   await exec(controller, of, { args: ["sh", "-c", "echo broken > /health"] });
   await waiting;

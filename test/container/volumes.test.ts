@@ -181,7 +181,7 @@ test("a volume that cannot be made leaves nothing behind", async () => {
   mkdirSync(join(bed.base, "damaged/db/_data"), { recursive: true });
   await assert.rejects(hold(volumes, "a", use("db")), {
     code: "FailedPrecondition",
-    message: /its volume.json is damaged/,
+    message: /its volume.json is corrupt/,
   });
   assert.deepEqual(readdirSync(join(bed.base, "damaged/.tmp")), []);
 });

@@ -264,7 +264,7 @@ test("what is removed and left leaves nothing on the machines", async () => {
 });
 
 test("the programs can be removed, and what the daemon kept stays until a purge", async () => {
-  assert.match(await first.must(REMOVE), /stay in \/var\/lib\/tsswarm/);
+  assert.match(await first.must(REMOVE), /remain in \/var\/lib\/tsswarm/);
   assert.match(await first.must("ls /var/lib/tsswarm"), /^images$/m);
   assert.doesNotMatch(await first.must("find /usr/local -name '*tsswarm*'; systemctl list-unit-files"), /tsswarm/);
   await second.must("dpkg --purge tsswarm");

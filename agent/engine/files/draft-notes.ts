@@ -1,5 +1,5 @@
-// The notes in which copies into containers name their unfinished file (native/files/drafts.ts). One that is there at the daemon's start
-// is of a copy that the last daemon did not finish.
+// Marker files in which a copy into a container records its temporary file (native/files/drafts.ts). A marker found at
+// startup belongs to a copy that the previous daemon did not finish.
 
 import { existsSync, readdirSync } from "node:fs";
 import { mkdir, rm } from "node:fs/promises";
@@ -8,7 +8,7 @@ import type { Clock } from "../../../proto/base/clock.ts";
 import { isDiskFull } from "../../../proto/base/disk-full.ts";
 import { isSwarmError } from "../../../proto/base/errors.ts";
 
-/** The containers of tasks are known only a moment after the daemon's start. */
+/** Task containers are only registered shortly after the daemon starts. */
 const RETRY_MS = 250;
 const TRIES_MAX = 240;
 
@@ -22,7 +22,7 @@ export class DraftNotes {
     this.#clock = clock;
   }
 
-  /** The path for the note of a new copy; undefined when the disk has no room for it. */
+  /** Returns the marker path for a new copy, or undefined if the disk is full. */
   async pathFor(containerId: string): Promise<string | undefined> {
     try {
       await mkdir(this.#dir, { recursive: true, mode: 0o700 });
@@ -33,7 +33,7 @@ export class DraftNotes {
     return join(this.#dir, `${containerId}-${this.#clock.now()}-${this.#count++}`);
   }
 
-  /** Calls `clear` for each note that is there now, again while it rejects with NotFound, and removes the note. */
+  /** Calls `clear` for each existing marker, retrying while it rejects with NotFound, and then removes the marker. */
   async recover(
     clear: (note: { readonly containerId: string; readonly path: string }) => Promise<void>,
     signal: AbortSignal,

@@ -1,4 +1,4 @@
-// The files of this machine's containers, whether they run or not: copies in and out, what has changed, and images made of that.
+// File operations on running and stopped containers: copy in and out, export, diff and commit.
 
 import { type FileChange, FileWorkers, type PathFacts, decompress } from "../../../native/index.ts";
 import { defined } from "../../../proto/base/assert.ts";
@@ -16,18 +16,18 @@ const PATH_BYTES_MAX = 4095;
 const STEP_BYTES = 512 * 1024;
 
 export interface PutOptions {
-  /** Of a directory that exists. */
+  /** An existing directory. */
   readonly path: string;
   /** Plain or compressed. */
   readonly tar: AsyncIterable<Uint8Array>;
-  /** No directory takes the place of a file, nor the other way round. */
+  /** Do not replace a file with a directory, or the reverse. */
   readonly keepsKinds: boolean;
-  /** All belongs to the container's user, where it has one, and not to whom the archive names. */
+  /** Give the files to the container's user, if it has one, instead of the owners in the archive. */
   readonly isUsers: boolean;
 }
 
 export interface CommitOptions extends Omit<Derivation, "baseId" | "layer"> {
-  /** The container stands still while its layer is read. */
+  /** Pause the container while its layer is read. */
   readonly pauses: boolean;
 }
 
@@ -44,7 +44,7 @@ export class ContainerFiles {
   readonly #workers: FileWorkers;
   readonly #roots: Roots;
   readonly #notes: DraftNotes;
-  /** One commit of a container must not end the pause of another. */
+  /** Serializes the commits of a container, so that one does not end another's pause. */
   readonly #commits = new KeyedLock();
 
   constructor({ clock, dir, images }: ContainerFilesOptions) {
@@ -55,7 +55,10 @@ export class ContainerFiles {
     this.#roots = new Roots(clock);
   }
 
-  /** Removes the unfinished files of copies that the last daemon's end interrupted. Before the first `put`. `find` throws NotFound. */
+  /**
+   * Removes the temporary files of copies interrupted by the last daemon exit. Call it before the first `put`. `find`
+   * throws NotFound.
+   */
   recover(find: (id: string) => EngineContainer, signal: AbortSignal): Promise<void> {
     return this.#notes.recover(async ({ containerId, path }) => {
       await using root = await this.#roots.open(find(containerId), signal);
@@ -69,21 +72,21 @@ export class ContainerFiles {
     await using root = await this.#roots.open(container, signal);
     await using job = this.#workers.run("stat", { root: root.whole, path });
     const step = await job.next().catch(explain(container, path));
-    return defined(step.done === true ? undefined : step.value, "the answer of stat");
+    return defined(step.done === true ? undefined : step.value, "the result of stat");
   }
 
-  /** A tar of a file, a link or a directory with what is mounted in it; "dir/." is what is in the directory. */
+  /** Returns a tar of a file, a link, or a directory including its mounts. "dir/." selects the directory's contents. */
   get(container: EngineContainer, path: string, signal: AbortSignal): AsyncIterable<Uint8Array> {
     checkPath(path);
     return whileRead(this.#pack(container, path, signal), this.#clock, signal);
   }
 
-  /** A tar of its root, without what is mounted in it. */
+  /** Returns a tar of the root file system, without mounts. */
   export(container: EngineContainer, signal: AbortSignal): AsyncIterable<Uint8Array> {
     return whileRead(this.#pack(container, undefined, signal), this.#clock, signal);
   }
 
-  /** After a failure the files before the one that failed are there. */
+  /** If it fails, the files extracted so far remain. */
   async put(
     container: EngineContainer,
     { isUsers, keepsKinds, path, tar }: PutOptions,
@@ -104,7 +107,7 @@ export class ContainerFiles {
     container.publish("extract-to-dir");
   }
 
-  /** Against its image, some at a time. */
+  /** Yields the differences from the image, in batches. */
   changes(container: EngineContainer, signal: AbortSignal): AsyncIterable<readonly FileChange[]> {
     return whileRead(
       ofLayer(container, (layer) => this.#workers.run("changes", layer), signal),
@@ -113,7 +116,7 @@ export class ContainerFiles {
     );
   }
 
-  /** Makes an image of its image and its writable layer; answers the id. */
+  /** Creates an image from the container's image and writable layer, and returns its ID. */
   async commit(container: EngineContainer, { pauses, ...step }: CommitOptions, signal: AbortSignal): Promise<string> {
     const imageID = await this.#commits.run(container.id, async () => {
       await using layer = this.#layer(container, pauses, signal);
@@ -146,7 +149,7 @@ export class ContainerFiles {
   }
 }
 
-/** Each piece costs a way to the Worker and back, and sockets give short ones. */
+/** Joins small socket chunks, because each chunk costs a round trip to the worker thread. */
 async function* joined(pieces: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
   const waiting: Uint8Array[] = [];
   let bytes = 0;
@@ -174,7 +177,7 @@ async function* ofLayer<T>(
   }
 }
 
-/** Undefined where the container has ended meanwhile, or somebody else was first. */
+/** Returns undefined if the container has exited or another caller made the change first. */
 async function ifItRuns<T>(change: Promise<T>): Promise<T | undefined> {
   try {
     return await change;
@@ -184,20 +187,23 @@ async function ifItRuns<T>(change: Promise<T>): Promise<T | undefined> {
   }
 }
 
-/** A task's files go at its end, also while they are read: a part must not pass for the whole. */
+/** A task's files are removed when it exits, even during a read. A partial result must not look complete. */
 function checkKept(container: EngineContainer): void {
   const { name, owner } = container.view();
   if (owner === "task" && container.running() === undefined)
-    throw new SwarmError("FailedPrecondition", `task ${name} ended while its files were read`);
+    throw new SwarmError("FailedPrecondition", `task ${name} exited while its files were being read`);
 }
 
 function checkPath(path: string): void {
   if (path === "") throw new SwarmError("InvalidArgument", "bad parameter: path cannot be empty");
   if (path.includes("\0") || Buffer.byteLength(path) > PATH_BYTES_MAX)
-    throw new SwarmError("InvalidArgument", `bad parameter: a path has at most ${PATH_BYTES_MAX} bytes, and no NUL`);
+    throw new SwarmError(
+      "InvalidArgument",
+      `bad parameter: path must be at most ${PATH_BYTES_MAX} bytes and contain no NUL`,
+    );
 }
 
-/** Throws in Docker's words. */
+/** Returns a handler that rethrows an error with Docker's wording. */
 function explain(container: EngineContainer, path: string): (error: unknown) => never {
   return (cause) => {
     if (!isSwarmError(cause)) throw cause;

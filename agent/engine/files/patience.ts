@@ -1,4 +1,5 @@
-// A copy keeps its container from being started and removed. These end one whose client has gone, or stands still.
+// Idle timeouts for copies. A copy blocks its container's start and removal, so it must end if the client disconnects
+// or stalls.
 
 import { abortable, withDeadline } from "../../../proto/base/abort.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
@@ -6,7 +7,7 @@ import { SwarmError } from "../../../proto/base/errors.ts";
 
 export const PATIENCE_MS = 300_000;
 
-/** What `source` yields. It is returned from also when its reader never comes back. */
+/** Yields from `source`, and closes it even if the reader never resumes. */
 export async function* whileRead<T>(
   source: AsyncGenerator<T, void>,
   clock: Clock,
@@ -15,7 +16,7 @@ export async function* whileRead<T>(
   const state = { isCut: false };
   const cut = (): void => {
     state.isCut = true;
-    // Nobody is left to hear of a failure.
+    // There is no caller left to report a failure to.
     source.return().catch(() => undefined);
   };
   signal.throwIfAborted();
@@ -33,13 +34,14 @@ export async function* whileRead<T>(
     signal.removeEventListener("abort", cut);
   }
   signal.throwIfAborted();
-  if (state.isCut) throw new SwarmError("DeadlineExceeded", `the answer was not read for ${PATIENCE_MS / 1000} s`);
+  if (state.isCut)
+    throw new SwarmError("DeadlineExceeded", `the client did not read the response for ${PATIENCE_MS / 1000} s`);
 }
 
-/** What `source` yields, as long as it does. */
+/** Yields from `source`, and fails if it stalls. */
 export async function* whileSent<T>(source: AsyncIterable<T>, clock: Clock, signal: AbortSignal): AsyncGenerator<T> {
   const iterator = source[Symbol.asyncIterator]();
-  const bound = { clock, ms: PATIENCE_MS, what: "the next piece of the archive", parent: signal };
+  const bound = { clock, ms: PATIENCE_MS, what: "waiting for more archive data", parent: signal };
   try {
     for (;;) {
       const next = await withDeadline(bound, (until) => abortable(iterator.next(), until));
@@ -47,7 +49,7 @@ export async function* whileSent<T>(source: AsyncIterable<T>, clock: Clock, sign
       yield next.value;
     }
   } finally {
-    // A source that waits for its next piece would never settle its end: nobody waits for it.
+    // Not awaited: `return` never settles while the source is waiting for data.
     iterator.return?.().catch(() => undefined);
   }
 }

@@ -1,4 +1,5 @@
-// Opens the roots of containers. Who comes while one is open gets the same view: a writable layer is mounted once at a time.
+// Opens containers' root file systems. Concurrent users share one view, because a writable layer can be mounted only
+// once at a time.
 
 import { existsSync } from "node:fs";
 import { join, posix } from "node:path";
@@ -16,14 +17,14 @@ export type OpenRoot = Omit<RootView, "close"> & AsyncDisposable;
 export class Roots {
   readonly #clock: Clock;
   readonly #lock = new KeyedLock();
-  /** Invariant: a container is held for as long as it has a view here, so no view is of an earlier run than the last. */
+  /** Invariant: a container is held while it has a view here, so a view always belongs to its latest run. */
   readonly #open = new Map<string, { readonly view: RootView; users: number }>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
   }
 
-  /** The container is neither started nor removed until it is disposed of. */
+  /** The container cannot be started or removed until the result is disposed. */
   async open(container: EngineContainer, signal: AbortSignal): Promise<OpenRoot> {
     const { id } = container;
     const held = await container.hold(signal);

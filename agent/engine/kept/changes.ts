@@ -1,5 +1,5 @@
-// Changes of a kept container, running or not: its name, its limits and restart rule, its networks. Each is made in the container's turn,
-// in the kernel first and then on the disk.
+// Modifies a running or stopped standalone container: its name, limits, restart policy and networks. Each change holds
+// the container's lock, and is applied to the kernel before it is stored.
 
 import { SwarmError, invalid } from "../../../proto/base/errors.ts";
 import type { NetworkPlace } from "../../../proto/gen/containers.ts";
@@ -38,7 +38,7 @@ export async function update(kept: Kept, { description, limits, options, restart
   const { running } = kept.live;
   if (running !== undefined) await unlessEnded(running, () => running.update(resources));
   await kept.store(after);
-  // A new rule asks for the state after a power cut.
+  // A new restart policy needs the state to survive a power failure.
   await kept.save();
   kept.live.publish("update");
 }
@@ -58,7 +58,7 @@ export async function connect(kept: Kept, place: NetworkPlace): Promise<void> {
   if (live.running !== undefined) live.publishNetwork("connect", { networkId: id, name });
 }
 
-/** Also by the name of a network that is there no more. */
+/** Also accepts the name of a network that no longer exists. */
 export async function disconnect(kept: Kept, ref: string): Promise<void> {
   const { live, parts, stored } = kept;
   const name = parts.network.nameOf(ref) ?? ref;
@@ -69,7 +69,10 @@ export async function disconnect(kept: Kept, ref: string): Promise<void> {
   if (live.running !== undefined) live.publishNetwork("disconnect", left);
 }
 
-/** Answers what it has of its networks now; undefined where it does not run on any of its own. */
+/**
+ * Applies and stores a network change. Returns the new reservation, or undefined if the container is stopped or uses
+ * another's network.
+ */
 async function rewire(kept: Kept, after: Stored): Promise<Reservation | undefined> {
   const { id, live, parts } = kept;
   const wire = async (stored: Stored): Promise<Reservation | undefined> => {
@@ -89,7 +92,7 @@ async function rewire(kept: Kept, after: Stored): Promise<Reservation | undefine
   return reservation;
 }
 
-/** Its hosts and resolv.conf follow its networks. */
+/** Updates hosts and resolv.conf to match the container's networks. */
 async function rewriteFiles({ dir, parts, stored }: Kept, reservation: Reservation | undefined): Promise<void> {
   if (reservation === undefined) return;
   const whole = requestOf(parts, stored);

@@ -1,4 +1,5 @@
-// Makes a kept container: its name, its configuration, its volumes and its record. Nothing of it is in the kernel until it is started.
+// Creates a standalone container: its name, configuration, volumes and record. No kernel resources exist until it is
+// started.
 
 import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
@@ -32,11 +33,11 @@ export async function createContainer(
   if (directory.size >= CONTAINERS_MAX)
     throw new SwarmError(
       "ResourceExhausted",
-      `this node has ${CONTAINERS_MAX} containers; remove some with "tsswarm container prune"`,
+      `this node has reached the limit of ${CONTAINERS_MAX} containers; remove some with "tsswarm container prune"`,
     );
   const image = await parts.image(request.config.container?.image ?? "");
   const id = longId(random);
-  const asked: Stored = {
+  const requested: Stored = {
     id,
     name: request.name === "" ? directory.freeName(random) : checkName(request.name),
     createdAtMs: clock.now(),
@@ -45,20 +46,20 @@ export async function createContainer(
     isOfBuild: request.owner === "build",
     networkNames: {},
   };
-  checkConfig(asked.config);
-  directory.claimName(asked);
+  checkConfig(requested.config);
+  directory.claimName(requested);
   directory.countImage(image.id, 1);
   try {
-    const stored = await withFirstPlaces(parts, asked);
+    const stored = await withFirstPlaces(parts, requested);
     await readyMounts(parts, { stored, image }, signal);
     await makeFolder(parts, stored);
     enlist(parts, { stored, state: StoredState.create() }, image.config.config ?? {}).kept.live.publish("create");
     return directory.find(id);
   } catch (error) {
-    directory.releaseName(asked);
+    directory.releaseName(requested);
     directory.countImage(image.id, -1);
     await removeTree(join(parts.dir, id));
-    await giveUpVolumes(parts, asked, { remove: true });
+    await giveUpVolumes(parts, requested, { remove: true });
     throw diskError(error, parts.dir);
   }
 }
@@ -68,7 +69,7 @@ function configOf(
   { id, image, request }: { readonly id: string; readonly image: ContainerImage; readonly request: CreateRequest },
 ): WholeConfig {
   const config = wholeConfig(request.config);
-  // A build's variables may be secrets.
+  // A build's environment may contain secrets.
   const imageConfig = request.owner === "build" ? {} : (image.config.config ?? {});
   const byId = (mode: string): string => {
     const ref = peerOf(mode);
@@ -97,7 +98,7 @@ function sharedHostname(
   return peer === undefined ? undefined : directory.find(peer).view().config.container.hostname;
 }
 
-/** Volumes are filled now: another container may take them over although this one never runs. */
+/** Populates volumes now, because another container may use them even if this one never runs. */
 async function readyMounts(
   parts: EngineParts,
   { image, stored }: { readonly stored: Stored; readonly image: ContainerImage },
@@ -108,7 +109,7 @@ async function readyMounts(
   keepVolumes(parts, stored, { hasEnded: true });
   const { spec } = await withVolumes({ id, title: id, spec: config.container }, { image, volumes }, signal);
   await volumes.release(id, signal);
-  // For what it refuses.
+  // Called only to validate the mounts.
   specMounts({ spec, options: config.options }, []);
   for (const mount of spec.mounts) if (!mount.bindCreateSrc && !bindsDockerSocket(mount)) await checkSource(mount);
 }

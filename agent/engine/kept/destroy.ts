@@ -1,4 +1,5 @@
-// Removes a kept container that does not run. One rename ends it; its files go by and by, or at the daemon's next start.
+// Removes a stopped standalone container. One rename commits the removal, and the files are deleted in the background
+// or at the next daemon start.
 
 import { rename } from "node:fs/promises";
 import { removeTree } from "../../../native/index.ts";
@@ -11,13 +12,13 @@ import type { Kept } from "./kept.ts";
 import { GONE, hasRestartRule } from "./records.ts";
 import { giveUpVolumes } from "./volumes.ts";
 
-/** In its turn. When it rejects the container is "dead", and can be removed again. */
+/** Requires the container's lock. On failure the container becomes "dead", and removal can be retried. */
 export async function destroy(kept: Kept, { volumes }: { readonly volumes: boolean }): Promise<void> {
   const { dir, id, live, parts, stored } = kept;
   kept.phase = "removing";
   try {
     await kept.untilReleased();
-    // Its end may have failed to.
+    // Detaching may have failed when the container exited.
     await parts.network.detach(id, parts.signal);
     await rename(dir, `${dir}${GONE}`).catch(async (error: unknown) => {
       if (diskErrorCode(error) === "ENOSPC") await removeTree(dir);

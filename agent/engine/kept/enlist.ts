@@ -1,4 +1,5 @@
-// Puts a kept container together from its records, and into the directory. Its name and image are claimed there already.
+// Builds a standalone container from its records and adds it to the index. Its name and image must already be claimed
+// there.
 
 import type { ImageConfig } from "../../container/spec-process.ts";
 import { handleOf } from "../live/handle.ts";

@@ -1,4 +1,5 @@
-// What is known of one kept container, in memory and on the disk, and whose turn it is to change it. It decides nothing.
+// The in-memory and stored state of one standalone container, and the lock that serializes changes to it. Decisions are
+// made in life.ts.
 
 import { join } from "node:path";
 import { Notice } from "../../../proto/base/notice.ts";
@@ -14,7 +15,7 @@ import type { ContainerState, ContainerView, HeldContainer } from "../types.ts";
 import { healthView, viewOf } from "../view.ts";
 import { type Records, type Stored, writeState, writeStored } from "./records.ts";
 
-/** What goes on between runs. */
+/** The container's phase between runs. */
 type Phase = "restarting" | "removing" | "dead" | undefined;
 
 export class Kept {
@@ -23,7 +24,7 @@ export class Kept {
   readonly parts: EngineParts;
   readonly imageConfig: ImageConfig;
   readonly live: Live;
-  /** Of its latest run under this daemon. */
+  /** The monitor of the latest run under this daemon. */
   health: HealthMonitor | undefined;
   readonly #turn = new Slots(1);
   readonly #saving = new Slots(1);
@@ -32,7 +33,7 @@ export class Kept {
   #stored: Stored;
   #state: StoredState;
   #phase: Phase;
-  /** Its view while it does not run and nothing changes. */
+  /** The cached view, used while the container is stopped and unchanged. */
   #still: ContainerView | undefined;
 
   constructor(parts: EngineParts, { state, stored }: Records, imageConfig: ImageConfig) {
@@ -62,7 +63,7 @@ export class Kept {
     this.#still = undefined;
   }
 
-  /** One change at a time. Rejects with NotFound when it was removed meanwhile. */
+  /** Runs `change` under the container's lock. Rejects with NotFound if the container was removed in the meantime. */
   inTurn<T>(change: () => Promise<T>): Promise<T> {
     return this.#turn.run(
       () => (this.live.isRemoved ? Promise.reject(noSuchContainer(this.id)) : change()),
@@ -70,32 +71,35 @@ export class Kept {
     );
   }
 
-  /** Counts only once it is on the disk. */
+  /** Takes effect only after it is written to disk. */
   async store(stored: Stored): Promise<void> {
     await writeStored(this.dir, stored);
     this.#stored = stored;
     this.#still = undefined;
   }
 
-  /** Counts at once; `save` writes it. */
+  /** Takes effect immediately in memory. `save` writes it. */
   note(change: Partial<StoredState>): void {
     this.#state = { ...this.#state, ...change };
     this.#still = undefined;
   }
 
-  /** False: it is not written. It never rejects, for containers must stop and be removed on a full disk too. */
+  /**
+   * Returns false if the write failed. It never rejects, because stopping and removing containers must work on a full
+   * disk.
+   */
   async save(change: Partial<StoredState> = {}): Promise<boolean> {
     this.note(change);
     try {
       await this.saveAhead({});
       return true;
     } catch (error) {
-      this.logged("write down how a container ran")(error);
+      this.logged("save a container's state")(error);
       return false;
     }
   }
 
-  /** Writes a change that does not count yet. */
+  /** Writes a change to disk without applying it in memory. */
   saveAhead(change: Partial<StoredState>): Promise<void> {
     const write = (): Promise<void> =>
       writeState(this.dir, { stored: this.#stored, state: { ...this.#state, ...change } });
@@ -119,7 +123,7 @@ export class Kept {
     });
   }
 
-  /** In its turn, so that nobody begins to hold it meanwhile. */
+  /** Requires the container's lock, so that no new hold starts while waiting. */
   async untilReleased(): Promise<void> {
     while (this.#holders.size > 0) await this.#released.wait(this.parts.signal);
   }

@@ -1,5 +1,5 @@
-// When a kept container runs: people's starts, stops and removals, and what follows an end by itself, a restart or the removal. A stop
-// waits for the end outside the container's turn, so that a kill can overtake it.
+// The lifecycle of a standalone container: start, stop and removal on request, and restart or auto-removal after an
+// exit. A stop waits for the exit without holding the container's lock, so that a kill can overtake it.
 
 import type { ContainerUnit } from "../../container/unit.ts";
 import { conflict } from "../errors.ts";
@@ -15,25 +15,25 @@ const SIGINT = 2;
 
 export class Life {
   readonly kept: Kept;
-  /** Before the latest restart. */
+  /** The delay before the latest restart. */
   #delayMs = 0;
-  /** Invariant: set while a restart is planned and has not begun. */
+  /** Invariant: set while a restart is scheduled and has not begun. */
   #cancelRestart: (() => void) | undefined;
-  /** Restarts by hand under way: the end that they bring removes nothing. */
+  /** Manual restarts in progress. The exits that they cause must not trigger auto-removal. */
   #restarts = 0;
-  #isDoomed = false;
+  #isRemoving = false;
 
   constructor(kept: Kept) {
     this.kept = kept;
   }
 
-  /** Finds the run that an earlier daemon left. */
+  /** Adopts a run started by an earlier daemon. */
   async adopt(): Promise<void> {
     const unit = await adoptRun(this.kept);
     if (unit !== undefined) this.#follow(unit);
   }
 
-  /** What is due at the daemon's start, once every container is known. */
+  /** Applies auto-removal and the restart policy at daemon start, once all containers are restored. */
   async resume(): Promise<void> {
     const { live, phase, state, stored } = this.kept;
     if (stored.isOfBuild) return this.remove({ force: true, volumes: true });
@@ -46,7 +46,7 @@ export class Life {
     const { kept } = this;
     return kept.inTurn(async () => {
       if (kept.live.status === "paused") throw conflict("cannot start a paused container, try unpause instead");
-      if (this.#isDoomed || kept.phase === "dead")
+      if (this.#isRemoving || kept.phase === "dead")
         throw conflict("container is marked for removal and cannot be started");
       if (this.#isActive()) return false;
       this.#delayMs = 0;
@@ -62,7 +62,7 @@ export class Life {
   }
 
   async stop(options: StopOptions): Promise<boolean> {
-    const wasActive = await this.#keepDown();
+    const wasActive = await this.#markStopped();
     await this.kept.live.stop(options);
     return wasActive;
   }
@@ -78,30 +78,30 @@ export class Life {
     this.kept.live.publish("restart");
   }
 
-  /** A signal that asks for the end counts as a stop; after any other, such as HUP, the restart rule holds on. */
+  /** A terminating signal counts as a stop. After any other signal, such as HUP, the restart policy still applies. */
   async kill(number: number): Promise<void> {
     const { live } = this.kept;
-    const wasStopped = [SIGKILL, SIGTERM, SIGINT, live.stopSignal].includes(number) && (await this.#keepDown());
+    const wasStopped = [SIGKILL, SIGTERM, SIGINT, live.stopSignal].includes(number) && (await this.#markStopped());
     if (!wasStopped || live.running !== undefined) await live.kill(number);
   }
 
   async remove({ force, volumes }: { readonly force: boolean; readonly volumes: boolean }): Promise<void> {
     const { kept } = this;
     await kept.inTurn(async () => {
-      // Its shim did not answer at the daemon's start.
+      // Its shim did not respond at daemon start.
       if (kept.phase === "dead" && kept.state.isRunning && !this.#isActive()) await this.adopt();
-      this.#doom(force);
+      this.#beginRemoval(force);
     });
     try {
-      if (this.#isActive()) await this.#keepDown();
+      if (this.#isActive()) await this.#markStopped();
       if (kept.live.running !== undefined) await kept.live.kill(SIGKILL);
       await kept.inTurn(() => destroy(kept, { volumes: volumes || kept.stored.config.autoRemove }));
     } finally {
-      this.#isDoomed = false;
+      this.#isRemoving = false;
     }
   }
 
-  /** In its turn. */
+  /** Requires the container's lock. */
   callOffRestart(): void {
     if (this.kept.phase !== "restarting") return;
     this.#cancelRestart?.();
@@ -115,9 +115,9 @@ export class Life {
     return this.kept.live.running !== undefined || this.kept.phase === "restarting";
   }
 
-  #doom(force: boolean): void {
+  #beginRemoval(force: boolean): void {
     const { name, state } = this.kept.view();
-    if (this.#isDoomed) throw conflict(`removal of container ${name} is already in progress`);
+    if (this.#isRemoving) throw conflict(`removal of container ${name} is already in progress`);
     if (this.#isActive() && !force) {
       const fix =
         state.status === "paused"
@@ -125,11 +125,11 @@ export class Life {
           : ": stop the container before removing or force remove";
       throw conflict(`cannot remove container "${name}": container is ${state.status}${fix}`);
     }
-    this.#isDoomed = true;
+    this.#isRemoving = true;
   }
 
-  /** No restart follows its end. False: it is down already. */
-  #keepDown(): Promise<boolean> {
+  /** Marks the container as stopped, so that its exit triggers no restart. Returns false if it is already stopped. */
+  #markStopped(): Promise<boolean> {
     const { kept } = this;
     return kept.inTurn(async () => {
       if (!this.#isActive()) return false;
@@ -152,7 +152,7 @@ export class Life {
     const { kept } = this;
     followRun(kept, unit)
       .then((end) => kept.inTurn(() => this.#ended(end)))
-      .catch(kept.logged("finish with a container that has ended"));
+      .catch(kept.logged("handle a container's exit"));
   }
 
   async #ended(end: Partial<Kept["state"]>): Promise<void> {
@@ -161,7 +161,7 @@ export class Life {
     const { state, stored } = kept;
     if (isRestarted(stored.config.restart, state, "end")) this.#planRestart(state.finishedAtMs - state.startedAtMs);
     kept.live.ended();
-    if (stored.config.autoRemove && this.#restarts === 0 && !this.#isDoomed) await destroy(kept, { volumes: true });
+    if (stored.config.autoRemove && this.#restarts === 0 && !this.#isRemoving) await destroy(kept, { volumes: true });
     else await closeRun(kept);
   }
 
@@ -178,7 +178,7 @@ export class Life {
     this.#cancelRestart = cancel;
   }
 
-  /** One that fails is tried again: after a reboot, a network or another container that it needs may not be there yet. */
+  /** A failed restart is retried, because after a reboot a required network or container may not be available yet. */
   async #runAgain(): Promise<void> {
     const { kept } = this;
     this.#cancelRestart = undefined;

@@ -1,5 +1,5 @@
-// The networks that a kept container is on. Their names are kept beside their ids: a network that was removed and made again while the
-// container did not run is found by its name.
+// The network attachments of a standalone container. Network names are stored with the IDs, so that a network recreated
+// while the container was stopped is found by name.
 
 import { isSwarmError, invalid } from "../../../proto/base/errors.ts";
 import { NetworkPlace } from "../../../proto/gen/containers.ts";
@@ -7,7 +7,7 @@ import { peerOf } from "../config.ts";
 import type { EngineParts } from "../parts.ts";
 import type { Stored } from "./records.ts";
 
-/** On the places that were asked for; without any, on the network that its mode names. */
+/** Resolves the requested attachments or, if there are none, the network named by the network mode. */
 export async function withFirstPlaces(parts: EngineParts, stored: Stored): Promise<Stored> {
   const { networkMode, places, ports } = stored.config;
   if (peerOf(networkMode) === undefined)
@@ -16,12 +16,16 @@ export async function withFirstPlaces(parts: EngineParts, stored: Stored): Promi
   return { ...stored, config: { ...stored.config, places: [] } };
 }
 
-/** Throws for a network that is not there, and for what a container cannot have on one. */
-export async function withPlaces(parts: EngineParts, stored: Stored, asked: readonly NetworkPlace[]): Promise<Stored> {
+/** Throws if a network does not exist or does not support the requested settings. */
+export async function withPlaces(
+  parts: EngineParts,
+  stored: Stored,
+  requested: readonly NetworkPlace[],
+): Promise<Stored> {
   const { network, signal } = parts;
   const networkNames: Record<string, string> = {};
   const found: NetworkPlace[] = [];
-  for (const place of asked) {
+  for (const place of requested) {
     const { id, name } = await network.resolve(place.network, signal).catch((error: unknown) => {
       if (!Object.hasOwn(stored.networkNames, place.network) || !isSwarmError(error, "NotFound")) throw error;
       return network.resolve(stored.networkNames[place.network] ?? "", signal);

@@ -1,5 +1,5 @@
-// The two records in a container's folder. What it is changes seldom and is synced to the disk. How it ran changes at every start and end,
-// and is synced only where a restart rule will ask after a power cut.
+// The two records in a container's directory. The configuration rarely changes and is synced to disk. The run state
+// changes at every start and exit, and is synced only if a restart policy needs it after a power failure.
 
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -12,10 +12,10 @@ import { wholeConfig } from "../config.ts";
 import type { WholeConfig } from "../types.ts";
 
 const CONTAINER_FILE = "container.pb";
-/** In its place, for a container that is not lasting: it is not synced. */
+/** Replaces CONTAINER_FILE for an ephemeral container, and is not synced. */
 const PASSING_FILE = "passing.pb";
 const STATE_FILE = "state.pb";
-/** Ends the name of a folder whose container was removed. */
+/** The suffix of a removed container's directory. */
 export const GONE = ".gone";
 
 export interface Stored extends StoredContainer {
@@ -27,7 +27,7 @@ export interface Records {
   readonly state: StoredState;
 }
 
-/** Whether anybody wants it after a power cut. */
+/** Whether the container must survive a power failure. */
 export function isLasting({ config, isOfBuild }: Stored): boolean {
   return !config.autoRemove && !isOfBuild;
 }
@@ -48,7 +48,10 @@ export function writeState(dir: string, { state, stored }: Records): Promise<voi
   return replace(join(dir, STATE_FILE), StoredState.encode(state).finish(), hasRestartRule(stored));
 }
 
-/** Undefined: missing or damaged. It blocks, which is several times quicker, so it is for the daemon's start alone. */
+/**
+ * Returns undefined if the records are missing or corrupt. It uses blocking reads, which are several times faster, so
+ * call it only at daemon start.
+ */
 export function readRecords(dir: string): Records | undefined {
   const stored = read(join(dir, CONTAINER_FILE), StoredContainer) ?? read(join(dir, PASSING_FILE), StoredContainer);
   if (stored?.config === undefined) return undefined;
@@ -56,7 +59,7 @@ export function readRecords(dir: string): Records | undefined {
   return { stored: { ...stored, config: wholeConfig(stored.config) }, state };
 }
 
-/** Of a folder whose records cannot be read: nobody misses what was never used, or was to go anyway. */
+/** For a directory with unreadable records. It can be deleted if the container never ran or was ephemeral. */
 export function isWorthKeeping(dir: string): boolean {
   return ROOT_PARTS.some((part) => existsSync(join(dir, part))) && !existsSync(join(dir, PASSING_FILE));
 }

@@ -1,4 +1,5 @@
-// A kept container as a unit is asked to make it, with what is known only at its start: other containers' processes.
+// Builds the ContainerRequest for a standalone container. Joined containers are resolved here, because their PIDs are
+// known only at start time.
 
 import type { ContainerRequest, Neighbour } from "../../container/request.ts";
 import type { NetworkRequest } from "../../network/request.ts";
@@ -10,7 +11,7 @@ import { type Stored, isLasting } from "./records.ts";
 export function requestOf(parts: EngineParts, stored: Stored): ContainerRequest {
   const { id } = stored;
   const { container, limits, networkMode, options } = stored.config;
-  // It is merged already: no entrypoint means none, not the image's.
+  // The config is already merged, so an empty entrypoint means none, not the image's.
   const command = container.command.length === 0 ? [""] : container.command;
   return {
     id,

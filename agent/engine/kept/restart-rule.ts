@@ -1,13 +1,13 @@
-// Whether a container is started again, and when: Docker's rules. Pure.
+// Docker's restart policies: whether a container is restarted, and after what delay.
 
 import { type RestartRule, RestartRule_Condition, type StoredState } from "../../../proto/gen/containers.ts";
 
 const FIRST_DELAY_MS = 100;
 const DELAY_MS_MAX = 60_000;
-/** After a run of this length the delays begin anew. */
+/** A run of this length resets the delay. */
 const STEADY_MS = 10_000;
 
-/** Of one that does not run. "always" forgets a stop by hand when the daemon starts. */
+/** For a stopped container. At daemon start, "always" ignores a manual stop. */
 export function isRestarted(rule: RestartRule, state: StoredState, occasion: "end" | "daemon-start"): boolean {
   if (state.startedAtMs === 0) return false;
   switch (rule.condition) {

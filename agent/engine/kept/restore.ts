@@ -1,5 +1,5 @@
-// Takes up the kept containers at the daemon's start. One that did not run costs two small reads, and one that cannot be taken up keeps
-// neither the others nor the daemon from it.
+// Restores standalone containers at daemon start. A stopped container costs two small reads. A failure to restore one
+// affects neither the others nor the daemon.
 
 import { mkdir, readdir } from "node:fs/promises";
 import { join } from "node:path";
@@ -22,8 +22,8 @@ export async function restoreContainers(parts: EngineParts): Promise<void> {
   const wired = open.filter(({ kept }) => kept.live.running !== undefined || kept.phase === "dead");
   await network
     .reconcile(new Set(wired.map(({ kept }) => kept.id)), signal)
-    .catch(logged(parts, { id: "", what: "give back the addresses of containers that have ended" }));
-  // Oldest first: a container is younger than those whose namespaces it joins.
+    .catch(logged(parts, { id: "", what: "release the addresses of exited containers" }));
+  // Oldest first, because a container is newer than those whose namespaces it joins.
   for (const life of lives.reverse()) await life.resume().catch(life.kept.logged("remove a container"));
 }
 
@@ -39,10 +39,10 @@ async function readAll(parts: EngineParts): Promise<readonly Records[]> {
       const records = readRecords(dir);
       if (records?.stored.id === id) all.push(records);
       else if (isWorthKeeping(dir))
-        throw conflict(`its record is damaged; its files stay in ${dir} until you delete that folder`);
+        throw conflict(`its record is corrupt; its files remain in ${dir} until you delete that directory`);
       else clearAway(parts, dir);
     } catch (error) {
-      logged(parts, { id, what: "take up a container" })(error);
+      logged(parts, { id, what: "restore a container" })(error);
     }
   }
   return all.sort((a, b) => b.stored.createdAtMs - a.stored.createdAtMs);
@@ -50,7 +50,7 @@ async function readAll(parts: EngineParts): Promise<readonly Records[]> {
 
 async function takeUp(parts: EngineParts, { state, stored: read }: Records): Promise<Life> {
   const { directory } = parts;
-  // A power cut can bring back one that was removed, and whose name a newer one has.
+  // A power failure can bring back a removed container whose name a newer one has taken.
   const stored = directory.isFree(read.name) ? read : { ...read, name: `${read.id}_${read.name}` };
   directory.claimName(stored);
   directory.countImage(stored.imageId, 1);
@@ -62,12 +62,12 @@ async function takeUp(parts: EngineParts, { state, stored: read }: Records): Pro
   return enlist(parts, { stored, state }, image?.config.config ?? {});
 }
 
-/** One whose shim does not answer may still run: it is not started a second time. */
+/** A container whose shim does not respond may still be running, so it is marked dead and not started again. */
 async function adopt(life: Life): Promise<void> {
   try {
     await life.adopt();
   } catch (error) {
-    life.kept.logged("find out whether a container runs")(error);
+    life.kept.logged("determine whether a container is running")(error);
     life.kept.note({ error: errorText(error) });
     life.kept.phase = "dead";
   }

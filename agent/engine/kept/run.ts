@@ -1,5 +1,5 @@
-// One run of a kept container, on a unit of its own: begun here or found after a restart of the daemon, and followed to its end. The
-// unit's record lies in the folder from before anything is made until the end is written down: where there is none, nothing runs.
+// One run of a standalone container, from its start or adoption to its exit. The unit's record exists from before
+// creation until the exit is stored, so a container without that record is not running.
 
 import { childOf } from "../../../proto/base/abort.ts";
 import { assert } from "../../../proto/base/assert.ts";
@@ -21,7 +21,10 @@ import { networkRequestOf, requestOf } from "./request.ts";
 
 const NOT_STARTED_EXIT_CODE = 128;
 
-/** Its program runs when it settles. When it rejects, the reason is in the container's state, and nothing is held. */
+/**
+ * Resolves once the process is running. On failure, the error is stored in the container's state and all resources are
+ * released.
+ */
 export async function beginRun(kept: Kept, size: TerminalSize | undefined): Promise<ContainerUnit> {
   const unit = unitOf(kept, { existing: { kind: "none" }, record: undefined });
   try {
@@ -47,18 +50,18 @@ async function launch(kept: Kept, unit: ContainerUnit, size: TerminalSize | unde
     await kept.store(await withPlaces(parts, kept.stored, places));
   const image = await parts.image(kept.stored.imageId);
   const check = await unit.make({ ...requestOf(parts, kept.stored), size }, image, signal);
-  assert(unit.existing.kind === "created", "what was made waits at the barrier");
+  assert(unit.existing.kind === "created", "a created container waits at the start barrier");
   const { container } = unit.existing;
   const health = check === undefined ? Health.NONE : Health.STARTING;
   const state = { isRunning: true, startedAtMs: clock.now(), exitCode: 0, oomKilled: false, error: "", health };
-  // On the disk before the program runs, and shown only when it does.
+  // Store the state before the process starts, but expose it only afterwards.
   await Promise.all([kept.saveAhead(state), live.connect(container)]);
   await unit.start(signal);
   kept.note(state);
   live.started(container);
 }
 
-/** The run that an earlier daemon left. Undefined: it is over, and its end is written down now. */
+/** Adopts an earlier daemon's run. Returns undefined, after storing the exit, if the run has ended. */
 export async function adoptRun(kept: Kept): Promise<ContainerUnit | undefined> {
   const { network, signal } = kept.parts;
   const cgroupParent = cgroupParentOf(kept.stored.config.options, kept.parts.cgroupParent);
@@ -68,8 +71,8 @@ export async function adoptRun(kept: Kept): Promise<ContainerUnit | undefined> {
   if (existing.kind === "running") {
     kept.live.adopted(existing.container);
     const wires = { containerId: kept.id, pid: existing.container.pid, network: networkRequestOf(kept.stored) };
-    // Not awaited: a network of the cluster is known only when the node has joined it again.
-    network.resume(wires, signal).catch(kept.logged("keep up the networks of a container that runs on"));
+    // Not awaited, because cluster networks are known only after the node has reconnected.
+    network.resume(wires, signal).catch(kept.logged("resume the networks of a running container"));
     return unit;
   }
   await unit.release(existing.kind === "ended" ? existing : { kind: "lost" });
@@ -78,7 +81,7 @@ export async function adoptRun(kept: Kept): Promise<ContainerUnit | undefined> {
   return undefined;
 }
 
-/** Checks its health until it has ended and has given back what it held. Answers how it ended. */
+/** Runs health checks until the container has exited and released its resources. Returns the exit state. */
 export async function followRun(kept: Kept, unit: ContainerUnit): Promise<Partial<StoredState>> {
   const { signal } = kept.parts;
   const checking = childOf(signal);
@@ -87,10 +90,10 @@ export async function followRun(kept: Kept, unit: ContainerUnit): Promise<Partia
   try {
     await unit.ended(signal);
   } catch (error) {
-    // A build ends with its daemon.
+    // Builds do not outlive the daemon.
     if (signal.aborted && kept.stored.isOfBuild) await unit.release({ kind: "lost" });
     signal.throwIfAborted();
-    kept.logged("learn how a container ended")(error);
+    kept.logged("get a container's exit status")(error);
     if (unit.existing.kind === "running") await unit.release({ kind: "lost" });
   } finally {
     checking.abort();
@@ -100,7 +103,7 @@ export async function followRun(kept: Kept, unit: ContainerUnit): Promise<Partia
   return endOf(kept, unit);
 }
 
-/** After it the next daemon need not look for a shim. */
+/** After this, the next daemon does not need to look for a shim. */
 export async function closeRun(kept: Kept): Promise<void> {
   if (await kept.save()) await removeRecord(kept.dir);
 }

@@ -1,5 +1,5 @@
-// The volumes of a kept container. Those without a name get one at its making and are volumes like any other from then on: no sweep takes
-// them, of this release or an earlier one, but only a removal that asks for it.
+// The volumes of a standalone container. Anonymous volumes are named at creation and then treated like any other. Only
+// an explicit removal deletes them, never the cleanup of this or an earlier release.
 
 import { posix } from "node:path";
 import { isSwarmError, invalid } from "../../../proto/base/errors.ts";
@@ -8,7 +8,7 @@ import { ANONYMOUS_LABEL } from "../../volume/local.ts";
 import type { EngineParts } from "../parts.ts";
 import type { Stored } from "./records.ts";
 
-/** Its own mounts, and those of the other containers ("name[:ro|rw]") that they do not cover. */
+/** Adds the mounts of other containers ("name[:ro|rw]") whose targets the container does not mount itself. */
 export function withMountsFrom(
   { directory }: EngineParts,
   own: readonly Mount[],
@@ -29,7 +29,7 @@ export function withMountsFrom(
   return [...taken.values(), ...own];
 }
 
-/** They are in use from now until `giveUpVolumes`. */
+/** Marks the volumes as in use until `giveUpVolumes`. */
 export function keepVolumes(
   { volumes }: EngineParts,
   stored: Stored,
@@ -39,7 +39,7 @@ export function keepVolumes(
   if (names.length > 0) volumes.keep({ containerId: stored.id, task: stored.id, volumes: names, hasEnded });
 }
 
-/** `remove`: those that nobody gave a name go, unless another container has them. */
+/** With `remove`, anonymous volumes are deleted unless another container uses them. */
 export async function giveUpVolumes(
   { signal, volumes }: EngineParts,
   stored: Stored,

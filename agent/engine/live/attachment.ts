@@ -1,13 +1,14 @@
-// Somebody's streams to a container's program. They may be there before the program is: input waits for it, and no output is missed.
+// A client's streams to a container's process. A client can attach before the process starts: input waits for it, and
+// no output is missed.
 
 import { PassThrough } from "node:stream";
 import type { Session } from "../../../native/index.ts";
 import type { Attachment } from "../types.ts";
 
 export interface AttachedOptions {
-  /** Without it, input is dropped. */
+  /** If false, input is discarded. */
   readonly stdin: boolean;
-  /** The end of this input is the end of the program's. */
+  /** Closing this input closes the process's stdin. */
   readonly endsInput: boolean;
   readonly onClose: () => void;
 }
@@ -16,7 +17,7 @@ export class Attached implements Attachment {
   readonly stdout: PassThrough = new PassThrough();
   readonly stderr: PassThrough = new PassThrough();
   readonly #options: AttachedOptions;
-  /** Undefined: it was closed before there was a program. */
+  /** Resolves to undefined if the attachment is closed before the process starts. */
   readonly #session = Promise.withResolvers<Session | undefined>();
   #isClosed = false;
 

@@ -1,4 +1,4 @@
-// One command in a running container. It is made, started once, and asked for its exit code, in three calls.
+// One exec in a running container. Separate calls create it, start it (once) and inspect its exit code.
 
 import { PassThrough, Readable } from "node:stream";
 import type { Container, ExecSession } from "../../../native/index.ts";
@@ -6,7 +6,7 @@ import { errorText, invalid } from "../../../proto/base/errors.ts";
 import { conflict, programFault } from "../errors.ts";
 import type { Attachment, EngineContainer, EngineExec, ExecConfig, TerminalSize } from "../types.ts";
 
-/** Of a command that went with its container. */
+/** The exit code of a command that died with its container. */
 const KILLED = 137;
 const CANNOT_RUN = 126;
 
@@ -14,7 +14,7 @@ export interface ExecOptions {
   readonly id: string;
   readonly containerId: string;
   readonly config: ExecConfig;
-  /** Throws where no command can run now. */
+  /** Throws if the container cannot run commands right now. */
   readonly container: () => Container;
   readonly publish: EngineContainer["publish"];
 }
@@ -28,7 +28,7 @@ export class Exec implements EngineExec {
   #session: ExecSession | undefined;
   #pid = 0;
   #exitCode: number | undefined;
-  /** Clients resize without waiting for the start. */
+  /** Clients may resize before the exec has started. */
   #size: TerminalSize | undefined;
 
   constructor(options: ExecOptions) {
@@ -94,7 +94,7 @@ export class Exec implements EngineExec {
   }
 }
 
-/** In place of a command that could not be run. */
+/** An attachment that only prints `text`, for a command that could not be run. */
 function saying(text: string): Attachment {
   const nothing = (): undefined => undefined;
   return {

@@ -1,4 +1,5 @@
-// The execs of this machine by id, in memory. They go with their container, and the oldest that do not run make room for new ones.
+// This node's execs, in memory. They are removed with their container. At the limit, the oldest one that is not running
+// is evicted.
 
 import { SwarmError } from "../../../proto/base/errors.ts";
 import type { EngineExec } from "../types.ts";
@@ -26,7 +27,7 @@ export class Execs {
     return exec;
   }
 
-  /** Those that have not ended. */
+  /** The IDs of execs that have not exited. */
   idsOf(containerId: string): readonly string[] {
     const execs = [...(this.#byContainer.get(containerId) ?? [])];
     return execs.filter((exec) => exec.view().exitCode === undefined).map(({ id }) => id);

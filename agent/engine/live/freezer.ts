@@ -1,5 +1,6 @@
-// Whether one run of a container is paused. Changes take turns, so that no pause slips between a thaw and the kill that it is for. A
-// user's pause outlives the daemon; the daemon's own (for a commit) does not.
+// Pauses and unpauses one run of a container. Changes are serialized, so that a pause cannot slip in between a thaw and
+// the kill that follows it. A user's pause survives a daemon restart, but the daemon's own pause (for a commit) does
+// not.
 
 import { existsSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -9,7 +10,7 @@ import { Slots } from "../../../proto/base/slots.ts";
 import { conflict, logged } from "../errors.ts";
 import type { EngineParts } from "../parts.ts";
 
-/** In the container's folder, from before the daemon's own pause until after it. */
+/** Exists in the container's directory for the whole duration of the daemon's own pause. */
 const MARKER_FILE = "paused-by-daemon";
 
 export class Freezer {
@@ -30,7 +31,7 @@ export class Freezer {
     return this.#pausedBy !== undefined;
   }
 
-  /** Takes over from an earlier daemon, and ends a pause that was that daemon's own. */
+  /** Takes over from an earlier daemon, and ends the pause if that daemon caused it. */
   adopt(): void {
     if (!this.#container.isPaused()) return;
     this.#pausedBy = existsSync(this.#marker) ? "daemon" : "user";
@@ -52,7 +53,7 @@ export class Freezer {
     }, signal);
   }
 
-  /** After one `forKill` it cannot be paused again. */
+  /** After a thaw with `forKill`, the container cannot be paused again. */
   thaw({ forKill }: { readonly forKill: boolean }): Promise<void> {
     return this.#turn.run(async () => {
       await this.#thaw();
@@ -60,7 +61,10 @@ export class Freezer {
     }, this.#parts.signal);
   }
 
-  /** False when the pause is no longer the daemon's. Rejects when the daemon is stopping: the pause has ended early then. */
+  /**
+   * Returns false if the daemon no longer owns the pause. Rejects if the daemon is stopping, in which case the pause
+   * ended early.
+   */
   endOwnPause(): Promise<boolean> {
     return this.#turn.run(async () => {
       if (this.#pausedBy !== "daemon") return false;
@@ -77,12 +81,15 @@ export class Freezer {
     rmSync(this.#marker, { force: true });
   }
 
-  /** Out of turn: the daemon is starting or stopping, and takes no other change. */
+  /** Skips the lock, because the daemon is starting or stopping and accepts no other change. */
   readonly #thawNow = (): void => {
     this.#thaw().catch(logged(this.#parts, { id: this.#container.id, what: "unpause a container after a commit" }));
   };
 
-  /** A marker that an earlier run or a failed pause left must not make a user's pause look like the daemon's. */
+  /**
+   * Clears any stale marker from an earlier run or a failed pause, which would make a user's pause look like the
+   * daemon's.
+   */
   #mark(by: "user" | "daemon"): void {
     try {
       if (by === "daemon") writeFileSync(this.#marker, "", { mode: 0o600 });
@@ -93,7 +100,9 @@ export class Freezer {
   }
 }
 
-/** A container's control group goes a moment before its end is told. False: the change came in that moment. */
+/**
+ * A container's cgroup disappears shortly before its exit is reported. Returns false if `change` failed in that window.
+ */
 export async function unlessEnded(container: Container, change: () => unknown): Promise<boolean> {
   try {
     await change();

@@ -1,4 +1,4 @@
-// A container as callers get it: the calls that are its owner's, and those that are the same for all.
+// Builds the handle that callers use, from the owner-specific methods and those common to all containers.
 
 import type { EngineContainer } from "../types.ts";
 import type { Live } from "./live.ts";

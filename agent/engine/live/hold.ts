@@ -1,5 +1,5 @@
-// A container's files for somebody who copies them. Its volumes are held in a name of their own, so that they stay mounted when the
-// container ends meanwhile.
+// Holds a container's files for a copy. The volumes are held under a separate ID, so that they stay mounted if the
+// container exits.
 
 import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
@@ -20,7 +20,7 @@ export async function holdFiles(
   const id = longId(random);
   const release = (): Promise<void> => volumes.forget(id, parts.signal);
   volumes.keep({ containerId: id, task: title, volumes: [], hasEnded: true });
-  // What somebody has emptied is not filled again by a look at it.
+  // Accessing a volume that the user has emptied must not populate it again.
   const mounts = config.container.mounts
     .filter((mount) => !bindsDockerSocket(mount))
     .map((mount) => ({ ...mount, volumeNoCopy: true }));

@@ -1,5 +1,5 @@
-// What can be done with a container whoever runs it: signals, pausing, streams, commands, waiting; and its events. Its owner tells when it
-// starts, ends and is removed.
+// Operations common to task and standalone containers: signals, pause, attach, exec, wait and events. The owner reports
+// when the container starts, exits and is removed.
 
 import { type Container, type LogLineRecord, readLogs } from "../../../native/index.ts";
 import { withDeadline } from "../../../proto/base/abort.ts";
@@ -28,11 +28,14 @@ import { Waiters } from "./waiters.ts";
 
 export const SIGKILL = 9;
 export const SIGTERM = 15;
-/** Of a container that nobody saw end, as with Docker. */
+/** As in Docker, the exit code of a container whose exit was not observed. */
 export const LOST_EXIT_CODE = 255;
-/** How long a container waits for a reader that takes nothing. One who was there before the start is who the output is for. */
+/**
+ * How long a container waits for a stalled reader. A client that attached before the start gets longer, because it is
+ * the main consumer of the output.
+ */
 const PATIENCE_MS = { early: 3_600_000, late: 30_000 } as const;
-/** A timer takes no more; a longer grace is one without end. */
+/** The longest timer delay. A longer grace period is treated as infinite. */
 const TIMER_MS_MAX = 2 ** 31 - 1;
 
 export class Live {
@@ -40,10 +43,10 @@ export class Live {
   readonly #view: () => ContainerView;
   readonly #ends = new Waiters();
   readonly #removal = new Waiters();
-  /** They wait for the next run. */
+  /** Attachments that are waiting for the next run. */
   readonly #early = new Set<Attached>();
   #running: Container | undefined;
-  /** Invariant: there while it runs. */
+  /** Invariant: set while the container is running. */
   #freezer: Freezer | undefined;
   #isRemoved = false;
 
@@ -56,7 +59,7 @@ export class Live {
     return this.#running;
   }
 
-  /** Undefined: it does not run. */
+  /** Undefined if the container is not running. */
   get status(): "running" | "paused" | undefined {
     if (this.#running === undefined) return undefined;
     return this.#isPaused ? "paused" : "running";
@@ -70,7 +73,7 @@ export class Live {
     return signalNumber(this.#view().config.container.stopSignal) ?? SIGTERM;
   }
 
-  /** Joins those who attached early to a container whose program is about to run. */
+  /** Connects waiting attachments to a container that is running or about to start. */
   async connect(container: Container): Promise<void> {
     const patienceMs = this.#running === undefined ? PATIENCE_MS.early : PATIENCE_MS.late;
     for (const attached of this.#early) {
@@ -82,12 +85,12 @@ export class Live {
     }
   }
 
-  /** The run that they waited for does not come. */
+  /** Closes waiting attachments, because the container will not start. */
   dismiss(): void {
     for (const attached of this.#early) attached.close();
   }
 
-  /** An earlier daemon started it. */
+  /** Like `started`, for a container that an earlier daemon started. */
   adopted(container: Container): void {
     this.#running = container;
     this.#freezer = new Freezer(container, this.#parts, this.#view().dir);
@@ -97,13 +100,13 @@ export class Live {
   started(container: Container): void {
     this.#running = container;
     this.#freezer = new Freezer(container, this.#parts, this.#view().dir);
-    // Who came during the start.
+    // Connect the clients that attached during the start.
     void this.connect(container);
     this.#publishUses({ network: "connect", volume: "mount" });
     this.publish("start");
   }
 
-  /** Its view has the exit code by now. Also for a restart that is called off. */
+  /** The view must already have the exit code. Also called when a restart is canceled. */
   ended(): void {
     const hasRun = this.#running !== undefined;
     this.#running = undefined;
@@ -127,7 +130,7 @@ export class Live {
     this.#removal.tell(view.state);
   }
 
-  /** Those who wait for its removal hear why it does not come. */
+  /** Tells the callers that are waiting for removal that it failed. */
   notRemoved(): void {
     this.#removal.tell(this.#view().state);
   }
@@ -154,7 +157,7 @@ export class Live {
     return (condition === "removed" ? this.#removal : this.#ends).wait(signal);
   }
 
-  /** Settles when this run has ended. */
+  /** Resolves when the current run has exited. */
   async stop(options: StopOptions): Promise<void> {
     const container = this.#running;
     if (container === undefined) return;
@@ -199,7 +202,7 @@ export class Live {
     this.publish("unpause");
   }
 
-  /** One that is paused takes no signal. */
+  /** A paused container does not handle signals. */
   async thaw(): Promise<void> {
     await this.#freezer?.thaw({ forKill: false });
   }
@@ -207,7 +210,7 @@ export class Live {
   async attach(wanted: { readonly stdin: boolean }): Promise<Attachment> {
     const { config, id, owner } = this.#view();
     if (this.#isRemoved) throw noSuchContainer(id);
-    // It has no next run.
+    // A task container never runs again.
     if (owner === "task") this.need();
     if (this.#isPaused) throw conflict(`container ${id} is paused, unpause the container before attach`);
     const stdin = wanted.stdin && config.options.openStdin;
@@ -246,7 +249,7 @@ export class Live {
     return exec;
   }
 
-  /** Throws FailedPrecondition unless it runs. */
+  /** Returns the running container, or throws FailedPrecondition. */
   need(): Container {
     if (this.#running !== undefined) return this.#running;
     const { id, state } = this.#view();
@@ -267,7 +270,7 @@ export class Live {
   async #untilEnded(container: Container, ms: number): Promise<void> {
     const { clock, signal: parent } = this.#parts;
     if (this.#running !== container) return;
-    const what = `the end of container ${container.id}`;
+    const what = `waiting for container ${container.id} to exit`;
     if (ms < 0 || ms > TIMER_MS_MAX) await this.#ends.wait(parent);
     else await withDeadline({ clock, ms, what, parent }, (soon) => this.#ends.wait(soon));
   }

@@ -1,4 +1,4 @@
-// Those who wait for a container's end or for its removal.
+// Callers that are waiting for a container's exit or removal.
 
 import { abortable } from "../../../proto/base/abort.ts";
 import type { WaitResult } from "../types.ts";
@@ -6,7 +6,7 @@ import type { WaitResult } from "../types.ts";
 export class Waiters {
   readonly #waiting = new Set<(result: WaitResult) => void>();
 
-  /** Until the next `tell`. */
+  /** Resolves at the next `tell`. */
   wait(signal: AbortSignal): Promise<WaitResult> {
     const { promise, resolve } = Promise.withResolvers<WaitResult>();
     this.#waiting.add(resolve);

@@ -1,14 +1,14 @@
-// What /proc tells of a process that may end at any moment.
+// Reads /proc files of a process that may exit at any time.
 
 import { createReadStream, readFileSync } from "node:fs";
 import { text } from "node:stream/consumers";
 
-/** USER_HZ is 100 on every architecture of ours. */
+/** USER_HZ is 100 on all supported architectures. */
 export const TICK_MS = 10;
-/** A command line may have megabytes. */
+/** A command line can be megabytes long. */
 const BYTES_MAX = 128 * 1024;
 
-/** Empty when the process is gone. */
+/** Returns an empty string if the process is gone. */
 export async function procFile(pid: number, name: string): Promise<string> {
   try {
     return await text(createReadStream(`/proc/${pid}/${name}`, { end: BYTES_MAX - 1, highWaterMark: 8192 }));
@@ -17,7 +17,10 @@ export async function procFile(pid: number, name: string): Promise<string> {
   }
 }
 
-/** Of its network namespace. Unlike a command line, this never waits for the process. */
+/**
+ * Reads the interface counters of the process's network namespace. Unlike reading a command line, this never blocks on
+ * the process.
+ */
 export function netDevices(pid: number): string {
   try {
     return readFileSync(`/proc/${pid}/net/dev`, "utf8");

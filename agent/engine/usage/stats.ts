@@ -1,4 +1,4 @@
-// What a container uses of the machine: from its control group and its network namespace.
+// Samples a container's resource usage for `docker stats`, from its cgroup and network namespace.
 
 import { readFile } from "node:fs/promises";
 import { totalmem } from "node:os";
@@ -16,13 +16,13 @@ export interface Traffic {
 
 export interface StatsSample extends CgroupUsage {
   readonly atMs: number;
-  /** `cpuNs`: the time of all processors, idle or not. */
+  /** `cpuNs` is the total time of all CPUs, including idle time. */
   readonly machine: { readonly cpuNs: number; readonly cpus: number; readonly memoryBytes: number };
-  /** Without the loopback; none in the machine's own network. */
+  /** Excludes the loopback. Empty on the host network. */
   readonly interfaces: readonly { readonly name: string; readonly received: Traffic; readonly sent: Traffic }[];
 }
 
-/** Undefined while it does not run. */
+/** Returns undefined if the container is not running. */
 export async function sampleStats(container: EngineContainer, clock: Clock): Promise<StatsSample | undefined> {
   const running = container.running();
   if (running === undefined) return undefined;
@@ -32,7 +32,7 @@ export async function sampleStats(container: EngineContainer, clock: Clock): Pro
   return { ...running.usage(), atMs: clock.now(), machine, interfaces };
 }
 
-/** Of the first line Docker adds up seven numbers, from "user" to "softirq". */
+/** Like Docker, sums the first seven fields of the first line, from "user" to "softirq". */
 function machineOf(stat: string): StatsSample["machine"] {
   const ticks = stat
     .split(/\s+/, 8)
@@ -41,7 +41,7 @@ function machineOf(stat: string): StatsSample["machine"] {
   return { cpuNs: ticks * TICK_MS * 1e6, cpus: stat.match(/^cpu\d/gm)?.length ?? 1, memoryBytes: totalmem() };
 }
 
-/** From the text of /proc/PID/net/dev. */
+/** Parses the contents of /proc/PID/net/dev. */
 export function interfacesOf(devices: string): StatsSample["interfaces"] {
   return [...devices.matchAll(/^ *(?!lo:)(\S+): *(.*)$/gm)].map(([, name = "", rest = ""]) => {
     const numbers = rest.split(/ +/).map(Number);

@@ -1,4 +1,5 @@
-// The processes of a container as a table. That of `ps -ef` is made from /proc; for any other the machine's ps is asked, as Docker does.
+// Lists a container's processes. The default `ps -ef` table is built from /proc. Other options run the host's ps, as
+// Docker does.
 
 import { execFile } from "node:child_process";
 import { readFile } from "node:fs/promises";
@@ -18,7 +19,7 @@ export interface ProcessTable {
   readonly rows: readonly (readonly string[])[];
 }
 
-/** Ids and users are the machine's. */
+/** PIDs and user names are the host's. */
 export async function processTable(
   container: EngineContainer,
   { clock, psArgs }: { readonly clock: Clock; readonly psArgs: string },
@@ -53,7 +54,7 @@ async function rowOf(
   const [, name, rest] = /\((.*)\) (.*)/s.exec(stat) ?? [];
   const uid = /^Uid:\s+\d+\s+(\d+)/m.exec(status)?.[1];
   if (rest === undefined || uid === undefined) return undefined;
-  /** By its number in proc_pid_stat(5). */
+  /** Fields are numbered as in proc_pid_stat(5). */
   const field = (number: number): number => Number(rest.split(" ")[number - 3]);
   const usedMs = (field(14) + field(15)) * TICK_MS;
   const ageMs = Math.max(TICK_MS, uptime() * 1000 - field(22) * TICK_MS);
@@ -67,12 +68,12 @@ async function rowOf(
     startText(new Date(nowMs - ageMs), nowMs),
     terminal.major === TERMINALS_MAJOR ? `pts/${terminal.minor}` : "?",
     [usedS / 3600, (usedS / 60) % 60, usedS % 60].map((part) => String(Math.floor(part)).padStart(2, "0")).join(":"),
-    // A program must not steer the terminal of who looks at it.
+    // Replace control characters, so that a process cannot send escape sequences to the viewer's terminal.
     (words.replaceAll(/[\0\n]/g, " ").trim() || `[${name}]`).replaceAll(/\p{Cc}/gu, "?"),
   ];
 }
 
-/** "10:01" today, "Nov22" this year, else the year. */
+/** Formats as "10:01" for today, "Nov22" for this year, and otherwise as the year. */
 function startText(start: Date, nowMs: number): string {
   const now = new Date(nowMs);
   if (start.toDateString() === now.toDateString()) return start.toTimeString().slice(0, 5);
@@ -82,14 +83,14 @@ function startText(start: Date, nowMs: number): string {
 }
 
 async function userNames(): Promise<ReadonlyMap<string, string>> {
-  // Without the file users are numbers.
+  // Without the file, users are shown by ID.
   const lines = (await readFile("/etc/passwd", "utf8").catch(() => "")).split("\n").map((line) => line.split(":"));
   return new Map(lines.reverse().map(([name = "", , uid = ""]) => [uid, name]));
 }
 
 async function ps(args: string, signal: AbortSignal): Promise<string> {
   try {
-    // All processes, whichever the options choose.
+    // -A lists all processes, whatever the other options select.
     return (await promisify(execFile)("ps", [...args.trim().split(/\s+/), "-A"], { ...PS_BOUNDS, signal })).stdout;
   } catch (error) {
     signal.throwIfAborted();
@@ -97,13 +98,16 @@ async function ps(args: string, signal: AbortSignal): Promise<string> {
     if (code === "ENOENT")
       throw new SwarmError(
         "FailedPrecondition",
-        "options of top need the program ps on this machine: install procps, or leave them out",
+        "top options require ps on the host: install procps, or omit the options",
       );
     throw new SwarmError("InvalidArgument", `ps: ${(stderr || errorText(error)).split("\n", 1)[0]}`, { cause: error });
   }
 }
 
-/** The lines of these processes and of their threads, which have "-" for an id. The last column takes the rest of a line. */
+/**
+ * Selects the rows of these processes and of their threads, whose PID is "-". The last column takes the rest of the
+ * line.
+ */
 export function tableOf(output: string, pids: ReadonlySet<number>): ProcessTable {
   const [titles = [], ...lines] = output
     .trim()

@@ -1,4 +1,4 @@
-// From what the managers sent to the files of a task's container, with their templates filled in. Pure.
+// Turns the secrets and configs received from the managers into a task's files, and expands their templates.
 
 import { SwarmError } from "../../../proto/base/errors.ts";
 import type { FileVersion } from "../../../proto/gen/objects.ts";
@@ -10,7 +10,7 @@ import { type NodeFacts, factsOf } from "../../../proto/model/task-facts.ts";
 import { filledIn } from "../fill-in.ts";
 
 export interface TaskFile {
-  /** In the container. */
+  /** The path in the container. */
   readonly path: string;
   readonly uid: number;
   readonly gid: number;
@@ -18,7 +18,7 @@ export interface TaskFile {
   readonly data: Uint8Array;
 }
 
-/** Throws InvalidArgument for a template that cannot be filled in. */
+/** Throws InvalidArgument if a template cannot be expanded. */
 export function filesOf(task: WholeTask, versions: readonly FileVersion[], node: NodeFacts): readonly TaskFile[] {
   const { container } = filledIn(task, node).spec;
   const byId = new Map(versions.map((version) => [version.id, version]));

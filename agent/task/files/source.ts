@@ -1,4 +1,4 @@
-// Asks the leader for the secrets and configs of a task, and waits while there is none. Nothing is kept here.
+// Fetches a task's secrets and configs from the leader, and retries while there is no leader. Nothing is cached.
 
 import { AssertionError } from "../../../proto/base/assert.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
@@ -20,10 +20,13 @@ export class FileSource {
     this.#read = read;
   }
 
-  /** Throws FailedPrecondition for a content that is not there. A task that is refused is about to be told to stop, which aborts this. */
+  /**
+   * Throws FailedPrecondition if the content is missing. Other errors are retried: a task that is denied access is
+   * about to be stopped, which aborts this call.
+   */
   async fetch(taskId: string, say: (message: string) => void, signal: AbortSignal): Promise<readonly FileVersion[]> {
     for (;;) {
-      let why = "no manager is reached";
+      let why = "no manager is reachable";
       try {
         if (this.#read !== undefined) return await allOf(this.#read(taskId, signal));
       } catch (error) {

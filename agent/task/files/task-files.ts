@@ -1,6 +1,6 @@
-// Gives a container its secrets and configs. They are written to a tmpfs of its own, bound from there, and the tmpfs is unmounted on the
-// node as soon as the container is made. From then on only the container's mounts hold it: the kernel frees it when the container
-// ends, whether or not a daemon runs.
+// Provides a container's secrets and configs. They are written to a dedicated tmpfs and bind-mounted, and the tmpfs is
+// unmounted on the host once the container is created. Only the container's mounts then hold it, so the kernel frees it
+// on exit even if no daemon is running.
 
 import { existsSync } from "node:fs";
 import { chmod, chown, mkdir, readdir, rmdir, writeFile } from "node:fs/promises";
@@ -17,7 +17,7 @@ import { type TaskFile, filesOf } from "./contents.ts";
 import { FileSource } from "./source.ts";
 
 const PREFIX = "files-";
-/** Tasks whose contents are in the daemon's memory at once. */
+/** Limit on tasks whose secrets and configs are in the daemon's memory at once. */
 const TASKS_MAX = 16;
 
 interface Making<T> {
@@ -35,7 +35,7 @@ export class TaskFiles {
     this.source = new FileSource(parts.clock);
   }
 
-  /** Calls `make` with the task's request, in which its files are binds. Their sources are there until it settles. */
+  /** Calls `make` with a request that includes the files as bind mounts. Their sources exist until `make` settles. */
   async provide<T>(task: WholeTask, { make, say }: Making<T>, signal: AbortSignal): Promise<T> {
     const { node, runDir } = this.#parts;
     const request = requestOf(task, node);
@@ -56,7 +56,7 @@ export class TaskFiles {
     }, signal);
   }
 
-  /** Before any task runs: what a daemon left that was killed while it made a container. */
+  /** Removes the mounts left by a daemon that was killed while creating a container. Call it before any task runs. */
   async sweep(): Promise<void> {
     const { runDir } = this.#parts;
     if (!existsSync(runDir)) return;
@@ -71,7 +71,7 @@ async function written(source: string, { data, gid, mode, path, uid }: TaskFile)
   return Mount.create({ type: Mount_Type.BIND, source, target: path, readOnly: true });
 }
 
-/** Removing the folder also unmounts it in other containers that have bound a folder above it meanwhile. */
+/** Removing the directory also unmounts it in containers that have bind-mounted a parent directory in the meantime. */
 async function takeAway(dir: string): Promise<void> {
   detachMemory(dir);
   await rmdir(dir);

@@ -1,4 +1,5 @@
-// How far a task's log has reached Redis, in a file beside the log. It is not synced: a daemon that starts also asks Redis.
+// Records how much of a task's log has been sent to Redis, in a file next to the log. It is not synced, because a
+// starting daemon also asks Redis.
 
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -11,10 +12,10 @@ const VERSION = 1;
 
 export interface Cursor {
   readonly task: LoggedTask;
-  /** Number of the last line that Redis has, and the time of its record. */
+  /** The number of the last line in Redis, and the time of its record. */
   readonly line: number;
   readonly atMs: UnixMs;
-  /** The task has ended, and that line is its last. */
+  /** The task has ended, and `line` is its last line. */
   readonly isDone: boolean;
 }
 
@@ -23,7 +24,7 @@ export async function readCursor(dir: string): Promise<Cursor | undefined> {
     const { version, ...cursor } = JSON.parse(await readFile(join(dir, FILE), "utf8")) as Cursor & { version: number };
     return version === VERSION ? cursor : undefined;
   } catch {
-    // Not written yet, or emptied by a power cut.
+    // Not written yet, or truncated by a power failure.
     return undefined;
   }
 }

@@ -1,5 +1,5 @@
-// One task's log on its way to the Archive. The shim's files are the buffer: one chunk of them is in memory, and the container never
-// waits. What rotation takes before it was sent is counted as lost.
+// Ships one task's log to Redis. The shim's log files are the buffer, so only one chunk is in memory and the container
+// never blocks. Lines that are rotated away before being sent are counted as lost.
 
 import { join } from "node:path";
 import { LogReader, type NumberedLine, tryWatch } from "../../../native/index.ts";
@@ -21,15 +21,15 @@ import { type Cursor, readCursor, writeCursor } from "./cursor.ts";
 
 export interface ShipmentParts extends ArchiveWriter {
   readonly logger: Logger;
-  /** Shared by the node's tasks, which so take turns. */
+  /** Limits concurrent writes across the node's tasks. */
   readonly turns: Slots;
 }
 
 const BATCH_LINES = 500;
-/** A turn ends with a rest by what was sent, which leaves the daemon its time whatever tasks say. */
+/** Each write is followed by a pause proportional to its size, so that noisy tasks cannot monopolize the daemon. */
 const LINES_PER_MS = 10;
 const BYTES_PER_MS = 4_096;
-/** Lines gather this long before the files are read again. */
+/** The delay before the files are read again, which lets lines accumulate. */
 const GATHER_MS = 200;
 
 export class Shipment {
@@ -37,11 +37,11 @@ export class Shipment {
   #dir: string;
   #cursor: Cursor;
   #isEnded = false;
-  /** The hour in which the task was listed last. */
+  /** The hour in which the task was last added to its service's listing. */
   #listedHour: number | undefined;
   readonly #more = new Notice();
-  /** Held while the folder is used, so that it does not change meanwhile. */
-  readonly #folder = new Slots(1);
+  /** Held while the directory is in use, so that `moveTo` cannot change it. */
+  readonly #dirLock = new Slots(1);
 
   constructor(parts: ShipmentParts, dir: string, cursor: Cursor) {
     this.#parts = parts;
@@ -53,18 +53,18 @@ export class Shipment {
     return this.#cursor;
   }
 
-  /** The container writes no more. */
+  /** Signals that the container has stopped writing. */
   end(): void {
     this.#isEnded = true;
     this.#more.raise();
   }
 
-  /** Goes on in a folder that has links to the same files. */
+  /** Continues in a directory that has hard links to the same files. */
   moveTo(dir: string, signal: AbortSignal): Promise<void> {
-    return this.#folder.run(() => writeCursor((this.#dir = dir), this.#cursor), signal);
+    return this.#dirLock.run(() => writeCursor((this.#dir = dir), this.#cursor), signal);
   }
 
-  /** Counts the lines after the cursor and before this one as lost. */
+  /** Counts the lines between the cursor and the given line as lost. */
   loseUntil({ atMs, number }: { readonly number: number; readonly atMs: number }): void {
     const { line, task } = this.#cursor;
     const sinceMs = Math.min(this.#cursor.atMs, atMs);
@@ -73,28 +73,28 @@ export class Shipment {
     this.#cursor = { ...this.#cursor, line: number - 1 };
   }
 
-  /** Settles when the task has ended and Redis has its last line. */
+  /** Resolves when the task has ended and its last line is in Redis. */
   async run(signal: AbortSignal): Promise<void> {
-    this.#cursor = (await this.#folder.run(() => readCursor(this.#dir), signal)) ?? this.#cursor;
+    this.#cursor = (await this.#dirLock.run(() => readCursor(this.#dir), signal)) ?? this.#cursor;
     if (this.#cursor.isDone) return;
     await this.#save(signal);
     await untilArchived(this.#parts, () => this.#catchUp(signal), signal);
     const path = (): string => join(this.#dir, LOG_FILE);
     const reader = new LogReader({ follow: true, tail: undefined, sinceMs: 0, stdout: true, stderr: true }, path);
     try {
-      await this.#folder.run(() => reader.beginNear(this.#cursor.line + 1), signal);
+      await this.#dirLock.run(() => reader.beginNear(this.#cursor.line + 1), signal);
       while (await this.#round(reader, signal)) await this.#parts.clock.sleep(GATHER_MS, signal);
     } finally {
       await reader.close();
     }
     const { atMs, line } = this.#cursor;
-    // Once more, for a Redis that was emptied within the hour.
+    // List the task again, in case Redis was emptied within the hour.
     if (line > 0) await untilArchived(this.#parts, () => this.#list(atMs, signal), signal);
     this.#cursor = { ...this.#cursor, isDone: true };
     await this.#save(signal);
   }
 
-  /** An earlier daemon may have sent more than it wrote down. */
+  /** An earlier daemon may have sent more lines than its cursor recorded. */
   async #catchUp(signal: AbortSignal): Promise<void> {
     const last = await newestIn(this.#parts.archive, lineSeries(this.#cursor.task.id), signal);
     if (last === undefined) return;
@@ -102,17 +102,17 @@ export class Shipment {
     if (line > this.#cursor.line) this.#cursor = { ...this.#cursor, line, atMs: last.atMs };
   }
 
-  /** Sends all that is written and waits for more. False: there will be none. */
+  /** Sends everything written so far and waits for more. Returns false at the end of the log. */
   async #round(reader: LogReader, signal: AbortSignal): Promise<boolean> {
     const isLast = this.#isEnded;
-    // One change is heard, of the thousands that a task may make in a second.
+    // Watch for one change only, because a task can make thousands per second.
     const watcher = tryWatch(this.#dir, () => {
       watcher?.close();
       this.#more.raise();
     });
     try {
       for (;;) {
-        const records = await this.#folder.run(() => reader.next(), signal);
+        const records = await this.#dirLock.run(() => reader.next(), signal);
         if (records === undefined) break;
         const lines = records.filter((each) => each.kind === "line").filter(({ number }) => number > this.#cursor.line);
         if (lines.length === 0) continue;
@@ -128,7 +128,7 @@ export class Shipment {
 
   async #send(lines: readonly NumberedLine[], signal: AbortSignal): Promise<void> {
     const { archive, clock, turns } = this.#parts;
-    // The Archive orders by time, so that of the records never goes back, though a clock may.
+    // Records are ordered by time, so their timestamps must not decrease even if the clock does.
     let atMs = this.#cursor.line === 0 ? 0 : this.#cursor.atMs;
     const records = lines.map((line) => lineRecord(line, (atMs = Math.max(atMs, Math.floor(line.atUs / 1_000)))));
     const bytes = lines.reduce((sum, { data }) => sum + data.length, 0);
@@ -153,13 +153,13 @@ export class Shipment {
     this.#listedHour = hourOf(atMs);
   }
 
-  /** A full disk does not stop the shipping. */
+  /** A full disk must not stop shipping. */
   async #save(signal: AbortSignal): Promise<void> {
     try {
-      await this.#folder.run(() => writeCursor(this.#dir, this.#cursor), signal);
+      await this.#dirLock.run(() => writeCursor(this.#dir, this.#cursor), signal);
     } catch (error) {
       signal.throwIfAborted();
-      this.#parts.logger.debug("how far a log was sent cannot be written down", { error: errorText(error) });
+      this.#parts.logger.debug("failed to save the log shipping cursor", { error: errorText(error) });
     }
   }
 }

@@ -1,5 +1,6 @@
-// The logs of this node's tasks with the log driver redis. The log of a task that is removed before all was sent is linked into a
-// spool, so that the removal waits for no Redis; when the spool is full its oldest logs are counted as lost.
+// Ships the logs of tasks that use the redis log driver. If a task is removed before its log is fully sent, the files
+// are hard-linked into a spool so that removal never waits for Redis. When the spool is full, its oldest logs are
+// counted as lost.
 
 import { existsSync } from "node:fs";
 import { link, mkdir, readdir, rm, stat } from "node:fs/promises";
@@ -16,7 +17,7 @@ import { Shipment, type ShipmentParts } from "./shipment.ts";
 
 export interface LogShipperOptions extends Omit<ShipmentParts, "turns"> {
   readonly spoolDir: string;
-  /** Of the daemon. */
+  /** Aborts when the daemon stops. */
   readonly signal: AbortSignal;
 }
 
@@ -32,16 +33,16 @@ const SPOOL_BYTES_MAX = 268_435_456;
 
 export class LogShipper {
   readonly #parts: LogShipperOptions & ShipmentParts;
-  /** By the container's folder. */
+  /** Keyed by the container's directory. */
   readonly #followed = new Map<string, Running>();
-  /** By folder in the spool, the oldest first. */
+  /** Keyed by spool directory, oldest first. */
   readonly #spooled = new Map<string, Running & { readonly bytes: number }>();
 
   constructor(options: LogShipperOptions) {
     this.#parts = { ...options, turns: new Slots(WRITES_MAX) };
   }
 
-  /** Takes up what an earlier daemon left in the spool. */
+  /** Resumes the logs that an earlier daemon left in the spool. */
   async open(): Promise<void> {
     const { archive, spoolDir } = this.#parts;
     archive.onChange(() => {
@@ -55,9 +56,9 @@ export class LogShipper {
     }
   }
 
-  /** Called at each step of a container that was started. */
+  /** Called at each state change of a started container. */
   follow(dir: string, { isEnded, task }: { readonly task: LoggedTask; readonly isEnded: boolean }): void {
-    if (this.#spooled.has(this.#placeOf(dir))) return;
+    if (this.#spooled.has(this.#spoolPathOf(dir))) return;
     const running =
       this.#followed.get(dir) ?? this.#start(dir, { task, line: 0, atMs: this.#parts.clock.now(), isDone: false });
     this.#followed.set(dir, running);
@@ -69,10 +70,10 @@ export class LogShipper {
     this.#followed.delete(dir);
   }
 
-  /** Before the folder of any task's container is removed. Failures are logged. */
+  /** Call this before removing any task container's directory. Failures are logged. */
   async rescue(dir: string): Promise<void> {
     const { archive, signal } = this.#parts;
-    const place = this.#placeOf(dir);
+    const place = this.#spoolPathOf(dir);
     let running = this.#followed.get(dir);
     this.#followed.delete(dir);
     const cursor = running?.shipment.cursor ?? (await readCursor(dir));
@@ -96,7 +97,7 @@ export class LogShipper {
     await this.#drop(dir, shipment).catch((error: unknown) => this.#failed(dir, error));
   }
 
-  #placeOf(dir: string): string {
+  #spoolPathOf(dir: string): string {
     return join(this.#parts.spoolDir, basename(dir));
   }
 
@@ -107,7 +108,7 @@ export class LogShipper {
       .run(child.signal)
       .catch((error: unknown) => (child.signal.aborted ? undefined : this.#failed(dir, error)))
       .finally(() => child.release());
-    return { shipment, over, stop: () => child.abort(new SwarmError("Cancelled", "the log is sent no further")) };
+    return { shipment, over, stop: () => child.abort(new SwarmError("Cancelled", "log shipping was stopped")) };
   }
 
   async #spool(dir: string, running: Running): Promise<void> {
@@ -130,20 +131,20 @@ export class LogShipper {
     await this.#drop(dir, shipment);
   }
 
-  /** Counts what was not sent of the log in `dir`, and takes it out of the spool. */
+  /** Counts the unsent lines of the log in `dir` as lost, and removes it from the spool. */
   async #drop(dir: string, shipment: Shipment): Promise<void> {
     const { clock } = this.#parts;
     try {
       if (!shipment.cursor.isDone)
         shipment.loseUntil({ number: await resumeLog(join(dir, LOG_FILE)), atMs: clock.now() });
     } finally {
-      await rm(this.#placeOf(dir), { recursive: true, force: true });
+      await rm(this.#spoolPathOf(dir), { recursive: true, force: true });
     }
   }
 
   #failed(dir: string, error: unknown): void {
     if (error instanceof AssertionError) throw error;
-    this.#parts.logger.warn("a log cannot be sent to Redis", { container: basename(dir), error: errorText(error) });
+    this.#parts.logger.warn("failed to send a log to Redis", { container: basename(dir), error: errorText(error) });
   }
 }
 

@@ -163,7 +163,7 @@ test("only settings of the container's own namespaces may be set", () => {
     "5",
   );
   for (const name of ["kernel.hostname", "vm.swappiness", "fs.file-max", "kernel.shmfoo", "net.", "net.../kernel/x"]) {
-    refuses({ container: { sysctls: { [name]: "1" } } }, /is not kept per container/);
+    refuses({ container: { sysctls: { [name]: "1" } } }, /is not namespaced/);
   }
 });
 
@@ -227,10 +227,10 @@ test("mounts that cannot be are refused by a sentence that names them", () => {
   const tmpfs = (target: string): Mount => mount({ type: Mount_Type.TMPFS, target });
   const cases: readonly (readonly [readonly Mount[], RegExp])[] = [
     [[tmpfs("/a"), tmpfs("/a/")], /Duplicate mount point: \/a/],
-    [[tmpfs("a")], /"a": it must be an absolute path/],
-    [[tmpfs("/")], /root of the container/],
-    [[tmpfs("/a/..")], /root of the container/],
-    [[tmpfs("/proc/sys")], /belongs to the kernel/],
+    [[tmpfs("a")], /"a": must be an absolute path/],
+    [[tmpfs("/")], /over the container's root/],
+    [[tmpfs("/a/..")], /over the container's root/],
+    [[tmpfs("/proc/sys")], /on or under \/proc/],
     [[mount({ target: "/a", source: "data" })], /source "data" must be an absolute path/],
     [[mount({ target: "/a", source: "/a", bindPropagation: "both" })], /"both" must be one of private/],
   ];

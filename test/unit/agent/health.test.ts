@@ -244,7 +244,7 @@ test("failures in the start period do not count, those after it stop the task wi
     await until(bench, ({ status }) => status.state === TaskState.FAILED);
     assert.equal(
       bench.last().status.error,
-      "task: unhealthy container: its health check failed 3 times in a row, at last with exit code 7: code 7",
+      "task: unhealthy container: health check failed 3 times in a row, last exit code 7: code 7",
     );
     assert.equal(healthOf(bench.last()), Health.UNHEALTHY);
     assert.deepEqual(bench.ground.process(id).signals, [3], "stopped by its own stop signal");

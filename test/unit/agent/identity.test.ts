@@ -199,7 +199,7 @@ test("a crash between any two steps of a renewal leaves a key that fits the cert
     await writeFile(join(dir, "key.pem"), old.keyPem);
     await assert.rejects(
       NodeIdentity.load(options(dir)),
-      refusedWith("FailedPrecondition", /no key in it belongs to cert.pem.*swarm leave --force/),
+      refusedWith("FailedPrecondition", /no stored key matches cert.pem.*swarm leave --force/),
     );
   });
 });

@@ -94,7 +94,7 @@ test("a task waits for a manager and says so; a content that is not there ends t
   assert.deepEqual(await waiting, [SECRET]);
   assert.deepEqual(
     [...said].map((message) => message.split(": ")[1]),
-    ["no manager is reached", "another leads"],
+    ["no manager is reachable", "another leads"],
   );
   failWith(new SwarmError("FailedPrecondition", "secret db was removed"));
   await assert.rejects(fetch(), /was removed/);

@@ -260,7 +260,7 @@ test("without a leader, prune removes only anonymous volumes, and fails if named
   await node.create("");
   const failed = assert.rejects(
     Array.fromAsync(node.prune(true)),
-    /1 named volume was not pruned: no manager answered/,
+    /1 named volume was not pruned: no manager is available/,
   );
   await node.clock.advance(10_000);
   await failed;

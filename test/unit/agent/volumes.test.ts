@@ -54,7 +54,7 @@ test("an image's volume is left out where a volume of the service holds that pat
         [],
         Array.from({ length: 129 }, (_, index) => `/v${index}`),
       ),
-    /129 volumes; 128/,
+    /129 volumes; the limit is 128/,
   );
 });
 

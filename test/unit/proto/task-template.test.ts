@@ -84,5 +84,5 @@ test("a template that becomes no host name, or no path, is refused", () => {
     message: /becomes "m1 x", which is no host name/,
   });
   const up = { target: '/data/{{index .Service.Labels "tier"}}{{"/../.."}}' };
-  assert.throws(() => filledIn(task("", [], up), NODE), { message: /it must be absolute, without "\.\."/ });
+  assert.throws(() => filledIn(task("", [], up), NODE), { message: /it must be absolute and must not contain "\.\."/ });
 });
