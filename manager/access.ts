@@ -1,5 +1,5 @@
-// Who may call what: one row per method of every service a manager offers. A method that is missing here does not compile,
-// is not served, and fails a test. It knows kinds of callers only; what a node may do with its own objects is the handler's.
+// The access table: which kinds of caller may call each method of a manager's services. A method that is missing here
+// does not compile, is not served, and fails a test. Handlers check what a node may do with its own objects.
 
 import type { ImageSourcesService } from "../proto/gen/blobs.ts";
 import type { NodeCaService } from "../proto/gen/ca.ts";

@@ -1,5 +1,5 @@
-// Who may speak at the leader, beyond what a certificate says: a certificate tells what a node was when it was made, the store what it
-// is. A node that is no manager any more neither commands the cluster nor speaks for others.
+// Checks a caller's role against the store. A certificate only shows the role that a node had when it was issued, and a
+// demoted manager must neither control the cluster nor forward calls for others.
 
 import { SwarmError } from "../proto/base/errors.ts";
 import { NodeRole } from "../proto/gen/specs.ts";
@@ -8,13 +8,13 @@ import type { CallContext, Caller } from "../proto/rpc/caller.ts";
 import type { Store } from "./store/store.ts";
 import type { ReadTx } from "./store/tx.ts";
 
-/** Throws PermissionDenied for a call passed on by a node that is no manager, unless it is that node's own. */
+/** Throws PermissionDenied if the call was forwarded by a non-manager, unless it is that node's own call. */
 export function checkForwarder(view: ReadTx, { caller, forwardedBy }: CallContext): void {
   if (forwardedBy === undefined || (caller.kind === "node" && caller.nodeId === forwardedBy)) return;
   checkManager(view, forwardedBy);
 }
 
-/** Throws PermissionDenied also for a call of a node that has a manager's certificate and is none (any more). */
+/** Like `checkForwarder`, but also rejects a node that has a manager certificate and is no longer a manager. */
 export function checkOperator(view: ReadTx, context: CallContext): void {
   checkForwarder(view, context);
   const { caller } = context;
@@ -22,9 +22,9 @@ export function checkOperator(view: ReadTx, context: CallContext): void {
 }
 
 /**
- * Throws PermissionDenied for a manager's certificate of a node that is none by what this manager knows, and that was certified before it
- * last heard of anything. A newer one may be of a node that became a manager since: this manager may have been off. Clocks may differ by
- * as much as certificates are backdated.
+ * Throws PermissionDenied if the caller is not a manager in the local store and its certificate predates the store's
+ * last change. A newer certificate may belong to a node that was promoted while this manager was offline. Clocks may
+ * differ by as much as certificates are backdated.
  */
 export function checkPeer(store: Pick<Store, "changedAtMs" | "view">, caller: Caller): void {
   if (caller.kind !== "node" || caller.certifiedAtMs === undefined) return;

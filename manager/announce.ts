@@ -1,4 +1,4 @@
-// Tells the other managers where this one is reached, when that changed since it was last running.
+// Announces this manager's address to the other managers if it changed since the last run.
 
 import { Backoff } from "../proto/base/backoff.ts";
 import { errorText } from "../proto/base/errors.ts";
@@ -9,7 +9,7 @@ import type { Handlers } from "../proto/rpc/methods.ts";
 import type { GroupManagerOptions } from "./api.ts";
 import type { ReplicatedLog } from "./replication/replicated-log.ts";
 
-/** A changed address is told to the others again after this. */
+/** Backoff between attempts. */
 const ANNOUNCE_FIRST_MS = 500;
 const ANNOUNCE_MAX_MS = 30_000;
 
@@ -25,11 +25,11 @@ export async function announce(
   while (addr !== "" && addr !== advertiseAddr && !log.isRemoved) {
     try {
       await membership.join({ addr: advertiseAddr, raftId, program: THIS_PROGRAM }, { caller, signal });
-      logger.info("the other managers know the new address", { addr: advertiseAddr });
+      logger.info("announced the new address to the other managers", { addr: advertiseAddr });
       return;
     } catch (error) {
       signal.throwIfAborted();
-      logger.warn("the new address cannot be told to the other managers yet", { error: errorText(error) });
+      logger.warn("failed to announce the new address to the other managers; retrying", { error: errorText(error) });
     }
     await clock.sleep(backoff.nextMs(), signal);
   }

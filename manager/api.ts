@@ -1,5 +1,4 @@
-// What the daemon sees of a manager that is one of several: how one begins, what it is told, what it tells. Types only; the
-// class behind them is manager.ts's.
+// The daemon's interface to a manager: how to create one, its options and its methods. manager.ts implements it.
 
 import type { Clock } from "../proto/base/clock.ts";
 import type { Disk } from "../proto/base/disk.ts";
@@ -22,52 +21,55 @@ import type { ClusterControl } from "./control/cluster-control.ts";
 import type { LookupFacts } from "./image-lookup.ts";
 
 export interface GroupManagerOptions {
-  /** The daemon's state folder; the manager has `manager/` in it. */
+  /** The daemon's state directory. The manager uses `manager/` in it. */
   readonly stateDir: string;
-  /** host:port where the other managers reach this one. One that changed since the last run is announced to them. */
+  /** host:port where other managers reach this one. If it changed since the last run, it is announced to them. */
   readonly advertiseAddr: string;
-  /** Opens a connection to the manager at host:port, with this node's certificate as it is at the call. */
+  /** Connects to the manager at host:port, using this node's current certificate. */
   readonly dial: (addr: string) => RpcChannel;
-  /** How the other managers are reached. Absent: gRPC over `dial`. For tests and the simulator. */
+  /** Replaces gRPC over `dial`, for tests and the simulator. */
   readonly network?: ManagerNetwork;
-  /** The cluster's Redis, as this node reaches it. */
+  /** This node's connection to the cluster's Redis. */
   readonly archive?: Archive | undefined;
-  /** Absent: no alert is posted. */
+  /** If unset, no alerts are sent. */
   readonly postWebhook?: PostWebhook | undefined;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
-  /** Absent: the machine's. */
+  /** Defaults to the real disk. */
   readonly disk?: Disk;
-  /** Absent: 10,000. */
+  /** Defaults to 10,000. */
   readonly snapshotEvery?: number;
-  /** Size of a file of the log. Absent: 16 MiB. */
+  /** Size of a log segment file. Defaults to 16 MiB. */
   readonly segmentBytes?: number;
-  /** A pass that throws ends the manager instead of being left out of that run. For tests. */
+  /** For tests: a pass that throws stops the manager instead of being skipped for that run. */
   readonly strict?: boolean;
 }
 
-/** A node with a fresh manager certificate becomes a member. Its listener must be open: the others try it first. */
+/**
+ * Joins a node with a new manager certificate to the Raft group. It must already be listening, because the leader
+ * probes it.
+ */
 export interface JoinGroup {
   readonly nodeId: string;
   readonly clusterId: string;
-  /** host:port of managers that are known; tried in turn. */
+  /** host:port of known managers, tried in order. */
   readonly managers: readonly string[];
 }
 
-/** The state of a backup begins a cluster of one manager; the other managers of the backup become workers. */
+/** Creates a single-manager cluster from a backup. The backup's other managers become workers. */
 export interface RestoreGroup {
   readonly backup: AsyncIterable<Uint8Array>;
-  /** No hold: tasks that differ from the backup are removed as soon as their nodes connect. */
+  /** Skips the restore hold: tasks that differ from the backup are removed as soon as their nodes connect. */
   readonly apply?: boolean;
-  /** Of this machine. A node of the backup with this name and this node's address was this machine. */
+  /** This host's name. A node in the backup with this name and this node's address is taken to be this host. */
   readonly hostname?: string;
-  /** Of a sealed one. */
+  /** Required for an encrypted backup. */
   readonly passphrase?: string;
-  /** Of this node: one of the backup's nodes, or a fresh one. */
+  /** This node's id: either a node in the backup or a new one. */
   readonly nodeId: string;
   readonly availability: NodeSpec_Availability;
-  /** Of this node's key: it gets a manager's certificate of the restored cluster. */
+  /** Signing request for this node's key, which gets a manager certificate of the restored cluster. */
   readonly csrPem: string;
 }
 
@@ -78,9 +80,9 @@ export interface ManagerMember {
   readonly isSelf: boolean;
   readonly isLeader: boolean;
   readonly isReachable: boolean;
-  /** It does not count for the quorum yet. */
+  /** A learner does not count toward the quorum yet. */
   readonly isLearner: boolean;
-  /** Of tsswarm, as it said last; empty: not known. */
+  /** The tsswarm version that it last reported, or empty if unknown. */
   readonly version: string;
 }
 
@@ -93,63 +95,86 @@ export interface ManagerState {
 export interface GroupManager extends EventSource {
   readonly nodeId: string;
   readonly clusterId: string;
-  /** The cluster's API for the local socket: answered here by the leader, and by the leader through this one otherwise. */
+  /** The control API for the local socket. Calls are forwarded to the leader if this manager is not the leader. */
   readonly control: ClusterControl;
   readonly alerts: Pick<Alerts, "metrics"> | undefined;
-  /** What this manager remembers; needs no leader. */
+  /** This manager's own history. Needs no leader. */
   readonly history: History;
   readonly past: Past;
-  /** Aborts when the group has removed this member (a demotion, or its place was given to another): close the manager. */
+  /**
+   * Aborts when this member is removed from the Raft group (demoted or replaced). The caller must then close the
+   * manager.
+   */
   readonly removed: AbortSignal;
   status(): ManagerState;
-  /** Asks no other manager. */
+  /** Does not contact other managers. */
   metrics(signal: AbortSignal): Promise<readonly MetricFamily[]>;
-  /** From this manager's copy of the state; needs no leader. */
+  /** Reads this manager's copy of the state. Needs no leader. */
   lookupFacts(): LookupFacts;
-  /** Which of the images services need. Undefined unless this is the only manager and has applied its log; needs no leader. */
+  /**
+   * Returns the images that services need, without a leader. Undefined unless this is the only manager and it has
+   * applied its log.
+   */
   neededImages(images: readonly HeldImage[]): readonly NeededImage[] | undefined;
-  /** Calls the listener when `status` may have changed. The answer ends it. */
+  /** Calls the listener when `status` may have changed. Returns a function that unsubscribes. */
   subscribe(listener: () => void): () => void;
-  /** Adds all that a manager serves. The server may be listening already. */
+  /** Registers all manager services. The server may already be listening. */
   register(server: Pick<RpcServer, "add">): void;
-  /** Manages until the signal aborts. Rejects when the log can no longer be written, or for a failed assertion. */
+  /** Runs until the signal aborts. Rejects if the log can no longer be written or an assertion fails. */
   run(signal: AbortSignal): Promise<void>;
   /**
-   * Before this node leaves the cluster: hands leadership over, takes this member out of the group and makes the node a worker.
-   * Throws FailedPrecondition for the last manager and where the others would have no quorum, Unavailable without a leader.
+   * Prepares to leave the cluster: transfers leadership, removes this member from the Raft group and demotes the node.
+   * Throws FailedPrecondition if this is the last manager or the rest would lose quorum, and Unavailable without a
+   * leader.
    */
   leave(signal: AbortSignal): Promise<void>;
-  /** Whether the group can decide: a leader is there, or comes within seconds, and a majority answers it. */
+  /** Whether a leader exists, or is elected within seconds, and a majority responds to it. */
   hasMajority(signal: AbortSignal): Promise<boolean>;
-  /** Before this daemon stops: another manager leads, where this one does and another can. Never rejects. */
+  /**
+   * Transfers leadership before the daemon stops, if this manager leads and another one can take over. Never rejects.
+   */
   handOver(signal: AbortSignal): Promise<void>;
-  /** The state with the cluster's key and tokens: sealed, or else without the contents of secrets. Throws Unavailable without a quorum. */
+  /**
+   * Streams the state, including the CA key and join tokens. Secret contents are included only if a passphrase encrypts
+   * the backup. Throws Unavailable without a quorum.
+   */
   backup(signal: AbortSignal, passphrase?: string): AsyncIterable<Uint8Array>;
   /**
-   * A certificate for this node's key, signed with the authority's key that every manager holds: for when all certificates have run out, and no
-   * manager can be asked. Throws PermissionDenied where this node is no manager by what it knows.
+   * Signs a certificate for this node with the CA key that every manager holds, for when all certificates have expired
+   * and no manager can be called. Throws PermissionDenied if the local state does not list this node as a manager.
    */
   certifySelf(csrPem: string): Promise<{ readonly certPem: string; readonly caPem: string }>;
-  /** This node's certificate was renewed: connections to other managers are opened anew. */
+  /** Reconnects to the other managers after this node's certificate was renewed. */
   identityChanged(): void;
-  /** Finishes what is being written and lets the files go. Stop `run` first. */
+  /** Finishes pending writes and closes the files. Stop `run` first. */
   close(): Promise<void>;
 }
 
 export interface GroupManagers {
-  /** The member whose log is in the state folder; undefined where there is none. Nothing runs yet. Throws FailedPrecondition for damage. */
+  /**
+   * Opens the log in the state directory without starting anything. Returns undefined if there is no log, and throws
+   * FailedPrecondition if it is corrupt.
+   */
   open(options: GroupManagerOptions, signal: AbortSignal): Promise<GroupManager | undefined>;
-  /** `swarm init`: a cluster of one manager, its first node and that node's certificate, all or nothing. */
+  /** `swarm init`: atomically creates a single-manager cluster, its first node and that node's certificate. */
   create(
     options: GroupManagerOptions,
     request: Bootstrap,
     signal: AbortSignal,
   ): Promise<{ readonly manager: GroupManager; readonly made: Bootstrapped }>;
-  /** Becomes a member; safe to call again after a crash. Gives up after a minute with Unavailable, at once when refused. */
+  /**
+   * Joins the Raft group. Safe to repeat after a crash. Throws Unavailable after a minute, or fails at once if
+   * rejected.
+   */
   join(options: GroupManagerOptions, request: JoinGroup, signal: AbortSignal): Promise<GroupManager>;
-  /** The member in the state folder becomes the only one, with all that its log holds. Throws FailedPrecondition where there is none. */
+  /**
+   * Makes the member in the state directory the only one, keeping its entire log. Throws FailedPrecondition if there is
+   * no log.
+   */
   forceNewCluster(options: GroupManagerOptions, signal: AbortSignal): Promise<GroupManager>;
-  /** Throws InvalidArgument for what is no whole backup, AlreadyExists when the state folder holds a log. */
+  /**
+   * Throws InvalidArgument for an invalid or incomplete backup, and AlreadyExists if the state directory holds a log.
+   */
   restore(
     options: GroupManagerOptions,
     request: RestoreGroup,

@@ -1,5 +1,6 @@
-// A backup under a passphrase: a line that says what it is, a salt, then the chunks of a plain backup, each with its length and sealed
-// with AES-256-GCM under its number. That none is missing at the end is seen by the plain backup's own end.
+// Encrypts backups with a passphrase. The format is a magic line, a salt, then the chunks of a plain backup, each
+// length-prefixed and encrypted with AES-256-GCM under its sequence number. The plain backup's own trailer detects
+// truncation.
 
 import { scrypt } from "node:crypto";
 import type { Random } from "../proto/base/random.ts";
@@ -18,7 +19,7 @@ import {
 const MAGIC = Buffer.from(SEALED_BACKUP);
 const VERSION = 1;
 const CHUNK_BYTES_MAX = 1_048_576;
-/** Of version 1: 64 MiB, and some tenths of a second for each guess. */
+/** The scrypt cost of version 1: 64 MiB and a few tenths of a second per guess. */
 const COST = { N: 65_536, r: 8, p: 2, maxmem: 134_217_728 };
 
 export async function* sealBackup(
@@ -36,22 +37,25 @@ export async function* sealBackup(
   }
 }
 
-/** The plain backup; without a passphrase, what comes in. Throws InvalidArgument where backup and passphrase do not go together. */
+/**
+ * Decrypts a backup, or passes it through if the passphrase is empty. Throws InvalidArgument if the passphrase does not
+ * fit the backup.
+ */
 export async function* unsealBackup(source: AsyncIterable<Uint8Array>, passphrase: string): AsyncGenerator<Uint8Array> {
   if (passphrase === "") {
     yield* source;
     return;
   }
   const input = new Input(source);
-  if (!(await input.take(MAGIC.length)).equals(MAGIC))
-    throw unusable("it is not a sealed backup; for a plain one leave --passphrase-file out");
-  if ((await input.take(1))[0] !== VERSION) throw unusable("it was sealed by a newer tsswarm; use that one");
+  if (!(await input.take(MAGIC.length)).equals(MAGIC)) throw unusable("it is not encrypted; omit --passphrase-file");
+  if ((await input.take(1))[0] !== VERSION)
+    throw unusable("it was encrypted by a newer version of tsswarm; use that version");
   const key = await keyOf(passphrase, await input.take(SALT_BYTES));
   for (let sequence = 0; !(await input.isOver()); sequence += 1) {
     const bytes = await input.take(await input.length(CHUNK_BYTES_MAX));
     const plain = unseal(key, { bytes, header: MAGIC, sequence });
     if (plain === undefined)
-      throw unusable(sequence === 0 ? "the passphrase is wrong, or it is damaged" : "it is damaged");
+      throw unusable(sequence === 0 ? "the passphrase is wrong or the backup is corrupt" : "it is corrupt");
     yield plain;
   }
 }

@@ -1,5 +1,5 @@
-// A backup of the cluster's state as one stream of bytes: a line that says what it is, a header, the saved state in chunks, and a
-// digest over all of it. Unless it is sealed (backup-seal.ts), it shows the cluster's key and join tokens: treat it as a secret.
+// The backup format: a magic line, a header, the saved state in chunks, and a digest of all of it. Unless it is
+// encrypted (backup-seal.ts), a backup exposes the CA key and join tokens and must be treated as a secret.
 
 import { createHash } from "node:crypto";
 import { SwarmError, errorText } from "../proto/base/errors.ts";
@@ -7,7 +7,6 @@ import { SEALED_BACKUP } from "../proto/model/sealed-backup.ts";
 
 const MAGIC = Buffer.from("tsswarm backup\n");
 const VERSION = 1;
-/** Of one piece of the state on its way. */
 const CHUNK_BYTES_MAX = 262_144;
 const HEADER_BYTES_MAX = 65_536;
 const STATE_BYTES_MAX = 1_073_741_824;
@@ -15,17 +14,20 @@ const DIGEST_BYTES = 32;
 
 export interface BackupHeader {
   readonly clusterId: string;
-  /** Index of the log whose state it is. */
+  /** The log index at which the state was saved. */
   readonly index: number;
   readonly createdAtMs: number;
 }
 
 export interface Backup extends BackupHeader {
-  /** As Store.restore takes it. */
+  /** In the format that Store.restore reads. */
   readonly state: Uint8Array;
 }
 
-/** Magic, header (length and JSON), chunks (length and bytes), a zero length, SHA-256 of everything before it. Lengths: 32 bits, big-endian. */
+/**
+ * Layout: magic, header (length and JSON), chunks (length and bytes), a zero length, and the SHA-256 of everything
+ * before it. Lengths are 32-bit big-endian.
+ */
 export function* encodeBackup(
   header: BackupHeader,
   pieces: Iterable<Uint8Array>,
@@ -48,12 +50,13 @@ export function* encodeBackup(
   yield digest.digest();
 }
 
-/** Throws InvalidArgument for bytes that are no backup, are cut short, were changed, or come from a newer version. */
+/** Throws InvalidArgument if the input is not a backup, is truncated or modified, or comes from a newer version. */
 export async function decodeBackup(bytes: AsyncIterable<Uint8Array>): Promise<Backup> {
   const input = new Input(bytes);
   const magic = await input.take(MAGIC.byteLength);
-  if (magic.toString() === SEALED_BACKUP) throw unusable("it is sealed; give its passphrase with --passphrase-file");
-  if (!magic.equals(MAGIC)) throw unusable("it is not a backup of tsswarm");
+  if (magic.toString() === SEALED_BACKUP)
+    throw unusable("it is encrypted; provide its passphrase with --passphrase-file");
+  if (!magic.equals(MAGIC)) throw unusable("it is not a tsswarm backup");
   const header = parseHeader(await input.take(await input.length(HEADER_BYTES_MAX)));
   const chunks: Buffer[] = [];
   let total = 0;
@@ -61,12 +64,12 @@ export async function decodeBackup(bytes: AsyncIterable<Uint8Array>): Promise<Ba
     const length = await input.length(CHUNK_BYTES_MAX);
     if (length === 0) break;
     total += length;
-    if (total > STATE_BYTES_MAX) throw unusable(`it holds more than ${STATE_BYTES_MAX} bytes`);
+    if (total > STATE_BYTES_MAX) throw unusable(`it is larger than ${STATE_BYTES_MAX} bytes`);
     chunks.push(await input.take(length));
   }
   const expected = input.digest();
-  if (!(await input.take(DIGEST_BYTES)).equals(expected)) throw unusable("it is damaged: its checksum does not match");
-  if (!(await input.isOver())) throw unusable("there is more after its end");
+  if (!(await input.take(DIGEST_BYTES)).equals(expected)) throw unusable("it is corrupt: checksum mismatch");
+  if (!(await input.isOver())) throw unusable("it has trailing data");
   return { ...header, state: Buffer.concat(chunks) };
 }
 
@@ -79,13 +82,15 @@ function parseHeader(text: Buffer): BackupHeader {
   }
   const { clusterId, createdAtMs, index, version } = header;
   if (version !== VERSION)
-    throw unusable(`it is of version ${String(version)}, and this program reads version ${VERSION}; use a newer one`);
+    throw unusable(
+      `it has format version ${String(version)}, but this tsswarm reads version ${VERSION}; use a newer tsswarm`,
+    );
   if (typeof clusterId !== "string" || !Number.isSafeInteger(index) || !Number.isSafeInteger(createdAtMs))
-    throw unusable("its header does not say which cluster it is of, and when it was made");
+    throw unusable("its header lacks the cluster id, log index or creation time");
   return { clusterId, createdAtMs: createdAtMs as number, index: index as number };
 }
 
-/** Bytes taken piece by piece from a stream of chunks, and the digest of those taken. */
+/** Reads exact byte counts from a stream of chunks and hashes what it has read. */
 export class Input {
   readonly #source: AsyncIterator<Uint8Array>;
   readonly #digest = createHash("sha256");
@@ -99,7 +104,7 @@ export class Input {
     const parts: Buffer[] = [];
     let missing = length;
     while (missing > 0) {
-      if (this.#rest.byteLength === 0 && !(await this.#fill())) throw unusable("it is cut short");
+      if (this.#rest.byteLength === 0 && !(await this.#fill())) throw unusable("it is truncated");
       const part = this.#rest.subarray(0, missing);
       this.#rest = this.#rest.subarray(part.byteLength);
       missing -= part.byteLength;
@@ -112,7 +117,7 @@ export class Input {
 
   async length(max: number): Promise<number> {
     const length = (await this.take(4)).readUInt32BE();
-    if (length > max) throw unusable("it is damaged: a length in it is out of bounds");
+    if (length > max) throw unusable("it is corrupt: a length is out of bounds");
     return length;
   }
 
@@ -124,7 +129,7 @@ export class Input {
     return this.#rest.byteLength === 0 && !(await this.#fill());
   }
 
-  /** False at the end of the stream. */
+  /** Returns false at the end of the stream. */
   async #fill(): Promise<boolean> {
     for (;;) {
       const next = await this.#source.next();

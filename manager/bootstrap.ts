@@ -1,5 +1,5 @@
-// The first moment of a cluster: its object with a new certificate authority and join tokens, and its first node, which is its
-// manager. Both are written in one transaction, so that there is a whole cluster or none.
+// Creates a cluster: the cluster object, with a new CA and join tokens, and its first manager node. One transaction
+// writes both, so creation is atomic.
 
 import type { Clock } from "../proto/base/clock.ts";
 import { SwarmError } from "../proto/base/errors.ts";
@@ -16,18 +16,17 @@ import { validateClusterSpec, validateNodeSpec } from "./control/validate-node.t
 import type { Store } from "./store/store.ts";
 
 export interface Bootstrap {
-  /** Id of the first node; a fresh one (proto/model/ids.ts). */
+  /** A new id for the first node (proto/model/ids.ts). */
   readonly nodeId: string;
-  /** Absent: all defaults. */
+  /** If undefined, the defaults apply. */
   readonly spec: ClusterSpec | undefined;
-  /** host:port where others reach this manager. */
+  /** host:port where other nodes reach this manager. */
   readonly advertiseAddr: string;
   readonly availability: NodeSpec_Availability;
-  /** Of the first node's key. */
+  /** Signing request for the first node's key. */
   readonly csrPem: string;
 }
 
-/** All PEM. */
 export interface Bootstrapped {
   readonly nodeId: string;
   readonly clusterId: string;
@@ -65,8 +64,8 @@ export async function bootstrap(
   };
   await store.update((tx) => {
     if (tx.clusters.all().length > 0)
-      throw new SwarmError("FailedPrecondition", "this node's state holds a cluster already; leave it first");
-    // Stored, because its absence is what marks a cluster from before 0.3.0.
+      throw new SwarmError("FailedPrecondition", "this node's state already holds a cluster; leave it first");
+    // The default is stored explicitly, because a missing policy marks a cluster created before 0.3.0.
     const onVolumeUnavailable = spec.onVolumeUnavailable || (tx.allows(VOLUME_POLICY) ? VolumePolicy.WAIT : undefined);
     const stored = { ...spec, name: spec.name || CLUSTER_NAME, onVolumeUnavailable };
     tx.clusters.create(wholeCluster({ ...Cluster.create(), id: clusterId, spec: stored, rootCa }));

@@ -1,5 +1,5 @@
-// The agents' door on every manager: the leader's dispatcher where this one leads; otherwise a session is one message that says
-// where the leader is, and the agent goes there. Agents speak for themselves: no call is passed on.
+// The services that agents call on every manager. The leader serves them. On other managers a session consists of one
+// message that redirects the agent to the leader. Agent calls are never forwarded.
 
 import { SwarmError } from "../proto/base/errors.ts";
 import type { ImageSourcesService } from "../proto/gen/blobs.ts";
@@ -22,7 +22,7 @@ export function dispatcherDoor({ leadership, managers }: DispatcherDoorOptions):
     mustBeOwn(context);
     const { leading } = leadership;
     if (leading !== undefined) return leading.dispatcher;
-    throw new SwarmError("NotLeader", "this manager does not lead (any more); open a session to hear who does");
+    throw new SwarmError("NotLeader", "this manager is not the leader; open a session to find the leader");
   };
   return {
     async *session(request, context) {
@@ -49,13 +49,13 @@ export function dispatcherDoor({ leadership, managers }: DispatcherDoorOptions):
   };
 }
 
-/** The doors of the network table: the leader's alone, as sessions are. */
+/** Handlers for the network table, which only the leader serves. */
 export function networksDoor({ leadership }: Pick<DispatcherDoorOptions, "leadership">): Handlers<NetworksService> {
   const leader = (context: CallContext): Handlers<NetworksService> => {
     mustBeOwn(context);
     const { leading } = leadership;
     if (leading !== undefined) return leading.dispatcher.networkHandlers;
-    throw new SwarmError("NotLeader", "this manager does not lead (any more); open a session to hear who does");
+    throw new SwarmError("NotLeader", "this manager is not the leader; open a session to find the leader");
   };
   return {
     async *table(request, context: CallContext) {
@@ -69,7 +69,7 @@ export function networksDoor({ leadership }: Pick<DispatcherDoorOptions, "leader
   };
 }
 
-/** The door of who has which image: the leader's alone, as sessions are. */
+/** Handlers for image locations, which only the leader serves. */
 export function imageSourcesDoor({
   leadership,
 }: Pick<DispatcherDoorOptions, "leadership">): Handlers<ImageSourcesService> {
@@ -77,7 +77,7 @@ export function imageSourcesDoor({
     mustBeOwn(context);
     const { leading } = leadership;
     if (leading !== undefined) return leading.imageSources.handlers;
-    throw new SwarmError("NotLeader", "this manager does not lead (any more); open a session to hear who does");
+    throw new SwarmError("NotLeader", "this manager is not the leader; open a session to find the leader");
   };
   return {
     tell: (request, context) => Promise.try(() => leader(context).tell(request, context)),

@@ -1,5 +1,5 @@
-// The first state of a group of one: made in memory by ordinary transactions, then written down as the first snapshot of a new log, so
-// that there is a whole cluster or none. `swarm init` and `system restore` begin so.
+// Builds the initial state of a single-member Raft group for `swarm init` and `system restore`. The state is built in
+// memory by ordinary transactions and then written as the first snapshot of a new log, so creation is atomic.
 
 import type { Clock } from "../proto/base/clock.ts";
 import type { Random } from "../proto/base/random.ts";
@@ -10,10 +10,9 @@ import { RaftStorage, type RaftStorageOptions } from "./replication/raft-storage
 import type { ProposalResult, Proposer } from "./store/proposer.ts";
 import { Store } from "./store/store.ts";
 
-/** Of the log of a new group. */
 const FIRST_TERM = 1;
 
-/** A log for transactions that nobody else sees yet. */
+/** An in-memory log that commits every proposal immediately. */
 class Draft implements Proposer {
   #index: number;
 
@@ -28,7 +27,7 @@ class Draft implements Proposer {
   }
 }
 
-/** A store for the first state, empty or as it was saved. */
+/** Creates a store for the initial state, either empty or loaded from a saved state. */
 export function draftStore(
   clock: Clock,
   saved: { readonly bytes: Uint8Array; readonly index: number } | undefined,
@@ -39,7 +38,7 @@ export function draftStore(
   return store;
 }
 
-/** Makes the draft the state of a new log with one member. Throws as RaftStorage.create does. */
+/** Creates a single-member log with the draft as its state. Throws the same errors as RaftStorage.create. */
 export async function foundGroup(
   options: RaftStorageOptions & { readonly random: Random },
   founded: {

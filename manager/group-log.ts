@@ -1,5 +1,5 @@
-// What the manager asks of the replicated log: leadership, reads that are true, and who is in the group. replication/ keeps it;
-// tests may hand in another. It knows nothing of what the log holds.
+// The manager's interface to the replicated log: leadership, linearizable reads and membership. replication/ implements
+// it, and tests can substitute their own.
 
 import type { Member } from "./replication/membership.ts";
 import type { LeadershipState } from "./replication/replicated-log-options.ts";
@@ -10,20 +10,20 @@ export type { MemberView } from "./replication/membership-view.ts";
 
 export interface GroupLog extends Proposer {
   readonly self: Member;
-  /** This member was removed from the group. */
+  /** Whether this member was removed from the Raft group. */
   readonly isRemoved: boolean;
   status(): LeadershipState;
   members(): readonly MemberView[];
-  /** Calls the listener when leadership, membership or removal changed. The answer ends it. */
+  /** Calls the listener when leadership, membership or `isRemoved` changes. Returns a function that unsubscribes. */
   subscribe(listener: () => void): () => void;
-  /** Settles when all that was acknowledged before the call is applied here. Throws Unavailable without a quorum. */
+  /** Resolves when every write acknowledged before the call is applied locally. Throws Unavailable without a quorum. */
   readBarrier(signal: AbortSignal): Promise<void>;
-  /** The next four: on the leader only; they throw SwarmErrors. */
+  /** This and the next three methods work only on the leader. They throw SwarmErrors. */
   addLearner(member: Omit<Member, "raftId">, signal: AbortSignal): Promise<Member>;
   promote(raftId: number, signal: AbortSignal): Promise<void>;
   removeMember(raftId: number, signal: AbortSignal): Promise<void>;
   updateAddress(member: Member, signal: AbortSignal): Promise<void>;
-  /** To this member; undefined: to the voter that is reachable and most caught up. */
+  /** If `to` is undefined, picks the most up-to-date reachable voter. */
   transferLeadership(to: number | undefined, signal: AbortSignal): Promise<void>;
   /** Rejects when the log can no longer be written. */
   run(signal: AbortSignal): Promise<void>;

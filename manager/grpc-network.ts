@@ -1,4 +1,5 @@
-// The network of production: calls and Raft's messages over gRPC, on connections that the daemon opens with this node's certificate.
+// The production network: carries calls and Raft messages over gRPC connections that the daemon opens with this node's
+// certificate.
 
 import { type Clock, systemClock } from "../proto/base/clock.ts";
 import { SwarmError } from "../proto/base/errors.ts";
@@ -18,7 +19,7 @@ import { raftHandlers } from "./replication/grpc/raft-handlers.ts";
 export interface GrpcNetworkOptions {
   /** host:port of this manager. */
   readonly advertiseAddr: string;
-  /** With this node's certificate of now. */
+  /** Uses this node's current certificate. */
   readonly dial: (addr: string) => RpcChannel;
   readonly clock: Clock;
   readonly random: Random;
@@ -59,7 +60,7 @@ function linkOver(channel: RpcChannel): ManagerLink {
       channel.client.waitForReady(systemClock.now() + timeoutMs, (error) => {
         if (error === undefined) connected.resolve(undefined);
         else {
-          const message = `no manager answers at ${channel.peer} (tried for ${timeoutMs / 1_000} s)`;
+          const message = `no manager responded at ${channel.peer} within ${timeoutMs / 1_000} s`;
           connected.reject(new SwarmError("Unavailable", message, { cause: error }));
         }
       });

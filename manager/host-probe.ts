@@ -1,12 +1,12 @@
-// Whether anybody is there at an address: a TCP connection that is accepted or refused says yes, whoever listens. Nothing is sent over
-// it, and what becomes of the daemon there is no matter.
+// Checks whether a host is up by opening a TCP connection. Both an accepted and a refused connection count, so the
+// state of its daemon does not matter. No data is sent.
 
 import { type Socket, connect } from "node:net";
 import type { Clock } from "../proto/base/clock.ts";
 import { DEFAULTS } from "../proto/model/defaults.ts";
 import type { HostAnswer, HostProbe } from "./dispatcher/host-watch.ts";
 
-/** Ends of a connection that only the host itself, or what guards it, can have brought about. */
+/** Errors that only the host itself or its firewall can cause. */
 const ANSWERS: readonly string[] = ["ECONNREFUSED", "ECONNRESET"];
 
 export function tcpHostProbe(clock: Clock): HostProbe {

@@ -1,5 +1,5 @@
-// Keeps a second copy of every image that a service pins and no registry has, so that the service survives the loss of one node. It stores
-// nothing: each leader works out what is missing from the services and from the nodes' reports.
+// Maintains a second copy of every pinned image that is not in a registry, so that its service survives the loss of one
+// node. Nothing is stored: each leader derives the missing copies from the services and the nodes' reports.
 
 import { withDeadline } from "../proto/base/abort.ts";
 import { Backoff } from "../proto/base/backoff.ts";
@@ -27,7 +27,7 @@ export interface ImageCopierOptions extends Pick<SendImageDeps, "store" | "strea
   readonly logger: Logger;
 }
 
-/** An image that only one running node can send. */
+/** An image that only one running node can serve. */
 interface SingleCopy {
   readonly digest: string;
   readonly repository: string;
@@ -36,15 +36,15 @@ interface SingleCopy {
 
 interface Attempts {
   readonly backoff: Backoff;
-  /** By node. */
+  /** By node id. */
   readonly counts: Map<string, number>;
-  /** Monotonic. */
+  /** Monotonic time. */
   notBeforeMs: number;
 }
 
-/** Changes are collected for this long. The service's own tasks often make the second copy. */
+/** Debounce delay. The service's own tasks often create the second copy. */
 const COLLECT_MS = 500;
-/** A new leader waits at most this long for all nodes to report, because one of them may have the second copy. */
+/** How long a new leader waits for all nodes to report, because one of them may have the second copy. */
 const REPORTS_MS = 15_000;
 const COPIES_AT_ONCE = 2;
 const COPY_MS_MAX = 30 * 60_000;
@@ -57,7 +57,7 @@ const WATCHED_KINDS: ReadonlySet<string> = new Set(["service", "node", "deployme
 export class ImageCopier {
   readonly #options: ImageCopierOptions;
   readonly #changed = new Notice();
-  /** By digest, until the image has its second copy or is no longer needed. */
+  /** By digest. Kept until the image has a second copy or is no longer needed. */
   readonly #attempts = new Map<string, Attempts>();
   readonly #copying = new Set<string>();
 
@@ -65,7 +65,7 @@ export class ImageCopier {
     this.#options = options;
   }
 
-  /** Something that the copies depend on has changed. */
+  /** Schedules a recheck. */
   wake(): void {
     if (!this.#options.sources.locations.isEmpty) this.#changed.raise();
   }
@@ -99,7 +99,7 @@ export class ImageCopier {
     );
   }
 
-  /** Returns when the next retry is due. */
+  /** Returns the time of the next retry. */
   #startCopies(group: Group): number {
     const { clock, random, sources } = this.#options;
     const singles = this.#singleCopies();
@@ -124,7 +124,7 @@ export class ImageCopier {
       this.#copying.add(digest);
       group.spawn(async (stop) => {
         await this.#copy(single, node, stop);
-        // Also after a success: the copy counts only once the node has reported it.
+        // Back off after a success too, because the copy counts only once the node has reported it.
         attempts.notBeforeMs = clock.monotonicMs() + attempts.backoff.nextMs();
         this.#copying.delete(digest);
         this.wake();
@@ -149,7 +149,7 @@ export class ImageCopier {
     return singles;
   }
 
-  /** The best of the nodes that were tried least. Managers come before workers, because they are trusted with everything already. */
+  /** Picks the best of the least-tried nodes. Managers are preferred, because they are already fully trusted. */
   #target({ holder }: SingleCopy, { counts }: Attempts): WholeNode | undefined {
     const { sources, store } = this.#options;
     const drawbacks = ({ description, id, role, spec }: WholeNode): readonly number[] =>
@@ -170,7 +170,7 @@ export class ImageCopier {
 
   async #copy({ digest, repository }: SingleCopy, node: WholeNode, signal: AbortSignal): Promise<void> {
     const { clock, logger, sources, store, streams } = this.#options;
-    // A name with a digest moves no tag on the node.
+    // A reference by digest does not move any tag on the node.
     const image = { digest, name: `${repository}@${digest}`, isReplica: true };
     let error = "";
     try {
@@ -184,7 +184,8 @@ export class ImageCopier {
       error = errorText(failure);
     }
     const facts = { image: image.name, node: nodeName(node) };
-    if (error === "") logger.info("copied an image that no registry has to a second node", facts);
-    else logger.warn("cannot copy an image that no registry has to a second node; will retry", { ...facts, error });
+    if (error === "") logger.info("copied an image that is not in a registry to a second node", facts);
+    else
+      logger.warn("failed to copy an image that is not in a registry to a second node; retrying", { ...facts, error });
   }
 }

@@ -1,4 +1,5 @@
-// What the cluster's state contributes when this manager's daemon looks up an image name: what services run under it, and logins.
+// The cluster state that a manager's daemon uses to resolve an image name: images that services pin, and registry
+// credentials.
 
 import type { PinnedImage } from "../proto/gen/local.ts";
 import type { RegistryLogin } from "../proto/gen/specs.ts";
@@ -8,9 +9,9 @@ import { pinnedImageOf } from "../proto/model/service-image.ts";
 import type { ReadTx } from "./store/tx.ts";
 
 export interface LookupFacts {
-  /** The images that services are pinned to under a tag ("web:latest"), the most recently updated service first. */
+  /** Returns the images that services pin under a tag ("web:latest"), most recently updated service first. */
   pinnedAs(tag: string): readonly PinnedImage[];
-  /** The best first. `serviceId` is empty for a new service. */
+  /** Returns credentials, best first. `serviceId` is empty for a new service. */
   loginsFor(registry: string, serviceId: string): readonly RegistryLogin[];
 }
 

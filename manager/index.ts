@@ -1,4 +1,4 @@
-// The manager's door: what the daemon needs to run one and to reach its API. Everything else of the room is inside.
+// The manager's public exports: what the daemon needs to run a manager and call its API.
 
 export type {
   GroupManager,

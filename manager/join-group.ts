@@ -1,5 +1,5 @@
-// How a node with a manager's certificate asks to become a member of the group: the known managers in turn, for a bounded time. Any
-// of them passes the request to the leader. Asking again is safe: an earlier member of the same node gives way.
+// Asks the known managers in turn, with a timeout, to add this node to the Raft group. Any manager forwards the request
+// to the leader. Retrying is safe, because a new member replaces an earlier one of the same node.
 
 import { Backoff } from "../proto/base/backoff.ts";
 import type { Clock } from "../proto/base/clock.ts";
@@ -12,9 +12,9 @@ import type { ManagerLink } from "./peers.ts";
 
 export interface AskToJoin {
   readonly connect: (addr: string) => ManagerLink;
-  /** host:port of managers. */
+  /** host:port of known managers. */
   readonly managers: readonly string[];
-  /** host:port of this one. */
+  /** host:port of this manager. */
   readonly addr: string;
   readonly clock: Clock;
   readonly random: Random;
@@ -27,10 +27,10 @@ const ANSWER_MS = 15_000;
 const RETRY_FIRST_MS = 200;
 const RETRY_MAX_MS = 3_000;
 
-/** Throws Unavailable when no manager took it in time; what refuses the node for good comes out at once. */
+/** Throws Unavailable if no manager accepts the request in time. A permanent rejection is thrown immediately. */
 export async function askToJoin(options: AskToJoin, signal: AbortSignal): Promise<RaftJoinResponse> {
   const { clock, logger, managers, random } = options;
-  if (managers.length === 0) throw new SwarmError("InvalidArgument", "no manager is known to join");
+  if (managers.length === 0) throw new SwarmError("InvalidArgument", "no manager address to join");
   const untilMs = clock.monotonicMs() + GIVE_UP_MS;
   const backoff = new Backoff({ firstMs: RETRY_FIRST_MS, maxMs: RETRY_MAX_MS, random });
   for (;;) {
@@ -42,7 +42,7 @@ export async function askToJoin(options: AskToJoin, signal: AbortSignal): Promis
         signal.throwIfAborted();
         if (isSwarmError(error, "PermissionDenied", "InvalidArgument", "FailedPrecondition", "Unauthenticated"))
           throw error;
-        logger.warn("a manager did not take this one as a member", { manager, error: errorText(error) });
+        logger.warn("failed to join the Raft group through a manager", { manager, error: errorText(error) });
         failure = error;
       }
     }
@@ -50,7 +50,7 @@ export async function askToJoin(options: AskToJoin, signal: AbortSignal): Promis
     if (clock.monotonicMs() + waitMs >= untilMs)
       throw new SwarmError(
         "Unavailable",
-        `none of the managers ${managers.join(", ")} took this node into the group within ${GIVE_UP_MS / 1_000} s: ${errorText(failure)}`,
+        `failed to join the Raft group through managers ${managers.join(", ")} within ${GIVE_UP_MS / 1_000} s: ${errorText(failure)}`,
         { cause: failure },
       );
     await clock.sleep(waitMs, signal);

@@ -1,4 +1,4 @@
-// Follows the elections: a Leading is made for each term in which this manager leads, and ended with that term.
+// Starts the leader's services for each term in which this manager is the leader, and stops them when the term ends.
 
 import { SwarmError } from "../proto/base/errors.ts";
 import { Notice } from "../proto/base/notice.ts";
@@ -7,7 +7,7 @@ import { Leading, type LeadingOptions } from "./leading.ts";
 import type { ManagerNetwork } from "./network.ts";
 import type { ReplicatedLog } from "./replication/replicated-log.ts";
 
-/** Longest wait for a manager that joins to be reached. */
+/** Timeout for connecting to a joining manager. */
 const PROBE_MS = 3_000;
 
 interface LeadOptions extends Omit<LeadingOptions, "term" | "probe" | "probeHost"> {
@@ -16,7 +16,7 @@ interface LeadOptions extends Omit<LeadingOptions, "term" | "probe" | "probeHost
   readonly network: ManagerNetwork;
 }
 
-/** Leads whenever this manager is elected, until the signal aborts. */
+/** Runs the leader's services whenever this manager is elected, until the signal aborts. */
 export async function lead(options: LeadOptions, signal: AbortSignal): Promise<void> {
   const { leadership, log } = options;
   const changed = new Notice();
@@ -55,7 +55,7 @@ async function leadFor(options: LeadOptions, term: number, signal: AbortSignal):
     probe,
     ...(probeHost === undefined ? {} : { probeHost }),
   });
-  logger.info("this manager leads", { term });
+  logger.info("this manager is now the leader", { term });
   const stop = (): void => stopLeading(leadership, leading);
   signal.addEventListener("abort", stop, { once: true });
   leadership.leading = leading;
@@ -64,16 +64,16 @@ async function leadFor(options: LeadOptions, term: number, signal: AbortSignal):
   } finally {
     signal.removeEventListener("abort", stop);
     stopLeading(leadership, leading);
-    logger.info("this manager no longer leads", { term });
+    logger.info("this manager is no longer the leader", { term });
   }
 }
 
 function stopLeading(leadership: Leadership, leading: Leading): void {
   if (leadership.leading === leading) leadership.leading = undefined;
-  leading.end(new SwarmError("Unavailable", "this manager no longer leads the cluster; try again"));
+  leading.end(new SwarmError("Unavailable", "this manager is no longer the leader; try again"));
 }
 
-/** The term in which this manager leads now. */
+/** Returns the current term if this manager is the leader. */
 function ledTerm(log: ReplicatedLog): number | undefined {
   const { role, term } = log.status();
   return role === "leader" ? term : undefined;

@@ -1,5 +1,5 @@
-// A service that the leader alone answers, on every manager: here when this one leads, otherwise at the leader in the name of the
-// caller. A call that certainly changed nothing is made again while a new leader is found; one that may have is reported.
+// Makes a leader-only service available on every manager by forwarding calls to the leader on the caller's behalf. A
+// call that certainly changed nothing is retried while a new leader is found. Any other failure is reported.
 
 import { childOf } from "../proto/base/abort.ts";
 import { SwarmError, errorText, isSwarmError } from "../proto/base/errors.ts";
@@ -16,19 +16,22 @@ export interface LeaderDoorOptions<S extends Service> {
   readonly leadership: Leadership;
   readonly peers: Peers;
   readonly local: (leading: Leading) => Handlers<S>;
-  /** Throws for who may not speak here, before the leader answers. */
+  /** Throws if the caller is not authorized. Runs before the leader's handler. */
   readonly admit: (context: CallContext) => void;
-  /** Calls the listener when `admit` may judge otherwise: streams of who may not speak any more end. The answer ends it. */
+  /**
+   * Calls the listener when the result of `admit` may have changed, so that streams of callers who lost access end.
+   * Returns a function that unsubscribes.
+   */
   readonly onRoles: (listener: () => void) => () => void;
-  /** Throws for what the leader would not understand as it is meant. Absent: it understands all. */
+  /** Throws if the leader is too old to understand the request. */
   readonly checkPassed?: (call: { readonly name: string; readonly request: unknown }, leader: Member) => void;
-  /** Calls that do no harm when they are made twice. */
+  /** Idempotent calls. */
   readonly repeatable: readonly (keyof S)[];
 }
 
-/** Longest wait for a connection to the leader; then it is looked for again. */
+/** Timeout for connecting to the leader, after which the leader is looked up again. */
 const CONNECT_MS = 1_000;
-/** How long an answer is still waited for when the manager that was asked no longer leads. */
+/** How long to keep waiting for a response after the called manager has lost leadership. */
 const LATE_ANSWER_MS = 1_000;
 
 type Call = (input: unknown, options: CallOptions) => unknown;
@@ -65,7 +68,9 @@ class LeaderDoor<S extends Service> {
     }
   }
 
-  /** Before its first message a stream is like a call; after it, it ends with the leadership of who answers. */
+  /**
+   * Until its first message a stream is retried like a unary call. After that it ends with the serving leader's term.
+   */
   async *stream(name: string, input: unknown, context: CallContext): AsyncGenerator {
     const patience = this.#options.leadership.patience();
     for (;;) {
@@ -85,15 +90,15 @@ class LeaderDoor<S extends Service> {
     }
   }
 
-  /** Where a call that another manager passed on is answered: here or not at all. */
+  /** A call that another manager forwarded is handled locally or rejected, never forwarded again. */
   #here(context: CallContext): Found | undefined {
     if (context.forwardedBy === undefined) return undefined;
     const { leading } = this.#options.leadership;
     if (leading !== undefined) return { kind: "here", leading };
-    throw new SwarmError("NotLeader", "this manager does not lead");
+    throw new SwarmError("NotLeader", "this manager is not the leader");
   }
 
-  /** Settles when the call may be made again; throws what the caller is told otherwise. */
+  /** Resolves when the call may be retried. Otherwise throws the error for the caller. */
   async #afterFailure(
     error: unknown,
     call: {
@@ -109,11 +114,11 @@ class LeaderDoor<S extends Service> {
     await patience.afterFailure(isSwarmError(error, "NotLeader") ? this.#refusal(error) : error, context.signal);
   }
 
-  /** What the caller is told when patience ends with this: a leader that takes nothing is not the same as none. */
+  /** Builds the error for when retries run out, distinguishing a leader that rejects calls from having no leader. */
   #refusal(error: SwarmError): SwarmError {
     const where = this.#options.leadership.where();
     if (where.kind !== "there") return this.#options.leadership.problem();
-    const message = `the leader at ${where.member.addr} does not take the call: ${errorText(error)}`;
+    const message = `the leader at ${where.member.addr} rejected the call: ${errorText(error)}`;
     return new SwarmError("Unavailable", message, { cause: error });
   }
 
@@ -174,12 +179,12 @@ class LeaderDoor<S extends Service> {
     }
   }
 
-  /** The input of a stream, each message of which is checked before it is passed on. */
+  /** Wraps a request stream so that each message is checked before it is forwarded. */
   #checked(name: string, input: unknown, leader: Member): unknown {
     const { checkPassed, service } = this.#options;
     if (checkPassed === undefined || service[name]?.requestStream !== true) return input;
     const source = (input as AsyncIterable<unknown>)[Symbol.asyncIterator]();
-    // Not a generator: its `return` would wait for a pending message, and the source would stay open.
+    // A generator's `return` would wait for a pending message and leave the source open, so this is a plain iterator.
     const checked: AsyncIterator<unknown> = {
       next: async () => {
         const next = await source.next();
@@ -191,7 +196,7 @@ class LeaderDoor<S extends Service> {
     return { [Symbol.asyncIterator]: () => checked };
   }
 
-  /** A connection over which a call would arrive: what fails before that has changed nothing. */
+  /** Waits for a ready connection. A failure up to this point cannot have changed anything. */
   async #reach(member: Member, parent: AbortSignal): Promise<ManagerLink> {
     const link = this.#options.peers.to(member.addr);
     const leads = this.#options.leadership.whileLeads(member, { parent, graceMs: 0 });
@@ -215,7 +220,7 @@ class LeaderDoor<S extends Service> {
       });
     return new SwarmError(
       "Internal",
-      "the change may or may not have been made: the connection to the leader was lost; look before trying again",
+      "the change may or may not have been made: the connection to the leader was lost; check before retrying",
       { cause: error },
     );
   }
@@ -239,11 +244,15 @@ class LeaderDoor<S extends Service> {
   }
 }
 
-/** The other end said nothing: what came of the call is not known. Errors that it did send have no cause here. */
+/** Whether the peer never responded, so that the outcome is unknown. Errors that the peer sent have no `cause`. */
 function isLostConnection(error: unknown): boolean {
   return isSwarmError(error, "Unavailable", "Cancelled", "Internal") && error.cause !== undefined;
 }
 
 function streamLost(cause: unknown): SwarmError {
-  return new SwarmError("Unavailable", "the manager that answered is gone or no longer leads; try again", { cause });
+  return new SwarmError(
+    "Unavailable",
+    "the manager serving this stream is gone or is no longer the leader; try again",
+    { cause },
+  );
 }

@@ -1,5 +1,5 @@
-// The leader's work: the passes below, run over and over until nothing is left to do, each run one transaction of the store.
-// It is right though it missed every event before it began: each pass is first shown every object there is.
+// The leader's reconciliation loop. It runs the passes, one store transaction per run, until nothing is left to do. It
+// does not depend on earlier events, because every pass first observes every existing object.
 
 import type { Clock, UnixMs } from "../proto/base/clock.ts";
 import { Backoff } from "../proto/base/backoff.ts";
@@ -37,12 +37,14 @@ import { LoginPass } from "./stacks/login-pass.ts";
 import type { Store } from "./store/store.ts";
 import { HomePass } from "./volumes/home-pass.ts";
 
-/** Everything the leader does, in order. `draw` gives numbers from [0, 1), for jitter; absent: none. */
+/**
+ * Returns all passes in the order in which they run. `draw` supplies jitter in [0, 1), and the default is no jitter.
+ */
 export function leaderPasses(newTaskId: NewId, draw: () => number = () => 0, deps: RollbackDeps = {}): readonly Pass[] {
   const passes = [
-    // The first: one of its steps may need a whole transaction.
+    // First, because one of its steps may need an entire transaction.
     new DeployPass(newTaskId),
-    // Before tasks are created: they need the logins.
+    // Before tasks are created, because they need the credentials.
     new LoginPass(newTaskId),
     new RestorePass(),
     new FileRollPass(newTaskId),
@@ -73,16 +75,16 @@ export interface LeaderOptions extends RollbackDeps {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
-  /** Tests and the simulator: an exception in a pass ends the leader instead of dropping that pass's changes. */
+  /** For tests and the simulator: an exception in a pass stops the leader instead of discarding that pass's changes. */
   readonly strict: boolean;
 }
 
-/** Waits after a run that the log did not take. */
+/** Backoff after a run that failed to commit. */
 const RETRY_FIRST_MS = 50;
 const RETRY_MAX_MS = 5_000;
-/** After a run that stopped before the end without a change: others get the loop. */
+/** Pause that yields the event loop after an unfinished run that changed nothing. */
 const PAUSE_MS = 1;
-/** What is due later than this is looked at again by then: timers hold 24 days at most. */
+/** Limit on an idle wait, because timers overflow after 24 days. */
 const IDLE_MAX_MS = 86_400_000;
 
 export class Leader {
@@ -97,17 +99,23 @@ export class Leader {
 
   metrics(): readonly MetricFamily[] {
     return [
-      this.#runTimes.histogram("tsswarm_passes_duration_seconds", "A run of all passes, without its commit."),
-      counter("tsswarm_passes_failures_total", "Passes that failed and are tried again.", this.#failures),
+      this.#runTimes.histogram(
+        "tsswarm_passes_duration_seconds",
+        "Duration of one run of all passes, excluding its commit.",
+      ),
+      counter("tsswarm_passes_failures_total", "Passes that failed and will be retried.", this.#failures),
     ];
   }
 
-  /** Leads until the signal aborts. Rejects for a failed assertion outside the passes, and in strict mode for any failed pass. */
+  /**
+   * Runs until the signal aborts. Rejects if an assertion fails outside the passes, or in strict mode if any pass
+   * fails.
+   */
   async run(signal: AbortSignal): Promise<void> {
     const { store, clock, logger, random, strict } = this.#options;
     const backoff = new Backoff({ firstMs: RETRY_FIRST_MS, maxMs: RETRY_MAX_MS, random });
     while (!signal.aborted) {
-      // Passes that were shown changes which never came to be start anew.
+      // Create new passes, because the old ones may have observed changes that were never committed.
       const passes = leaderPasses(
         () => newId(random),
         () => random.float(),
@@ -123,7 +131,7 @@ export class Leader {
         await this.#lead(runner, { signal, onCommit: () => backoff.reset() });
       } catch (error) {
         if (!isSwarmError(error, "Unavailable", "Internal", "ResourceExhausted")) throw error;
-        logger.warn("a run of the passes was not committed; it is done again", { error: errorText(error) });
+        logger.warn("failed to commit a run of the passes; retrying", { error: errorText(error) });
       } finally {
         unsubscribe();
       }
@@ -131,7 +139,7 @@ export class Leader {
     }
   }
 
-  /** Runs the passes until the signal aborts; throws when the store does not commit. */
+  /** Runs the passes until the signal aborts. Throws if a commit fails. */
   async #lead(
     runner: PassRunner,
     options: { readonly signal: AbortSignal; readonly onCommit: () => void },
@@ -151,13 +159,13 @@ export class Leader {
       else if (next !== null && next <= now) await this.#wait(now + PAUSE_MS, signal);
       else {
         await this.#idle(next, signal);
-        // The answers to the calls that woke the passes leave first, and what comes together is looked at together.
+        // Yield, so that responses to the calls that woke the passes go out first and simultaneous changes are batched.
         await this.#wait(clock.now(), signal);
       }
     }
   }
 
-  /** Settles at the next commit, at `next`, or when the signal aborts. */
+  /** Resolves at the next commit, at `next`, or when the signal aborts. */
   async #idle(next: UnixMs | null, signal: AbortSignal): Promise<void> {
     const { clock } = this.#options;
     const waitMs = next === null ? IDLE_MAX_MS : Math.min(IDLE_MAX_MS, Math.max(0, next - clock.now()));

@@ -1,5 +1,5 @@
-// Where the leader is: here, at another manager, or nowhere at the moment. Callers wait a bounded time for one to appear, so that
-// what they do spans a failover. It answers nothing itself.
+// Tracks whether the leader is this manager, another one, or nobody. Callers wait a limited time for a leader, so that
+// their calls survive a failover.
 
 import { abortable, childOf, type ChildAbort } from "../proto/base/abort.ts";
 import type { Clock } from "../proto/base/clock.ts";
@@ -19,18 +19,18 @@ export type Where =
 
 export type Found = Exclude<Where, { readonly kind: "nowhere" }>;
 
-/** Longest a call waits for a leader: an election takes one to two seconds after the last heartbeat. */
+/** How long a call waits for a leader. An election takes one to two seconds after the last heartbeat. */
 const PATIENCE_MS = 3_000;
-/** Without a leader and without a majority for so long, the group is asked no more than once: nothing comes of waiting by itself. */
+/** After this long without a leader or a majority, calls fail immediately, because waiting will not help. */
 const LOST_MS = 10_000;
-/** Between two tries while nothing is heard. */
+/** Interval between retries while leadership does not change. */
 const PAUSE_MS = 50;
 
 export class Leadership {
   readonly #options: { readonly log: GroupLog; readonly store: Store; readonly clock: Clock };
   readonly #waiting = new Set<() => void>();
   #leading: Leading | undefined;
-  /** Since when nobody leads; undefined while somebody does. */
+  /** When the leader was lost, or undefined while there is one. */
   #nobodySinceMs: number | undefined;
 
   constructor(options: { readonly log: GroupLog; readonly store: Store; readonly clock: Clock }) {
@@ -39,7 +39,7 @@ export class Leadership {
     options.log.subscribe(() => this.#tell());
   }
 
-  /** What this manager does as the leader; undefined while it is not. */
+  /** The leader's services, or undefined if this manager is not the leader. */
   get leading(): Leading | undefined {
     return this.#leading;
   }
@@ -58,7 +58,7 @@ export class Leadership {
     return { kind: "there", member: leader };
   }
 
-  /** Nobody leads that this manager could ask, and it takes people to change that. */
+  /** Whether no leader is reachable and recovery needs an operator. */
   get isLost(): boolean {
     const { clock, log } = this.#options;
     if (log.isRemoved) return true;
@@ -67,18 +67,18 @@ export class Leadership {
     return voters.length > 0 && !hasQuorum(voters);
   }
 
-  /** A call's patience, which begins to run out at the first failure. */
+  /** Creates the retry budget for one call. It starts to run at the first failure. */
   patience(): Patience {
     return new Patience(this, this.#options.clock);
   }
 
-  /** Why there is nobody to ask. */
+  /** Returns an error that explains why no leader is available. */
   problem(): SwarmError {
     const { log, store } = this.#options;
     if (log.isRemoved)
       return new SwarmError(
         "Unavailable",
-        "this node is no swarm manager any more; run the command on another manager",
+        "this node is no longer a swarm manager; run the command on another manager",
       );
     const nodes = store.view().nodes;
     return noLeader(log.members(), (nodeId) => {
@@ -87,7 +87,7 @@ export class Leadership {
     });
   }
 
-  /** A signal that aborts with `parent`, and `graceMs` after the leader is another one. */
+  /** Returns a signal that aborts with `parent`, or `graceMs` after the member loses leadership. */
   whileLeads(member: Member, options: { readonly parent: AbortSignal; readonly graceMs: number }): ChildAbort {
     const child = childOf(options.parent);
     let cancel: (() => void) | undefined;
@@ -99,7 +99,7 @@ export class Leadership {
         cancel = undefined;
         return;
       }
-      const end = (): void => child.abort(new SwarmError("Unavailable", "the manager that was asked no longer leads"));
+      const end = (): void => child.abort(new SwarmError("Unavailable", "the called manager is no longer the leader"));
       if (options.graceMs === 0) end();
       else cancel ??= this.#options.clock.after(options.graceMs, end);
     };
@@ -116,7 +116,7 @@ export class Leadership {
     };
   }
 
-  /** Settles at the next change, or after `ms`. Rejects with the signal's reason. */
+  /** Resolves at the next leadership change or after `ms`. Rejects with the signal's reason. */
   async change(ms: number, signal: AbortSignal): Promise<void> {
     const changed = Promise.withResolvers<unknown>();
     const wake = (): void => changed.resolve(undefined);
@@ -137,7 +137,7 @@ export class Leadership {
   }
 }
 
-/** How much longer one call waits for a leader that takes it. */
+/** Limits how long one call waits for a leader to accept it. */
 export class Patience {
   readonly #leadership: Leadership;
   readonly #clock: Clock;
@@ -148,7 +148,7 @@ export class Patience {
     this.#clock = clock;
   }
 
-  /** A leader as soon as there is one. Throws Unavailable with who can be reached when none appears in time. */
+  /** Waits for a leader. On timeout, throws Unavailable listing the reachable managers. */
   async find(signal: AbortSignal): Promise<Found> {
     for (;;) {
       const where = this.#leadership.where();
@@ -159,7 +159,7 @@ export class Patience {
     }
   }
 
-  /** After a failure that a second try may mend: waits a moment. Throws the failure when it has been long enough. */
+  /** Pauses before retrying a transient failure. Throws the failure once the time is up. */
   async afterFailure(error: unknown, signal: AbortSignal): Promise<void> {
     const leftMs = this.#leftMs();
     if (leftMs <= 0) throw this.#leadership.isLost ? this.#leadership.problem() : error;

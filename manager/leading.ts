@@ -1,5 +1,5 @@
-// All that a manager does while it leads: the passes, the agents' door, roles, and the answers of the services that only the leader
-// gives. Made anew for each leadership, so that nothing of an earlier one is left.
+// Everything that runs only on the leader: the passes, the dispatcher, role changes and the leader-only services. A new
+// instance is created for each term, so no state carries over.
 
 import type { Clock } from "../proto/base/clock.ts";
 import { SwarmError } from "../proto/base/errors.ts";
@@ -36,23 +36,22 @@ import { RoleManager } from "./role-manager.ts";
 import type { Store } from "./store/store.ts";
 
 export interface LeadingOptions {
-  /** Of this leadership. */
   readonly term: number;
   readonly store: Store;
   readonly log: GroupLog;
   readonly history: History;
-  /** The cluster's Redis, as this node reaches it. */
+  /** This node's connection to the cluster's Redis. */
   readonly archive?: Archive | undefined;
   readonly alerts?: Alerts | undefined;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
-  /** A pass that throws ends the manager. */
+  /** If true, a pass that throws stops the manager. */
   readonly strict: boolean;
   readonly probe: Probe;
-  /** Whether hosts of nodes are there; absent: only heartbeats tell. */
+  /** If unset, only heartbeats detect dead nodes. */
   readonly probeHost?: HostProbe;
-  /** host:port where others reach this manager; absent: as the log has it. */
+  /** host:port where other nodes reach this manager. Defaults to the address in the log. */
   readonly advertiseAddr?: string;
 }
 
@@ -66,7 +65,7 @@ export class Leading {
   readonly #leader: Leader;
   readonly #imageCopier: ImageCopier;
   readonly #over: AbortController = new AbortController();
-  /** Nodes whose membership a join is changing. */
+  /** Nodes with a join in progress. */
   readonly #joining = new Set<string>();
 
   constructor(options: LeadingOptions) {
@@ -123,7 +122,7 @@ export class Leading {
     return this.#options.term;
   }
 
-  /** Aborts when this manager no longer leads, or stops. */
+  /** Aborts when this manager loses leadership or stops. */
   get signal(): AbortSignal {
     return this.#over.signal;
   }
@@ -132,12 +131,12 @@ export class Leading {
     return this.#leader.metrics();
   }
 
-  /** Ends `run` and the streams that were answered here. */
+  /** Stops `run` and ends the streams that this leader serves. */
   end(reason: SwarmError): void {
     this.#over.abort(reason);
   }
 
-  /** Settles after `end`. Rejects for a failed assertion, and in strict mode for a failed pass. */
+  /** Resolves after `end`. Rejects if an assertion fails, or in strict mode if a pass fails. */
   async run(): Promise<void> {
     const { clock, log, logger, random, store } = this.#options;
     const group = new Group(this.signal);

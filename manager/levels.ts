@@ -1,6 +1,7 @@
-// What may be stored while managers of several releases are there: as much as the oldest of them knows. A manager that cannot be reached
-// counts as what it said last, here or in the store; one that never said anything, as the first release. What the state needs already is
-// no question any more: who does not know it is shut out (replication/level-guard.ts).
+// Limits what can be stored to the format level of the oldest manager. An unreachable manager counts with the version
+// that it last reported, to this manager or in the store, and one that never reported counts as the first release. A
+// level that the state already needs is always allowed, since older managers are locked out
+// (replication/level-guard.ts).
 
 import type { Feature } from "../proto/model/features.ts";
 import { type Program, levelOfVersion, releaseOf } from "../proto/model/levels.ts";
@@ -25,7 +26,7 @@ export class Levels implements LevelGate {
       .filter(({ program }) => program.level < level);
     if (older.length === 0) return undefined;
     const names = older.map(
-      ({ member, program }) => `${this.#nameOf(member)} runs ${program.version || "an older one"}`,
+      ({ member, program }) => `${this.#nameOf(member)} runs ${program.version || "an older version"}`,
     );
     const them = older.length === 1 ? "it" : "them";
     return `${what} needs every manager at tsswarm ${releaseOf(level)} or later; ${names.join(", ")}: upgrade ${them} first`;

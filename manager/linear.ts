@@ -1,5 +1,5 @@
-// Makes the cluster's API linearizable on the leader: what it answers is true at a moment between the call and the answer. Reads wait
-// for a barrier; a write proves itself by its commit; a write that was refused over a state that may have been old is tried once more.
+// Makes the leader's API linearizable. Reads wait for a read barrier, and a successful write is confirmed by its
+// commit. A write that was rejected against possibly stale state is retried once.
 
 import { type ErrorCode, errorText, isSwarmError } from "../proto/base/errors.ts";
 import { ControlService } from "../proto/gen/control.ts";
@@ -14,7 +14,7 @@ export interface LinearOptions {
   readonly store: Pick<Store, "version">;
 }
 
-/** Refusals that may come of a state that is not the newest any more. */
+/** Errors that stale state can cause. */
 const STATEFUL: readonly ErrorCode[] = [
   "NotFound",
   "AlreadyExists",
@@ -29,7 +29,7 @@ type Streamed = {
 }[keyof ControlService];
 type Unary = Exclude<keyof ClusterControl, Streamed>;
 
-/** What changes nothing. */
+/** The read-only calls. */
 export const CONTROL_READS: readonly (keyof ClusterControl)[] = [
   "getCluster",
   "getRestore",
@@ -87,7 +87,7 @@ function isStreamed(name: string): name is Streamed {
   return ControlService[name as keyof ControlService].responseStream;
 }
 
-/** A service of unary calls that prove themselves by their commits: what they refuse is true as well. */
+/** Wraps unary handlers that commit on success, so that their rejections are linearizable too. */
 export function linearRefusals<
   H extends { readonly [name: string]: (request: never, context: CallContext) => Promise<unknown> },
 >(handlers: H, options: LinearOptions): H {
@@ -98,7 +98,7 @@ export function linearRefusals<
   return Object.fromEntries(entries) as H;
 }
 
-/** Calls; what is refused over a state that turns out to be old is called once more. */
+/** Runs the action, and runs it once more if it was rejected against state that turns out to be stale. */
 async function proven<T>(options: LinearOptions, signal: AbortSignal, action: () => Promise<T>): Promise<T> {
   const { version } = options.store;
   try {
@@ -111,7 +111,7 @@ async function proven<T>(options: LinearOptions, signal: AbortSignal, action: ()
   }
 }
 
-/** Settles when all that was committed before is here. What fails is certain to have changed nothing. */
+/** Resolves when all earlier commits are applied locally. A failure here cannot have changed anything. */
 async function newest({ log }: LinearOptions, signal: AbortSignal): Promise<void> {
   try {
     await log.readBarrier(signal);

@@ -1,5 +1,5 @@
-// One manager of a group: the replicated log, the store that it fills, and the services, joined. The leader answers; the others pass
-// calls on to it. It knows no socket and no process: the daemon registers it on its servers and runs it.
+// One manager: connects the replicated log, the store and the services. The leader handles calls, and other managers
+// forward them to it. The daemon owns the sockets, registers the manager on its servers and runs it.
 
 import { SwarmError, errorText, isSwarmError } from "../proto/base/errors.ts";
 import { Group } from "../proto/base/group.ts";
@@ -53,14 +53,14 @@ import { restoreGroup } from "./restore.ts";
 import { neededAmong } from "./store/image-needs.ts";
 import { Store, type StoreEvent } from "./store/store.ts";
 
-/** Entries of the log between two snapshots (SwarmKit's). */
+/** Log entries between snapshots, as in SwarmKit. */
 const SNAPSHOT_EVERY = 10_000;
 
 interface Parts {
   readonly network: ManagerNetwork;
   readonly store: Store;
   readonly log: ReplicatedLog;
-  /** Of the log when it was opened. */
+  /** The log's last index when it was opened. */
   readonly lastIndex: number;
   readonly keeper: HistoryKeeper;
   readonly raft: RaftTransport;
@@ -139,7 +139,7 @@ export class Manager implements GroupManager {
       admit: (context) => checkForwarder(store.view(), context),
       repeatable: ["getRootCaCertificate"],
     });
-    // The root never changes: any manager that has the state may show it.
+    // The root certificate never changes, so any manager with state can serve it.
     const getRootCaCertificate: typeof nodeCa.getRootCaCertificate = (request, context) => {
       const certificatePem = rootCertificate(store.view());
       return certificatePem === undefined
@@ -167,8 +167,9 @@ export class Manager implements GroupManager {
   }
 
   /**
-   * The member whose log is in the state folder, with the state that it holds; nothing runs yet. Undefined: there is no log, or one
-   * that never received anything; join. Throws FailedPrecondition for a damaged log, Unavailable for a disk that cannot be written.
+   * Opens the log in the state directory and loads its state, without starting anything. Returns undefined if the log
+   * is missing or empty, in which case the node must join. Throws FailedPrecondition if the log is corrupt, and
+   * Unavailable if the disk is not writable.
    */
   static async open(options: GroupManagerOptions, signal: AbortSignal): Promise<Manager | undefined> {
     const storage = await usedStorage(options, signal);
@@ -176,8 +177,8 @@ export class Manager implements GroupManager {
   }
 
   /**
-   * `swarm init`: a cluster of one manager with its first node and that node's certificate. Throws AlreadyExists when there is
-   * a log, InvalidArgument for a bad spec or signing request.
+   * `swarm init`: creates a single-manager cluster with its first node and that node's certificate. Throws
+   * AlreadyExists if there is a log, and InvalidArgument for an invalid spec or signing request.
    */
   static async create(
     options: GroupManagerOptions,
@@ -190,19 +191,24 @@ export class Manager implements GroupManager {
     return { manager: await Manager.#found(options, { draft, made }, signal), made };
   }
 
-  /** A node with a fresh manager's certificate becomes a member. Throws Unavailable when no manager took it within a minute. */
+  /** Joins the Raft group with a new manager certificate. Throws Unavailable if no manager accepts within a minute. */
   static async join(options: GroupManagerOptions, request: JoinGroup, signal: AbortSignal): Promise<Manager> {
     const { storage, contacts } = await joinedStorage({ ...options, network: networkOf(options) }, request, signal);
     return Manager.#over(storage, { options, contacts }, signal);
   }
 
-  /** The member in the state folder becomes the only one, with all that its log holds. Throws FailedPrecondition where there is none. */
+  /**
+   * Makes the member in the state directory the only one, keeping its entire log. Throws FailedPrecondition if there is
+   * no log.
+   */
   static async forceNewCluster(options: GroupManagerOptions, signal: AbortSignal): Promise<Manager> {
     const storage = await forcedStorage(options, signal);
     return Manager.#over(storage, { options, contacts: [] }, signal);
   }
 
-  /** Throws InvalidArgument for what is no whole backup, AlreadyExists when the state folder holds a log. */
+  /**
+   * Throws InvalidArgument for an invalid or incomplete backup, and AlreadyExists if the state directory holds a log.
+   */
   static async restore(
     options: GroupManagerOptions,
     request: RestoreGroup,
@@ -258,7 +264,7 @@ export class Manager implements GroupManager {
         signal,
       );
       store.attach(log, new Levels({ log, store }));
-      if (raft === undefined) throw new Error("the log took no transport");
+      if (raft === undefined) throw new Error("the log did not create a transport");
       return new Manager(options, {
         network,
         store,
@@ -355,7 +361,7 @@ export class Manager implements GroupManager {
     try {
       await this.#membership.leave({}, { caller: this.#self, signal });
     } catch (error) {
-      // The answer was lost, and it is done.
+      // If the member was removed, the call succeeded and only its response was lost.
       if (!this.#log.isRemoved) throw error;
     }
   }
@@ -376,8 +382,8 @@ export class Manager implements GroupManager {
     const others = this.#log.members().filter((member) => !member.isSelf && !member.isLearner && member.reachable);
     if (this.#log.status().role !== "leader" || others.length === 0) return;
     const [result] = await Promise.allSettled([this.#log.transferLeadership(undefined, signal)]);
-    if (result.status === "fulfilled") logger.info("another manager leads now: this one stops");
-    else logger.warn("no other manager took over before the stop", { error: errorText(result.reason) });
+    if (result.status === "fulfilled") logger.info("transferred leadership before stopping");
+    else logger.warn("failed to transfer leadership before stopping", { error: errorText(result.reason) });
   }
 
   async *backup(signal: AbortSignal, passphrase = ""): AsyncGenerator<Uint8Array, void, undefined> {
@@ -413,7 +419,7 @@ export class Manager implements GroupManager {
 
   #noticeRemoval(): void {
     if (this.#log.isRemoved && !this.removed.aborted)
-      this.#removed.abort(new SwarmError("FailedPrecondition", "this manager was taken out of the group of managers"));
+      this.#removed.abort(new SwarmError("FailedPrecondition", "this manager was removed from the Raft group"));
   }
 }
 

@@ -1,4 +1,4 @@
-// The group's members as the cluster's API and the daemon see them.
+// Converts Raft members to the form that the control API and the daemon use.
 
 import type { ManagerMember } from "./api.ts";
 import type { MemberView } from "./group-log.ts";

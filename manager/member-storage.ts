@@ -1,5 +1,5 @@
-// The ways in which a manager comes by its log: the one it has, a first one, an empty one as a new member, its own without the others.
-// Each answers open storage on which nothing runs yet.
+// Opens or creates a manager's log for each way of starting: restart, new cluster, join, and forced new cluster. Each
+// function returns open storage with nothing running on it.
 
 import { join } from "node:path";
 import { SwarmError } from "../proto/base/errors.ts";
@@ -16,7 +16,7 @@ import { forceNewCluster } from "./replication/replicated-log-offline.ts";
 import type { Store } from "./store/store.ts";
 import { discardLog } from "./unused-log.ts";
 
-/** Undefined: there is no log, or one that never received anything. */
+/** Returns undefined if the log is missing or empty. */
 export async function usedStorage(options: GroupManagerOptions, signal: AbortSignal): Promise<RaftStorage | undefined> {
   const storage = await RaftStorage.open(storageOptions(options), signal);
   if (storage === undefined || storage.lastIndex() > 0) return storage;
@@ -49,7 +49,7 @@ export async function joinedStorage(
   if (joined !== clusterId)
     throw new SwarmError(
       "FailedPrecondition",
-      `the managers ${managers.join(", ")} are of cluster ${joined}, and this node is of cluster ${clusterId}`,
+      `managers ${managers.join(", ")} belong to cluster ${joined}, but this node belongs to cluster ${clusterId}`,
     );
   const storage = await RaftStorage.create(
     storageOptions(options),
@@ -64,7 +64,7 @@ export async function forcedStorage(options: GroupManagerOptions, signal: AbortS
   if (storage === undefined)
     throw new SwarmError(
       "FailedPrecondition",
-      `${join(options.stateDir, "manager")} holds no manager's log: this node was no manager of a cluster, and cannot begin it anew`,
+      `${join(options.stateDir, "manager")} has no Raft log: this node was not a manager, so it cannot force a new cluster`,
     );
   try {
     await forceNewCluster(storage, { self: { addr: options.advertiseAddr } });
@@ -86,7 +86,7 @@ export function storageOptions(options: GroupManagerOptions): RaftStorageOptions
   };
 }
 
-/** A log that never received anything makes way. */
+/** Deletes the log if it is empty. */
 async function discardUnused(options: GroupManagerOptions, signal: AbortSignal): Promise<void> {
   const storage = await RaftStorage.open(storageOptions(options), signal);
   if (storage === undefined) return;

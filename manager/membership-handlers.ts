@@ -1,5 +1,5 @@
-// How managers come and go (the RaftMembership service), answered by the leader: a node with a manager's certificate joins as a
-// learner, one that leaves becomes a worker. When a learner counts, and the steps of a demotion, are the role manager's.
+// The RaftMembership service, served by the leader. A node with a manager certificate joins as a learner, and a manager
+// that leaves becomes a worker. The role manager promotes learners and carries out demotions.
 
 import { abortable } from "../proto/base/abort.ts";
 import type { Clock } from "../proto/base/clock.ts";
@@ -20,7 +20,7 @@ import { memberFacts } from "./member-facts.ts";
 import { tooOld } from "./replication/level-guard.ts";
 import type { Store } from "./store/store.ts";
 
-/** Settles when a manager listens at host:port; rejects with a SwarmError that says what is wrong. */
+/** Resolves if a manager is listening at host:port. Otherwise rejects with a SwarmError that gives the reason. */
 export type Probe = (addr: string, signal: AbortSignal) => Promise<void>;
 
 export interface MembershipOptions {
@@ -29,13 +29,13 @@ export interface MembershipOptions {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly probe: Probe;
-  /** Nodes whose membership is being changed here; the role manager leaves them alone. */
+  /** Nodes with a join in progress. The role manager skips them. */
   readonly joining: Set<string>;
 }
 
 const ADDR = /^(?:\[[0-9a-fA-F:.]{2,45}\]|[0-9A-Za-z.-]{1,253}):[0-9]{1,5}$/;
 const MEMBERS_MAX = 15;
-/** Longest wait for a leaving manager to be out of the group. */
+/** Timeout for a leaving manager's removal from the Raft group. */
 const LEAVE_MS = 20_000;
 const LEAVE_LOOK_MS = 100;
 
@@ -60,16 +60,15 @@ async function join(
   if (level < RESTORE_HOLD.level && holdOf(store.view()) !== undefined)
     throw new SwarmError(
       "FailedPrecondition",
-      `a restore is held, and a manager that runs ${version} would not keep it: upgrade this node, or run ${APPLY_COMMAND} first`,
+      `a restore is on hold, which a manager running ${version} does not support: upgrade this node, or run ${APPLY_COMMAND} first`,
     );
   const node = nodeOf(store, nodeId);
   if (node.spec.role !== NodeRole.MANAGER || node.role !== NodeRole.MANAGER)
     throw new SwarmError(
       "FailedPrecondition",
-      `node ${nodeId} is to be a worker; promote it with \`tsswarm node promote\``,
+      `node ${nodeId} has the worker role; promote it with \`tsswarm node promote\``,
     );
-  if (joining.has(nodeId))
-    throw new SwarmError("Unavailable", `node ${nodeId} is joining already; wait for that or try again`);
+  if (joining.has(nodeId)) throw new SwarmError("Unavailable", `node ${nodeId} is already joining; wait or try again`);
   joining.add(nodeId);
   try {
     const before = log.members().find((member) => member.nodeId === nodeId);
@@ -79,9 +78,9 @@ async function join(
       return responseOf(options, raftId);
     }
     if (request.raftId !== 0)
-      throw new SwarmError("PermissionDenied", `this member of node ${nodeId} was removed from the group of managers`);
+      throw new SwarmError("PermissionDenied", `this member of node ${nodeId} was removed from the Raft group`);
     if (before === undefined && log.members().length >= MEMBERS_MAX)
-      throw new SwarmError("FailedPrecondition", `the cluster has ${MEMBERS_MAX} managers, and no more are taken`);
+      throw new SwarmError("FailedPrecondition", `the cluster already has the maximum of ${MEMBERS_MAX} managers`);
     try {
       await probe(request.addr, signal);
     } catch (error) {
@@ -93,19 +92,22 @@ async function join(
       );
     }
     if (before !== undefined) {
-      // Without a status it is one that has yet to join, also for a leader that goes on after this one.
+      // Clearing the status marks the node as not yet joined, even if another leader takes over from here.
       await store.update((tx) => tx.nodes.update({ ...nodeOf({ view: () => tx }, nodeId), managerStatus: undefined }));
       await log.removeMember(before.raftId, signal);
     }
     const member = await log.addLearner({ nodeId, addr: request.addr }, signal);
-    logger.info("a manager joins", { node: nodeId, addr: request.addr, raftId: member.raftId });
+    logger.info("a manager is joining", { node: nodeId, addr: request.addr, raftId: member.raftId });
     return responseOf(options, member.raftId);
   } finally {
     joining.delete(nodeId);
   }
 }
 
-/** Settles when the caller is no member any more. One that never came as a node either gave up joining: nothing is left of it. */
+/**
+ * Resolves when the caller is no longer a member. A node that never registered has abandoned its join and is removed
+ * entirely.
+ */
 async function leave(options: MembershipOptions, { caller, signal }: CallContext): Promise<Record<string, never>> {
   const { clock, log, logger, store } = options;
   const nodeId = managerOf(caller);
@@ -116,12 +118,12 @@ async function leave(options: MembershipOptions, { caller, signal }: CallContext
     if (problem !== undefined) throw new SwarmError("FailedPrecondition", problem);
     tx.nodes.update({ ...node, spec: { ...node.spec, role: NodeRole.WORKER } });
   });
-  logger.info("a manager leaves", { node: nodeId });
+  logger.info("a manager is leaving", { node: nodeId });
   const untilMs = clock.monotonicMs() + LEAVE_MS;
   while (log.members().some((member) => member.nodeId === nodeId)) {
-    if (log.status().role !== "leader") throw new SwarmError("NotLeader", "this manager does not lead any more");
+    if (log.status().role !== "leader") throw new SwarmError("NotLeader", "this manager is no longer the leader");
     if (clock.monotonicMs() >= untilMs)
-      throw new SwarmError("Unavailable", `node ${nodeId} is still a member of the group of managers; try again`);
+      throw new SwarmError("Unavailable", `node ${nodeId} is still a member of the Raft group; try again`);
     await abortable(clock.sleep(LEAVE_LOOK_MS, signal), signal);
   }
   if (hasRegistered(nodeOf(store, nodeId))) return {};
@@ -134,10 +136,7 @@ async function leave(options: MembershipOptions, { caller, signal }: CallContext
 
 function managerOf(caller: Caller): string {
   if (caller.kind === "node" && caller.role === "manager") return caller.nodeId;
-  throw new SwarmError(
-    "PermissionDenied",
-    "only a node with a manager's certificate joins or leaves the group of managers",
-  );
+  throw new SwarmError("PermissionDenied", "only a node with a manager certificate can join or leave the Raft group");
 }
 
 function nodeOf(
@@ -154,7 +153,7 @@ function checkAddr(addr: string): void {
   if (!ADDR.test(addr))
     throw new SwarmError(
       "InvalidArgument",
-      `${JSON.stringify(addr.slice(0, 80))} is no address (host:port) where managers can reach each other`,
+      `invalid manager address ${JSON.stringify(addr.slice(0, 80))}: expected host:port`,
     );
 }
 

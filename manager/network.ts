@@ -1,5 +1,5 @@
-// What a manager needs of the network: connections to other managers for calls, and what carries Raft's messages. Production hands
-// in gRPC (grpc-network.ts), tests and the simulator something in memory.
+// The manager's network interface: connections for calls to other managers, and the Raft transport. Production uses
+// gRPC (grpc-network.ts). Tests and the simulator use an in-memory network.
 
 import type { Caller } from "../proto/rpc/caller.ts";
 import type { RpcServer } from "../proto/rpc/serve.ts";
@@ -7,7 +7,7 @@ import type { HostProbe } from "./dispatcher/host-watch.ts";
 import type { ManagerLink } from "./peers.ts";
 import type { Transport, TransportReceiver } from "./replication/transport.ts";
 
-/** Who this manager is to the others. */
+/** This manager's identity. */
 export interface NetworkSelf {
   readonly raftId: number;
   readonly nodeId: string;
@@ -16,18 +16,18 @@ export interface NetworkSelf {
 
 export interface RaftTransport {
   readonly transport: Transport;
-  /** Adds what the transports of other managers call here. */
+  /** Registers the service that other managers' transports call. */
   register(server: Pick<RpcServer, "add">): void;
-  /** Connections are opened anew, with the certificate of now. */
+  /** Reopens connections with the current certificate. */
   reconnect(): void;
   close(): void;
 }
 
 export interface ManagerNetwork {
-  /** Opens lazily: an address where nobody listens is no error yet. */
+  /** Connects lazily, so an unreachable address is not an error yet. */
   connect(addr: string): ManagerLink;
-  /** `checkPeer` throws for a caller that is no manager any more, whatever its certificate says. */
+  /** `checkPeer` throws if the caller is no longer a manager, regardless of its certificate. */
   raft(receiver: TransportReceiver, self: NetworkSelf, checkPeer: (caller: Caller) => void): RaftTransport;
-  /** Absent: hosts of nodes cannot be asked, only their heartbeats tell. */
+  /** If unset, only heartbeats detect dead nodes. */
   readonly probeHost?: HostProbe;
 }

@@ -1,15 +1,15 @@
-// What people are told when no manager leads: who can be reached, who cannot, and what to do about it.
+// Builds the error for a cluster without a leader: which managers are reachable and how to recover.
 
 import { SwarmError } from "../proto/base/errors.ts";
 import type { MemberView } from "./group-log.ts";
 
-/** `nameOf` gives what people call a node. */
+/** `nameOf` returns a node's display name. */
 export function noLeader(members: readonly MemberView[], nameOf: (nodeId: string) => string): SwarmError {
   const voters = members.filter((member) => !member.isLearner);
   if (voters.length === 0)
     return new SwarmError(
       "Unavailable",
-      "this manager is joining the others and knows nothing of the cluster yet; try again in a moment, or look whether they reach it at its --advertise-addr",
+      "this manager is still joining and has no cluster state yet; try again shortly, or check that the other managers can reach its --advertise-addr",
     );
   const reachable = voters.filter((member) => member.reachable || member.isSelf);
   const silent = voters.filter((member) => !reachable.includes(member));
@@ -19,14 +19,14 @@ export function noLeader(members: readonly MemberView[], nameOf: (nodeId: string
     const who = silent.length === 0 ? names(reachable) : `${names(reachable)}; ${names(silent)} ${areNot(silent)}`;
     return new SwarmError(
       "Unavailable",
-      `the cluster has no leader yet: ${count} (${who}), and one of them is about to be elected; try again in a moment`,
+      `the cluster has no leader yet: ${count} (${who}), and one of them is about to be elected; try again shortly`,
     );
   }
   const who = `${reachable.length === 0 ? "" : `${names(reachable)}; `}${names(silent)} ${areNot(silent)}`;
   const self = members.find((member) => member.isSelf);
   return new SwarmError(
     "Unavailable",
-    `the cluster has no leader: ${count} (${who}); start or heal them, or \`tsswarm swarm init --force-new-cluster\` on ${self === undefined ? "this manager" : nameOf(self.nodeId)} if they are lost for good`,
+    `the cluster has no leader: ${count} (${who}); start or reconnect them, or run \`tsswarm swarm init --force-new-cluster\` on ${self === undefined ? "this manager" : nameOf(self.nodeId)} if they are permanently lost`,
   );
 }
 

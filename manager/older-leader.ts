@@ -1,4 +1,5 @@
-// A call that is passed on to a leader of an older release: what that one does not know would be lost on the way, and nobody told.
+// Checks calls that are forwarded to a leader of an older release, which would silently drop fields that it does not
+// know.
 
 import { SwarmError } from "../proto/base/errors.ts";
 import type { ControlService } from "../proto/gen/control.ts";
@@ -7,13 +8,13 @@ import { type FeatureFinder, features } from "../proto/model/features.ts";
 import { type Program, releaseOf } from "../proto/model/levels.ts";
 import { withKeptVolumePolicy } from "../proto/model/volume-policy.ts";
 
-/** Of a call that sends a stream, each message. */
+/** A unary call, or one message of a request stream. */
 interface Call {
   readonly name: string;
   readonly request: unknown;
 }
 
-/** Calls that carry a spec, and the kind of object whose spec it is. */
+/** Maps calls that carry a spec to the spec's object kind. */
 const KINDS: Readonly<Partial<Record<keyof ControlService, string>>> = {
   createService: "service",
   updateService: "service",
@@ -29,7 +30,7 @@ function specsOf({ name, request }: Call): readonly (object | undefined)[] {
   return (request as DeployStackRequest).part?.services.map(({ spec }) => spec) ?? [];
 }
 
-/** Throws FailedPrecondition for what the leader would leave out. */
+/** Throws FailedPrecondition if the leader would drop part of the request. */
 export function checkKnown(
   call: Call,
   leader: Program & { readonly addr: string },
@@ -38,13 +39,13 @@ export function checkKnown(
   const kind = KINDS[call.name as keyof ControlService];
   if (kind === undefined) return;
   const unknown = specsOf(call)
-    // An older leader has no policy to return from, so it loses nothing of a request for the default.
+    // An older leader has no volume policy to reset, so a request for the default loses nothing.
     .flatMap((spec) => finder.in(kind, { spec: spec && withKeptVolumePolicy(spec, undefined) }))
     .find(({ level, otherwise }) => level > leader.level && otherwise === "refuse");
   if (unknown === undefined) return;
   throw new SwarmError(
     "FailedPrecondition",
-    `${unknown.what} needs every manager at tsswarm ${releaseOf(unknown.level)} or later; the one at ${leader.addr}, which leads, runs ` +
+    `${unknown.what} needs every manager at tsswarm ${releaseOf(unknown.level)} or later; the leader at ${leader.addr} runs ` +
       `${leader.version}: upgrade it first`,
   );
 }

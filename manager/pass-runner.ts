@@ -1,5 +1,5 @@
-// One run of the passes: in order, in one transaction, each seeing what those before it did, a failing one costing only its own
-// changes. Pure, as the passes are; leader.ts decides when.
+// Runs the passes once, in order, in one transaction. Each pass sees the changes of earlier ones, and a failing pass
+// loses only its own changes. Pure, like the passes. leader.ts decides when to run.
 
 import type { UnixMs } from "../proto/base/clock.ts";
 import { errorText } from "../proto/base/errors.ts";
@@ -10,33 +10,33 @@ import { Showing } from "./showing.ts";
 import type { StoreEvent } from "./store/events.ts";
 import type { ReadTx, WriteTx } from "./store/tx.ts";
 
-/** Objects of one run: half a transaction, which keeps a run at about five milliseconds. */
+/** Changes per run: half a transaction, which keeps a run at about five milliseconds. */
 const CHANGES_MAX = DEFAULTS.transactionChangesMax / 2;
-/** A pass that failed is shown everything again after this. */
+/** A failed pass is resynced after this delay. */
 const FAILED_RETRY_MS = 5_000;
-/** Objects that are shown before one run: about as many as a pass looks at in it. */
+/** Objects per resync batch, about as many as a pass visits in one run. */
 const SHOWN_AT_ONCE = 200;
-/** Passes work off what they have before they are shown more, but never for longer than so many runs. */
+/** Passes finish their backlog before the next resync batch, but delay it by at most this many runs. */
 const SHOWN_EVERY = 10;
 
 export interface PassRunnerOptions {
   readonly passes: readonly Pass[];
   readonly logger: Logger;
-  /** Exceptions of passes come out. */
+  /** If true, exceptions from passes propagate. */
   readonly strict: boolean;
 }
 
 export interface RunResult {
   readonly changed: boolean;
-  /** When to run again though nothing happens; null: never. */
+  /** When to run again if nothing changes, or null for never. */
   readonly next: UnixMs | null;
 }
 
 export class PassRunner {
   readonly #options: PassRunnerOptions;
-  /** When a failed pass is tried again, by its name. */
+  /** Retry times of failed passes, by name. */
   readonly #retries = new Map<string, UnixMs>();
-  /** What passes are still to be shown: all of them when leadership begins, one that failed by itself. */
+  /** Pending resyncs: one for all passes at the start of a term, and one for each failed pass. */
   #showings: { readonly passes: readonly Pass[]; readonly showing: Showing }[] = [];
   #runsSinceShown = SHOWN_EVERY;
   #failures = 0;
@@ -45,7 +45,7 @@ export class PassRunner {
     this.#options = options;
   }
 
-  /** Times that a pass threw. */
+  /** Number of times that a pass threw. */
   get failures(): number {
     return this.#failures;
   }
@@ -54,7 +54,10 @@ export class PassRunner {
     for (const pass of this.#options.passes) observeAll(pass, events);
   }
 
-  /** From now on the runs show the passes everything there is, piece by piece. What is shown late is no harm: they look at what is. */
+  /**
+   * Starts a resync, in which later runs feed every object to the passes in batches. Late delivery is harmless, because
+   * passes read the current state.
+   */
   showAll(view: ReadTx): void {
     this.#showings.push({ passes: this.#options.passes, showing: new Showing(view) });
   }
@@ -71,12 +74,12 @@ export class PassRunner {
       return next;
     });
     const next = earlier(times);
-    // Nobody has anything left to do at once: the next run shows more.
+    // No pass has immediate work, so the next run gets another resync batch.
     if (next === null || next > now) this.#runsSinceShown = SHOWN_EVERY;
     return { changed: tx.eventsSince(0).length > 0, next: this.#showings.length > 0 ? now : next };
   }
 
-  /** One that failed is shown everything again when its time has come. */
+  /** Starts the resync of a failed pass once its retry is due. */
   #retry(pass: Pass, { tx, now }: { readonly tx: WriteTx; readonly now: UnixMs }): void {
     const retryAt = this.#retries.get(pass.name);
     if (retryAt === undefined || retryAt > now) return;
@@ -105,7 +108,7 @@ export class PassRunner {
       if (strict) throw error;
       this.#failures += 1;
       this.#retries.set(pass.name, now + FAILED_RETRY_MS);
-      logger.error(`pass ${pass.name} failed; what it did in this run is dropped`, {
+      logger.error(`pass ${pass.name} failed; its changes in this run were discarded`, {
         error: errorText(error),
         stack: error instanceof Error ? (error.stack ?? "") : "",
       });

@@ -1,43 +1,47 @@
-// What the leader's behaviour is made of. leader.ts runs the passes in a fixed order inside one store transaction.
+// The interface of a pass, one reconciliation step of the leader. leader.ts runs the passes in a fixed order in one
+// store transaction.
 
 import type { UnixMs } from "../proto/base/clock.ts";
 import type { StoreEvent } from "./store/events.ts";
 import type { WriteTx } from "./store/tx.ts";
 
-/** One concern of the leader. Pure: reads and writes only `tx`, knows no clock but `now`, never waits. */
+/** A pass is pure: it reads and writes only `tx`, uses no clock but `now`, and never waits. */
 export interface Pass {
   readonly name: string;
-  /** It carries on what other passes began: they leave it half of a run's changes, so that what they begin does not pile up. */
+  /**
+   * Set if the pass continues work that other passes start. They leave it half of a run's changes, so that work does
+   * not pile up.
+   */
   readonly carriesOn?: true;
-  /** It is shown the tasks that a restore keeps outside their slots. Other passes act as if those were not there. */
+  /** Set if the pass sees the tasks that a restore keeps outside their slots. They are hidden from other passes. */
   readonly seesKeptTasks?: true;
   /**
-   * Marks what a change made dirty: a committed one, or one that an earlier pass made in this very run. Keeps ids, never objects,
-   * for the change may be old. Idempotent; is fed every object once when leadership begins.
+   * Marks objects dirty after a change, whether committed or made by an earlier pass in this run. It must be idempotent
+   * and store only ids, because the event may be stale. It receives every object once at the start of a term.
    */
   observe(event: StoreEvent): void;
   /**
-   * Brings the dirty part in order; before each step it asks `tx.fits(limit, ...)`, and what does not fit stays dirty. Returns when
-   * it wants to run again (ms since epoch; `now` when it stopped before the end), or null.
+   * Reconciles the dirty objects. It must check `tx.fits(limit, ...)` before each step and leave dirty what does not
+   * fit. Returns the time of its next run (`now` if it stopped early), or null.
    */
   run(tx: WriteTx, now: UnixMs, limit: number): UnixMs | null;
 }
 
-/** Fresh ids, handed in so that a seed replays a run. */
+/** Generates ids. It is injected so that a seed reproduces a run. */
 export type NewId = () => string;
 
-/** What a step came to: objects looked at, or `full` when the transaction has no room for what it has to write. */
+/** The number of objects that a step visited, or "full" if the transaction has no room for its writes. */
 export type StepResult = number | "full";
 
-/** Objects that all passes look at in one run, about: a few milliseconds. */
+/** Approximate limit on objects that all passes visit in one run, which takes a few milliseconds. */
 const RUN_LOOKS_MAX = 1_500;
-/** Objects of one `visit`, at most and when earlier ones left nothing: everyone comes forward a little in each run. */
+/** Bounds on objects per `visit`. The minimum lets every pass make progress even if earlier ones used up the budget. */
 const LOOKS_MAX = 500;
 const LOOKS_MIN = 25;
 
 /**
- * Takes ids out of `dirty` one by one. False when it stopped before the end; the rest, and the id that did not fit, stay dirty. What
- * `step` marks is for the next run.
+ * Runs `step` on ids from `dirty`, removing each. Returns false if it stopped early, leaving the remaining ids dirty,
+ * including one that did not fit. Ids that `step` marks wait for the next run.
  */
 export function visit(
   tx: Pick<WriteTx, "looked" | "looks">,
@@ -62,7 +66,7 @@ export function visit(
   return isAll;
 }
 
-/** As many as may be looked at: a copy of all would cost more than the looks. */
+/** Copies only the ids that can be visited, because copying all of them would cost more than the visits. */
 function firstOf(dirty: ReadonlySet<string>, most: number): readonly string[] {
   const ids: string[] = [];
   for (const id of dirty) {
@@ -72,7 +76,7 @@ function firstOf(dirty: ReadonlySet<string>, most: number): readonly string[] {
   return ids;
 }
 
-/** The earlier of two times to wake; null: never. */
+/** Returns the earliest wake-up time, where null means never. */
 export function earlier(times: readonly (UnixMs | null)[]): UnixMs | null {
   let first: UnixMs | null = null;
   for (const time of times) if (time !== null && (first === null || time < first)) first = time;

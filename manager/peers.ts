@@ -1,21 +1,21 @@
-// Connections from this manager to the others, one per address, opened when first needed. It knows no call and no leader.
+// A pool of connections to other managers, one per address, opened on first use.
 
 import type { Client, Service } from "../proto/rpc/methods.ts";
 
 /** A connection to one manager. */
 export interface ManagerLink {
   client<S extends Service>(service: S): Client<S>;
-  /** Settles when a call would reach the other end; rejects with a SwarmError when that takes longer, or the signal's reason. */
+  /** Resolves when the connection is ready. Rejects with a SwarmError on timeout, or with the signal's reason. */
   ready(options: { readonly timeoutMs: number; readonly signal: AbortSignal }): Promise<void>;
   close(): void;
 }
 
-/** Connections that are kept; there are at most a handful of managers. */
+/** Pool size. A cluster has only a few managers. */
 const LINKS_MAX = 32;
 
 export class Peers {
   readonly #connect: (addr: string) => ManagerLink;
-  /** By address, the one used last at the end. */
+  /** By address, least recently used first. */
   readonly #links = new Map<string, ManagerLink>();
 
   constructor(connect: (addr: string) => ManagerLink) {
@@ -34,7 +34,7 @@ export class Peers {
     return link;
   }
 
-  /** Later calls go over new connections; those under way end with the old ones when they are done. */
+  /** Later calls use new connections. Calls in progress finish on the old ones. */
   close(): void {
     for (const link of this.#links.values()) link.close();
     this.#links.clear();

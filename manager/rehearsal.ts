@@ -1,5 +1,5 @@
-// What a changed service or a drain would come to, played out on a copy: the leader's own passes over tables that are thrown away, with agents
-// that do all they are told at once. It proposes nothing, and gives others the loop between its pieces.
+// Simulates a service change or a drain by running the leader's passes on a throwaway copy of the state, with agents
+// that comply instantly. It proposes nothing and yields to the event loop between batches.
 
 import type { Clock, UnixMs } from "../proto/base/clock.ts";
 import type { Logger } from "../proto/base/log.ts";
@@ -24,12 +24,12 @@ export interface RehearsalOptions {
   readonly logger: Logger;
 }
 
-/** Objects that are copied, or shown to the passes, before others get the loop. */
+/** Number of objects to copy or feed to the passes before yielding to the event loop. */
 const AT_ONCE = 2_000;
-/** Runs and steps until a service must have come to rest; one that has not is shown as far as it is. */
+/** Limit on simulation rounds. A service that has not converged by then is reported as it is. */
 const ROUNDS_MAX = 2_000;
 
-/** The wanted tasks of `service` after it has taken the place of what is stored under its id, all updates at once. */
+/** Returns the desired tasks after `service` replaces the stored one, with all updates done at once. */
 export async function rehearse(
   options: RehearsalOptions,
   service: WholeService,
@@ -41,7 +41,7 @@ export async function rehearse(
   return stage.play(signal);
 }
 
-/** The wanted tasks of the services that have tasks on `nodes`, after these have taken the place of the stored ones. */
+/** Returns the desired tasks of the services that have tasks on `nodes`, after `nodes` replace the stored ones. */
 export async function rehearseDrain(
   options: RehearsalOptions,
   nodes: readonly WholeNode[],
@@ -60,7 +60,7 @@ class Stage {
   readonly #transactions = new Transactions(this.#tables);
   readonly #passes: ReturnType<typeof leaderPasses>;
   readonly #runner: PassRunner;
-  /** The services whose agents are played. */
+  /** The services whose agents are simulated. */
   readonly #serviceIds: ReadonlySet<string>;
   #now: UnixMs;
 
@@ -79,7 +79,7 @@ class Stage {
       .sort((a, b) => a.generation - b.generation);
   }
 
-  /** Everything that decides where tasks may go. What others ended is left out. */
+  /** Copies everything that affects placement. Finished tasks of other services are omitted. */
   async fill(signal: AbortSignal): Promise<void> {
     const { view } = this.#options;
     const { rows } = this.#tables;
@@ -94,11 +94,11 @@ class Stage {
     });
     await this.#inPieces(nodes, signal, (node) => {
       rows.node.put(node.id, node);
-      // Only placing looks at all nodes; what is on them already is no matter of this service.
+      // Only the scheduler observes all nodes, because their existing tasks must not be reconciled here.
       const event: StoreEvent = { kind: "node", action: "create", object: node, old: undefined };
       for (const pass of this.#passes) if (pass.name === "schedule") pass.observe(event);
     });
-    // Nobody plays the agents of other services: those that are being removed count as gone.
+    // Other services' agents are not simulated, so the tasks of services that are being removed count as gone.
     for (const { id } of view.services.byState("removing"))
       for (const task of this.#tasksOf(id)) rows.task.put(task.id, undefined);
     this.#runner.observe(
@@ -125,7 +125,7 @@ class Stage {
     ]);
   }
 
-  /** Answers the wanted tasks of the played services. */
+  /** Runs the simulation and returns the desired tasks of the simulated services. */
   async play(signal: AbortSignal): Promise<readonly WholeTask[]> {
     for (let round = 0; round < ROUNDS_MAX; round += 1) {
       const { changed, next } = this.#transact((tx) => this.#runner.run(tx, this.#now));
@@ -139,14 +139,14 @@ class Stage {
     return this.#wanted();
   }
 
-  /** Does somebody wait for a time to come? */
+  /** Whether an update or a task is waiting for a timer. */
   #isUnderWay(): boolean {
     if (this.#serviceIds.values().some((id) => isUnderWay(this.#tables.rows.service.get(id)?.updateStatus)))
       return true;
     return this.#wanted().some(({ desiredState }) => desiredState === TaskState.READY);
   }
 
-  /** Agents come to the end of what their tasks are wanted to be. True when one did. */
+  /** Moves each task to its desired state, as its agent would. Returns true if any task moved. */
   #step(tx: WriteTx): boolean {
     let moved = false;
     for (const task of this.#playedTasks()) {
@@ -189,7 +189,7 @@ function reached(task: WholeTask): TaskState | undefined {
   return state < wanted ? wanted : undefined;
 }
 
-/** The service with updates that wait for nothing: where its tasks end is asked, not when. */
+/** Removes all delays from the service's updates, because only the final placement matters. */
 function atOnce(service: WholeService): WholeService {
   const { update, rollback } = service.spec;
   return { ...service, spec: { ...service.spec, update: hasty(update), rollback: hasty(rollback) } };

@@ -1,5 +1,5 @@
-// Prepares the state of a backup for a held restore, before it becomes the log of the new cluster. What the backup says of nodes and tasks
-// may be out of date, so nothing in it may start or remove a task before the nodes have reported.
+// Prepares a backup's state for a restore hold, before it becomes the new cluster's log. The backup's nodes and tasks
+// may be out of date, so nothing may start or remove a task until the nodes have reported.
 
 import type { Random } from "../proto/base/random.ts";
 import { NodeStatus_State, RestoreHold, TaskStatus } from "../proto/gen/objects.ts";
@@ -12,15 +12,15 @@ import type { Store } from "./store/store.ts";
 import type { WriteTx } from "./store/tx.ts";
 import { copyId, isHome, putCopies } from "./volumes/copies.ts";
 
-/** A backup that was made during a hold has its kept tasks. Those that still exist are reported again. */
+/** Drops the kept tasks of a backup that was taken during a hold. Those that still exist are reported again. */
 export async function dropEarlierHold(draft: Store): Promise<void> {
   for (const { id } of keptTasks(draft.view())) await draft.update((tx) => tx.tasks.remove(id));
   await draft.update((tx) => setHold(tx, undefined));
 }
 
 /**
- * A machine that restores a backup in which it was a node gets a new node id, but may still have its volumes. If it does not, it rejects the
- * tasks that need them, as any home does.
+ * A host that restores a backup in which it was a node gets a new node id, but may still have its volumes, so it
+ * inherits that node's homes. If the volumes are gone, it rejects the tasks that need them, like any home.
  */
 export async function inheritHomes(
   draft: Store,
@@ -48,7 +48,7 @@ export async function beginHold(
     .view()
     .nodes.all()
     .filter(({ status }) => status.message !== LEFT_MESSAGE);
-  // A node that was down may be back since: it gets the same time to connect as the others.
+  // A node that was down may have come back, so it gets the same time to connect as the others.
   for (const node of nodes.filter(({ status }) => status.state === NodeStatus_State.DOWN)) {
     const status = { ...node.status, state: NodeStatus_State.UNKNOWN, message: "", downAtMs: undefined };
     await draft.update((tx) => tx.nodes.update({ ...node, status }));
@@ -67,8 +67,8 @@ export async function beginHold(
 }
 
 /**
- * A task that had no node in the backup, or was not allowed to start, may run or have been replaced by now. Its slot gets a copy with another
- * id, which waits like every new task.
+ * A task that was unassigned or not yet allowed to start in the backup may since have run or been replaced. Its slot
+ * gets a copy with a new id, which waits like any new task.
  */
 async function renewUnstarted(draft: Store, random: Random): Promise<void> {
   const unstarted = draft

@@ -1,5 +1,5 @@
-// From a backup to the first state of a new group: the saved state, with this node as its only manager and a fresh certificate for
-// it. Services, tasks, workers, tokens and the certificate authority are as they were.
+// Builds a new Raft group's initial state from a backup, with this node as the only manager and a new certificate for
+// it. Services, tasks, workers, tokens and the CA are unchanged.
 
 import type { Clock } from "../proto/base/clock.ts";
 import { SwarmError, errorText } from "../proto/base/errors.ts";
@@ -18,7 +18,7 @@ import { draftStore } from "./found.ts";
 import { beginHold, dropEarlierHold, inheritHomes } from "./restore-hold.ts";
 import type { Store } from "./store/store.ts";
 
-/** Throws InvalidArgument for what is no whole backup, and for a bad signing request. */
+/** Throws InvalidArgument for an invalid or incomplete backup, or an invalid signing request. */
 export async function restoreGroup(
   parts: { readonly clock: Clock; readonly random: Random; readonly advertiseAddr: string },
   request: RestoreGroup,
@@ -28,7 +28,10 @@ export async function restoreGroup(
   const draft = savedStore(clock, backup);
   const [cluster] = draft.view().clusters.all();
   if (cluster?.id !== backup.clusterId)
-    throw new SwarmError("InvalidArgument", "the backup cannot be used: it does not hold the cluster that it names");
+    throw new SwarmError(
+      "InvalidArgument",
+      "the backup cannot be used: it does not contain the cluster named in its header",
+    );
   const { caCertPem, caKeyPem, joinTokenWorker } = cluster.rootCa;
   const caCertificatePem = Buffer.from(caCertPem).toString();
   const authority = await Authority.open(
@@ -78,9 +81,12 @@ export async function restoreGroup(
   };
 }
 
-/** They ended long ago, nobody knows how: going on would run a migration again, and going back would replace tasks that work. */
+/**
+ * Fails the backup's unfinished deployments, whose outcome is unknown. Resuming would rerun migrations, and rolling
+ * back would replace working tasks.
+ */
 async function endDeployments(draft: Store): Promise<void> {
-  const reason = "the cluster was restored from a backup that was made meanwhile: run the command again";
+  const reason = "the cluster was restored from a backup taken during this operation: run the command again";
   for (const deployment of draft.view().deployments.all())
     if (!hasEnded(deployment) && deployment.state !== DeploymentState.STORING)
       await draft.update((tx) => tx.deployments.update({ ...deployment, state: DeploymentState.FAILED, reason }));

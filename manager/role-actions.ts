@@ -1,35 +1,41 @@
-// What must be done next so that each node is what its spec says: manager or worker. Pure: a function of the nodes in the store
-// and the members of the group. role-manager.ts does it. Roles follow SwarmKit's role manager (manager/role_manager.go).
+// Computes the next steps that bring each node to the role in its spec, from the stored nodes and the Raft members.
+// Pure: role-manager.ts executes them. Roles follow SwarmKit's role manager (manager/role_manager.go).
 
 import { NodeRole } from "../proto/gen/specs.ts";
 import type { WholeNode } from "../proto/model/objects.ts";
 import type { MemberView } from "./group-log.ts";
 
 export type RoleAction =
-  /** The node's next certificate is a manager's; with it, it joins the group. */
+  /** The node's next certificate will be a manager certificate, which lets it join the Raft group. */
   | { readonly kind: "makeManager"; readonly nodeId: string }
-  /** The learner has caught up and answers: it counts from now on. */
+  /** The learner has caught up and is reachable, so it becomes a voter. */
   | { readonly kind: "promote"; readonly nodeId: string; readonly raftId: number }
-  /** Where the manager is reached is written down. */
+  /** Stores the manager's address. */
   | { readonly kind: "noteAddress"; readonly nodeId: string; readonly addr: string }
-  /** It is about to be taken out: a manager without an address is not missed, and joins anew should people change their mind. */
+  /**
+   * Clears the address before removal. A manager without one is not treated as lost, and can rejoin if the demotion is
+   * undone.
+   */
   | { readonly kind: "forgetAddress"; readonly nodeId: string }
-  /** It was to go, and has become the only one: the cluster began anew with it. */
+  /** Cancels the demotion of a manager that a forced new cluster has made the only one. */
   | { readonly kind: "stay"; readonly nodeId: string }
-  /** This manager leads and is to go: another one takes over, and removes it. */
+  /** The leader is being demoted, so another manager must take over and remove it. */
   | { readonly kind: "handOver"; readonly nodeId: string }
   | { readonly kind: "removeMember"; readonly nodeId: string; readonly raftId: number }
-  /** It is no member (any more): its next certificate is a worker's. `lost`: nobody asked for it, the group was made anew without it. */
+  /**
+   * The node is not a Raft member, so its next certificate will be a worker's. `lost` means that a forced new cluster
+   * dropped it.
+   */
   | { readonly kind: "makeWorker"; readonly nodeId: string; readonly lost: boolean };
 
 export interface RoleView {
   readonly nodes: readonly WholeNode[];
   readonly members: readonly MemberView[];
-  /** Nodes in the middle of joining: their membership is being changed by somebody else. */
+  /** Nodes with a join in progress, whose membership the join handler is changing. */
   readonly joining: ReadonlySet<string>;
 }
 
-/** All that can be done now, membership last and one change of it at a time. */
+/** Returns all actions that are possible now, with at most one membership change, which comes last. */
 export function roleActions(view: RoleView): readonly RoleAction[] {
   const nodes = view.nodes.filter((node) => !view.joining.has(node.id));
   const members = view.members.filter((member) => !view.joining.has(member.nodeId));
@@ -45,14 +51,14 @@ export function roleActions(view: RoleView): readonly RoleAction[] {
   return [...actions.filter((action) => !isMembershipChange(action)), ...(change === undefined ? [] : [change])];
 }
 
-/** More that count before fewer; the leader itself last. */
+/** Add voters before removing any, and remove the leader last. */
 const ORDER = { promote: 0, removeMember: 1, handOver: 2 } as const;
 
 function isMembershipChange(action: RoleAction): action is RoleAction & { readonly kind: keyof typeof ORDER } {
   return action.kind in ORDER;
 }
 
-/** What one node needs next; `member` is its place in the group, `isAlone` whether that has one member. */
+/** Returns one node's next action. `isAlone` is true if the Raft group has one member. */
 export function roleAction(
   node: WholeNode,
   { isAlone, member }: { readonly member: MemberView | undefined; readonly isAlone: boolean },
@@ -60,7 +66,7 @@ export function roleAction(
   const { id: nodeId, managerStatus, role, spec } = node;
   if (spec.role === NodeRole.MANAGER) {
     if (role !== NodeRole.MANAGER) return { kind: "makeManager", nodeId };
-    // It was a member, and nobody took it out: whoever is on the way in or out has no status.
+    // A node that is joining or leaving has no manager status, so one that has a status was dropped without a demotion.
     if (member === undefined) return managerStatus && { kind: "makeWorker", nodeId, lost: true };
     const { addr, isCaughtUp, isLearner, raftId, reachable } = member;
     if (isLearner) return isCaughtUp && reachable ? { kind: "promote", nodeId, raftId } : undefined;

@@ -1,5 +1,4 @@
-// The leader's work on roles: whatever role-actions.ts finds is done, one after another, and looked at again. It changes the group
-// and the store; it decides nothing.
+// Executes the role changes that role-actions.ts computes, one at a time, on the Raft group and the store.
 
 import { AssertionError, never } from "../proto/base/assert.ts";
 import { Backoff } from "../proto/base/backoff.ts";
@@ -21,11 +20,11 @@ export interface RoleManagerOptions {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
-  /** Nodes that are joining at this moment. */
+  /** Nodes with a join in progress. */
   readonly joining: ReadonlySet<string>;
 }
 
-/** How often a learner is looked at: nobody tells when it has caught up. */
+/** Poll interval for learners, because no event signals that one has caught up. */
 const LOOK_MS = 100;
 const RETRY_FIRST_MS = 200;
 const RETRY_MAX_MS = 5_000;
@@ -38,7 +37,7 @@ export class RoleManager {
     this.#options = options;
   }
 
-  /** Works until the signal aborts. */
+  /** Runs until the signal aborts. */
   async run(signal: AbortSignal): Promise<void> {
     const { log, random, store } = this.#options;
     const backoff = new Backoff({ firstMs: RETRY_FIRST_MS, maxMs: RETRY_MAX_MS, random });
@@ -73,7 +72,7 @@ export class RoleManager {
     return this.#options.log.members().some((member) => member.isLearner);
   }
 
-  /** False when something is to be tried again. */
+  /** Returns false if an action failed and must be retried. */
   async #actAll(actions: readonly RoleAction[], signal: AbortSignal): Promise<boolean> {
     try {
       for (const action of actions) await this.#act(action, signal);
@@ -81,7 +80,7 @@ export class RoleManager {
     } catch (error) {
       if (error instanceof AssertionError) throw error;
       if (!signal.aborted)
-        this.#options.logger.warn("a role cannot be changed yet; trying again", { error: errorText(error) });
+        this.#options.logger.warn("failed to change a node's role; retrying", { error: errorText(error) });
       return false;
     }
   }
@@ -92,14 +91,14 @@ export class RoleManager {
     switch (action.kind) {
       case "makeManager":
         await this.#write(action, (node) => ({ ...node, role: NodeRole.MANAGER }));
-        logger.info("a node becomes a manager", { node: nodeId });
+        logger.info("promoted a node to manager", { node: nodeId });
         return;
       case "promote":
         await log.promote(action.raftId, signal);
-        logger.info("a manager has caught up and counts for the quorum", { node: nodeId });
+        logger.info("a manager has caught up and now counts toward the quorum", { node: nodeId });
         return;
       case "noteAddress":
-        // Leader and reachability are of a moment, and shown as they are when somebody asks.
+        // Leadership and reachability change too often to store, so they are filled in when a node is read.
         await this.#write(action, (node) => ({
           ...node,
           managerStatus: { addr: action.addr, leader: false, reachability: ManagerStatus_Reachability.UNKNOWN },
@@ -110,15 +109,15 @@ export class RoleManager {
         return;
       case "stay":
         await this.#write(action, (node) => ({ ...node, spec: { ...node.spec, role: NodeRole.MANAGER } }));
-        logger.warn("this node was to become a worker, but it is the only manager left: it stays one");
+        logger.warn("cancelled the demotion of this node because it is the only manager left");
         return;
       case "handOver":
-        logger.info("this manager is to become a worker and hands leadership over");
+        logger.info("transferring leadership because this manager is being demoted");
         await log.transferLeadership(undefined, signal);
         return;
       case "removeMember":
         await log.removeMember(action.raftId, signal);
-        logger.info("a manager was taken out of the group", { node: nodeId });
+        logger.info("removed a manager from the Raft group", { node: nodeId });
         return;
       case "makeWorker":
         await this.#write(action, (node) => ({
@@ -127,14 +126,14 @@ export class RoleManager {
           role: NodeRole.WORKER,
           managerStatus: undefined,
         }));
-        logger.info("a manager becomes a worker", { node: nodeId, lost: action.lost });
+        logger.info("demoted a manager to worker", { node: nodeId, lost: action.lost });
         return;
       default:
         never(action);
     }
   }
 
-  /** Changes the node as it is by then, if that is still what it needs. */
+  /** Applies the change to the current version of the node, if the action is still needed. */
   async #write(action: RoleAction, change: (node: WholeNode) => WholeNode): Promise<void> {
     const { joining, log, store } = this.#options;
     const { kind, nodeId } = action;
@@ -147,7 +146,7 @@ export class RoleManager {
     });
   }
 
-  /** Settles when something changed, after `ms`, or when the signal aborts. */
+  /** Resolves on a change, after `ms`, or when the signal aborts. */
   async #idle(ms: number | undefined, signal: AbortSignal): Promise<void> {
     const cancel = ms === undefined ? undefined : this.#options.clock.after(ms, () => this.#wake.raise());
     try {

@@ -1,12 +1,12 @@
-// Everything there is, shown piece by piece as if it had just come: what passes see when leadership begins. Each piece is made as it
-// is asked for: a hundred thousand objects at once would hold the loop. The tasks of a service come after it and together, so that
-// who looks at the whole service for each of them does so once.
+// Replays every stored object as a create event, which is how passes start a term. Batches are built on demand, because
+// a hundred thousand objects at once would block the event loop. A service's tasks directly follow it, so a pass that
+// checks the entire service for each task does so only once.
 
 import { type StoreEvent, createdEvent } from "./store/events.ts";
 import { KIND_NAMES } from "./store/kinds.ts";
 import type { ReadTx } from "./store/tx.ts";
 
-/** What passing over an object costs of a piece, where showing one is 1. */
+/** The cost of skipping an object, relative to emitting one. */
 const SKIP_COST = 0.1;
 
 export class Showing {
@@ -19,12 +19,11 @@ export class Showing {
     this.#steps = this.#walk();
   }
 
-  /** Was everything shown? */
   get isOver(): boolean {
     return this.#isOver;
   }
 
-  /** The next objects, `count` at most, as they are in the view or were a little earlier. */
+  /** Returns up to `count` objects, which may be slightly older than the view. */
   next(view: ReadTx, count: number): readonly StoreEvent[] {
     this.#view = view;
     const events: StoreEvent[] = [];
@@ -40,7 +39,7 @@ export class Showing {
     return events;
   }
 
-  /** Undefined for what is passed over. */
+  /** Yields undefined for skipped objects. */
   *#walk(): Generator<StoreEvent | undefined, void, undefined> {
     const shown = new Set<string>();
     for (const kind of KIND_NAMES) {
@@ -59,7 +58,7 @@ export class Showing {
   }
 }
 
-/** All of it at once, for views that are small or where time does not matter. */
+/** Returns all objects at once, for small views or when blocking does not matter. */
 export function everything(view: ReadTx): readonly StoreEvent[] {
   return new Showing(view).next(view, Infinity);
 }

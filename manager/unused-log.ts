@@ -1,8 +1,8 @@
-// Takes away a log that holds nothing: that of a node which was about to join when it stopped.
+// Deletes an empty log, which is left by a node that stopped while joining.
 
 import type { Disk } from "../proto/base/disk.ts";
 
-/** `dir` is the folder of the manager's state. */
+/** `dir` is the manager's state directory. */
 export async function discardLog(disk: Disk, dir: string): Promise<void> {
   for (const folder of [`${dir}/wal`, `${dir}/snap`]) {
     await disk.makeDir(folder);

@@ -1,4 +1,4 @@
-// What one manager posts to webhooks: the stored messages while it leads, its own about the quorum at any time, and tests.
+// Sends a manager's webhook messages: stored messages while it is the leader, quorum alerts at any time, and tests.
 
 import { Group } from "../../proto/base/group.ts";
 import type { TestWebhookResponse, Webhook } from "../../proto/gen/alerts.ts";
@@ -26,7 +26,7 @@ export class Alerts {
     return [
       counter(
         "tsswarm_webhook_deliveries_total",
-        "Messages to webhooks: delivered, failed and to be tried again, or dropped.",
+        "Webhook messages by result: delivered, failed (will be retried), or dropped.",
         points,
       ),
     ];
@@ -65,7 +65,7 @@ export class Alerts {
     await this.#sender.run(outbox, signal).finally(end);
   }
 
-  /** One attempt, ahead of what waits. */
+  /** Makes one delivery attempt, ahead of any queued messages. */
   async test(webhook: Webhook, signal: AbortSignal): Promise<TestWebhookResponse> {
     const { clock, random, store } = this.#options;
     const body = messageBody(store.view(), { event: "test", status: "firing", alerts: [], atMs: clock.now() });

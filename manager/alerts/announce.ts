@@ -1,5 +1,5 @@
-// The pass that turns alerts into messages for the webhooks that want them: those of one kind together, and seldom.
-// A message is stored by the commit that marks its alerts as announced, so no leader makes a second one.
+// The pass that turns alerts into webhook messages, grouped by event and rate limited. The commit that stores a message
+// also marks its alerts as announced, so a new leader does not create a duplicate.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { WebhookMessage } from "../../proto/gen/alerts.ts";
@@ -10,17 +10,17 @@ import type { StoreEvent } from "../store/events.ts";
 import type { WriteTx } from "../store/tx.ts";
 import { messageBody } from "./message.ts";
 
-/** From an alert to its message, for others to join it; and between two messages of one kind and status. */
+/** How long to wait for more alerts to group, and the minimum interval between messages of one event and status. */
 const GATHER_MS = 2_000;
 const INTERVAL_MS = 30_000;
-/** Of one message: with one for each webhook they fit into a run. */
+/** Alerts per message. This leaves room in one run for a message to every webhook. */
 const ALERTS_MAX = 50;
 
 export class AnnouncePass implements Pass {
   readonly name = "announce";
   readonly carriesOn = true;
   readonly #newId: NewId;
-  /** By group. */
+  /** Keyed by group. */
   readonly #lastAtMs = new Map<string, UnixMs>();
   #next: UnixMs | null = null;
 
@@ -46,19 +46,19 @@ export class AnnouncePass implements Pass {
       const [first] = alerts;
       if (first === undefined) continue;
       const dueAtMs = Math.max(first.meta.updatedAtMs + GATHER_MS, (this.#lastAtMs.get(group) ?? 0) + INTERVAL_MS);
-      // A longer wait is one that a clock set back has made.
+      // A longer wait means that the clock was set back.
       if (dueAtMs > now && dueAtMs <= now + INTERVAL_MS) {
         wakes.push(dueAtMs);
         continue;
       }
       if (this.#announce(tx, { first, alerts: alerts.slice(0, ALERTS_MAX) }, limit)) this.#lastAtMs.set(group, now);
-      // One to a commit: messages are sent in the order of their versions.
+      // Commit one group at a time, because messages are sent in version order.
       return now;
     }
     return earlier(wakes);
   }
 
-  /** False: the transaction is full. */
+  /** Returns false if the transaction is full. */
   #announce(
     tx: WriteTx,
     { alerts, first }: { readonly first: WholeAlert; readonly alerts: readonly WholeAlert[] },
@@ -80,7 +80,7 @@ export class AnnouncePass implements Pass {
   }
 }
 
-/** Alerts go with the last webhook. */
+/** Removes all alerts once the last webhook is gone. */
 function forget(tx: WriteTx, now: UnixMs, limit: number): UnixMs | null {
   for (const alert of tx.alerts.all()) {
     if (!tx.fits(limit, [alert])) return now;

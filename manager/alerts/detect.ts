@@ -1,5 +1,4 @@
-// What is wrong with an object, read from the state alone, so that every leader finds the same.
-// It knows nothing of what was said before, or to whom.
+// Detects alert conditions from the stored state alone, so that every leader reaches the same result.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
@@ -16,7 +15,7 @@ import type { StoreEvent } from "../store/events.ts";
 import { slotKey } from "../store/slot-name.ts";
 import type { ReadTx } from "../store/tx.ts";
 
-/** "undecided": an alert neither begins nor ends. */
+/** "undecided" neither raises nor resolves an alert. */
 export type Finding = "well" | "undecided" | Trouble;
 
 export interface Trouble {
@@ -29,7 +28,7 @@ export interface Check {
   readonly event: AlertEvent;
   readonly objectType: "node" | "service" | "stack";
   readonly find: (view: ReadTx, id: string, now: UnixMs) => Finding;
-  /** Of trouble that ends with time alone: how often it is looked at. */
+  /** How often to recheck a condition that can clear with time alone. */
   readonly everyMs?: number;
 }
 
@@ -41,12 +40,15 @@ export const CHECKS: readonly Check[] = [
   { event: "update-failed", objectType: "stack", find: deployFailed },
 ];
 
-/** A loop is so many failures of one slot, each soon after its start or all within the window. It is over when a task keeps running. */
+/**
+ * A crash loop is this many failures of one slot, each soon after its start or all within the window. It ends when a
+ * task keeps running.
+ */
 const FAILURES = 3;
 const WINDOW_MS = 600_000;
 const STEADY_MS = 300_000;
 
-/** The object whose checks may come out differently after a change. */
+/** Returns the object that must be rechecked after a change. */
 export function concerned({ kind, object }: StoreEvent): { readonly type: string; readonly id: string } | undefined {
   if (kind === "node" || kind === "service") return { type: kind, id: object.id };
   if (kind === "deployment") return { type: "stack", id: object.stack };
@@ -86,7 +88,7 @@ function crashLoop(view: ReadTx, id: string, now: UnixMs): Finding {
   return "well";
 }
 
-/** It has failed, perhaps as the last that its restart policy allows, or it has yet to prove itself. */
+/** Whether the task has crashed (possibly with no restarts left) or has not yet run long enough to count as stable. */
 function isUnsettled(task: WholeTask, now: UnixMs): boolean {
   if (hasCrashed(task)) return task.desiredState !== TaskState.REMOVE;
   if (!wantsToRun(task.desiredState) || task.status.state > TaskState.RUNNING) return false;
@@ -99,7 +101,7 @@ function hasCrashed(task: WholeTask): boolean {
 
 function howItEnded(task: WholeTask | undefined): string {
   return task?.status.state === TaskState.COMPLETE
-    ? "it exits with 0 right after its start"
+    ? "it exits with code 0 right after starting"
     : (task?.status.error ?? "");
 }
 
@@ -118,6 +120,6 @@ function deployFailed(view: ReadTx, stack: string): Finding {
   const isStuck = state === DeploymentState.FAILED;
   const isAskedFor = isStuck ? reason.endsWith(IS_REMOVING) : reason.startsWith(CANCELLED_BY);
   if (reason === "" || isRemoval || isAskedFor) return "undecided";
-  // A rollback that fails in its turn is news.
+  // A rollback that also fails is a new occurrence.
   return { objectName: stack, reason, occurrence: isStuck ? `${id} stuck` : id };
 }

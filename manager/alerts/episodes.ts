@@ -1,5 +1,5 @@
-// The pass that keeps one alert for each episode of trouble, while the cluster has a webhook. It follows the passes that pause updates
-// and restart tasks, so that trouble and its alert are one commit.
+// The pass that maintains one alert per incident while the cluster has a webhook. It runs after the passes that pause
+// updates and restart tasks, so a failure and its alert are committed together.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { plainLine } from "../../proto/base/plain-text.ts";
@@ -11,7 +11,7 @@ import type { StoreEvent } from "../store/events.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
 import { CHECKS, type Check, concerned } from "./detect.ts";
 
-/** Trouble that is back within this time is the same episode. */
+/** A condition that recurs within this time belongs to the same incident. */
 const CALM_MS = 60_000;
 const REASON_LENGTH_MAX = 300;
 
@@ -19,7 +19,7 @@ export class EpisodePass implements Pass {
   readonly name = "alerts";
   readonly carriesOn = true;
   readonly #newId: NewId;
-  /** Keys: the position of a check, a slash, the id of its object. */
+  /** Keys have the form "<check index>/<object id>". */
   readonly #dirty = new Set<string>();
   readonly #wakes = new Map<string, UnixMs>();
   readonly #wellSince = new Map<string, UnixMs>();
@@ -61,7 +61,7 @@ export class EpisodePass implements Pass {
     for (const alert of view.alerts.all()) this.#mark({ type: alert.objectType, id: alert.objectId });
   }
 
-  /** False: the transaction is full. */
+  /** Returns false if the transaction is full. */
   #look(
     tx: WriteTx,
     { check, id, key }: { readonly check: Check; readonly id: string; readonly key: string },

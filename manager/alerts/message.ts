@@ -1,5 +1,6 @@
-// What a webhook gets: JSON with a `text` that chat servers show, signed as https://www.standardwebhooks.com has it.
-// The body has no `type`, which that recommends: Mattermost takes it for the type of the post, and allows only its own.
+// Builds webhook messages: JSON with a `text` field for chat servers, signed as specified at
+// https://www.standardwebhooks.com. The recommended `type` field is omitted, because Mattermost reads it as the post
+// type and accepts only its own values.
 
 import { createHmac } from "node:crypto";
 import type { UnixMs } from "../../proto/base/clock.ts";
@@ -18,13 +19,15 @@ export interface News {
 export type Message = Pick<WebhookMessage, "id" | "body">;
 
 const LINES_MAX = 10;
-/** They follow the object's name. An object that was removed is resolved too, so none says that it is well. */
+/**
+ * These follow the object's name. Removing an object also resolves its alert, so no phrase claims that it is healthy.
+ */
 const WORDS: Readonly<Record<string, Readonly<Record<News["status"], string>>>> = {
   "crash-loop": { firing: "is in a crash loop", resolved: "is no longer in a crash loop" },
   "node-down": { firing: "is down", resolved: "is no longer down" },
-  disk: { firing: "is nearly out of disk space", resolved: "is no longer short of disk space" },
+  disk: { firing: "is nearly out of disk space", resolved: "is no longer low on disk space" },
   "update-failed": { firing: "failed to update", resolved: "no longer has a failed update" },
-  "no-quorum": { firing: "finds no quorum of managers", resolved: "has a quorum of managers again" },
+  "no-quorum": { firing: "cannot reach a quorum of managers", resolved: "has a quorum of managers again" },
 };
 
 export function messageBody(view: ReadTx, { alerts, atMs, event, status }: News): string {
@@ -34,7 +37,7 @@ export function messageBody(view: ReadTx, { alerts, atMs, event, status }: News)
   });
   if (alerts.length > LINES_MAX) lines.push(`and ${alerts.length - LINES_MAX} more`);
   return JSON.stringify({
-    text: event === "test" ? "[TEST] alerts of tsswarm arrive here" : lines.join("\n"),
+    text: event === "test" ? "[TEST] tsswarm alerts will be delivered here" : lines.join("\n"),
     event,
     status,
     timestamp: new Date(atMs).toISOString(),
@@ -54,7 +57,7 @@ export function signedHeaders({ body, id }: Message, secret: string, atMs: UnixM
   return { "webhook-id": `msg_${id}`, "webhook-timestamp": String(seconds), "webhook-signature": `v1,${signature}` };
 }
 
-/** As code, where it neither mentions anybody nor is a link. */
+/** Formats text as code, so that chat servers do not turn it into a mention or a link. */
 function quoted(text: string): string {
   const escaped = plainLine(text).replaceAll("&", "&amp;").replaceAll("<", "&lt;").replaceAll(">", "&gt;");
   return `\`${escaped.replaceAll("`", "'")}\``;

@@ -1,4 +1,4 @@
-// Where messages wait for their webhooks: in the store, or in the memory of a manager that can store nothing.
+// Queues of undelivered webhook messages: one in the store, and one in memory for a manager that has no quorum.
 
 import { Notice } from "../../proto/base/notice.ts";
 import type { WholeWebhookMessage } from "../../proto/model/webhook.ts";
@@ -11,9 +11,9 @@ export interface Outcome {
 
 export interface Outbox {
   readonly changed: Notice;
-  /** The oldest first. */
+  /** Oldest first. */
   waiting(): readonly WholeWebhookMessage[];
-  /** One that has failed stays. */
+  /** A failed message stays in the queue. */
   record(message: WholeWebhookMessage, outcome: Outcome): Promise<void>;
 }
 

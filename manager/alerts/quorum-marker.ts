@@ -1,5 +1,5 @@
-// Keeps a manager's no-quorum alert over a restart, so that it is resolved then. It is an empty file whose name says all: that is
-// never half written, and takes no block of a full disk. A disk that fails holds up no alert.
+// Persists a manager's no-quorum alert so that it can be resolved after a restart. The marker is an empty file with the
+// data in its name, so it is never half written and needs no block on a full disk. Disk errors never delay an alert.
 
 import { type Disk, diskErrorCode } from "../../proto/base/disk.ts";
 import type { Logger } from "../../proto/base/log.ts";
@@ -29,7 +29,7 @@ export class QuorumMarker {
     return id === undefined ? undefined : { id, sinceMs: Number(since) };
   }
 
-  /** `run` writes it. */
+  /** `run` writes the marker in the background. */
   set(outage: Outage | undefined): void {
     this.#outage = outage;
     this.#changed.raise();
@@ -59,6 +59,6 @@ export class QuorumMarker {
   #warn(error: unknown): undefined {
     const code = diskErrorCode(error);
     if (code === "") throw error;
-    this.#options.logger.warn("the no-quorum alert cannot be kept over a restart", { error: code });
+    this.#options.logger.warn("failed to persist the no-quorum alert", { error: code });
   }
 }

@@ -1,4 +1,5 @@
-// The alert that no leader can raise: each manager says by itself that it has been without one for longer than elections take.
+// The no-quorum alert. There is no leader to raise it, so each manager raises it after going without a leader for
+// longer than an election takes.
 
 import { createHash } from "node:crypto";
 import type { Clock, UnixMs } from "../../proto/base/clock.ts";
@@ -18,14 +19,17 @@ export interface QuorumOptions {
   readonly log: GroupLog;
   readonly store: Store;
   readonly clock: Clock;
-  /** What an earlier run left unresolved. It is resolved, or fires again: its message may never have left. */
+  /**
+   * An outage left unresolved by an earlier run. It is resolved or fired again, since its message may not have been
+   * sent.
+   */
   readonly unresolved: Outage | undefined;
 }
 
-/** For so long there is no leader, or one again, before it is said. */
+/** How long the leader must be missing, or back, before that is reported. */
 const STEADY_MS = 15_000;
 
-/** The answer ends it. */
+/** Returns a function that stops watching. */
 export function watchQuorum(
   options: QuorumOptions,
   tell: (news: Pick<News, "status"> & { readonly alert: Alert; readonly outage: Outage }) => void,
@@ -62,14 +66,14 @@ export function watchQuorum(
   };
 }
 
-/** An id that is the same for the same parts. */
+/** Derives a deterministic id from the parts. */
 export function derivedId(parts: readonly unknown[]): string {
   return createHash("sha256").update(JSON.stringify(parts)).digest("hex").slice(0, 25);
 }
 
 function newOutage({ clock, log, store }: QuorumOptions): Outage {
   const { clusters, version } = store.view();
-  // Neither term nor version changes without a quorum, so managers that stopped at the same entry agree on the id.
+  // Neither term nor version changes without a quorum, so managers that stopped at the same entry derive the same id.
   return { id: derivedId([clusters.all()[0]?.id, log.status().term, version]), sinceMs: clock.now() - STEADY_MS };
 }
 

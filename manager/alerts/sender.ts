@@ -1,5 +1,5 @@
-// Gets the messages of an outbox to their webhooks: in order for each, and each webhook at its own pace.
-// It decides when to try again and when to give up; HTTP itself is handed in.
+// Delivers an outbox's messages, in order per webhook and independently of other webhooks. This file owns the retry
+// policy. The HTTP client is injected.
 
 import { abortable, withDeadline } from "../../proto/base/abort.ts";
 import { Backoff } from "../../proto/base/backoff.ts";
@@ -15,7 +15,7 @@ import type { Store } from "../store/store.ts";
 import { type Message, signedHeaders } from "./message.ts";
 import type { Outbox, Outcome } from "./outbox.ts";
 
-/** One request. Throws a SwarmError that holds nothing of the URL when there is no answer. */
+/** Sends one request. If there is no response, throws a SwarmError that does not reveal the URL. */
 export type PostWebhook = (
   request: Pick<Webhook, "url" | "caPem"> & {
     readonly headers: Readonly<Record<string, string>>;
@@ -38,14 +38,14 @@ const TIMEOUT_MS = 15_000;
 const RETRY = { firstMs: 2_000, maxMs: 300_000 };
 const RETRY_AFTER_MAX_MS = 3_600_000;
 const AGE_MAX_MS = 86_400_000;
-/** Of one webhook; the oldest are dropped. A long wait is interrupted this often to count them. */
+/** Queue limit per webhook, beyond which the oldest messages are dropped, and how often a long backoff rechecks it. */
 const WAITING_MAX = 100;
 const COUNT_EVERY_MS = 30_000;
-/** The same message would be refused again, and hold up those behind it. */
+/** Statuses that are not retried: the message would be rejected again and block the queue. */
 const FINAL: ReadonlySet<number> = new Set([400, 410, 413, 422]);
 
 export class Sender {
-  /** Since this manager started. */
+  /** Totals since this manager started. */
   readonly counts: Record<Outcome["result"], number> = { delivered: 0, failed: 0, dropped: 0 };
   readonly #options: SenderOptions;
   readonly #pauses = new Set<{ readonly webhookId: string; readonly end: () => void }>();
@@ -79,7 +79,7 @@ export class Sender {
     await group.join().finally(end);
   }
 
-  /** Ends the waiting for the next attempt at this webhook. */
+  /** Cuts the webhook's current backoff short. */
   retryNow(webhookId: string): void {
     for (const pause of this.#pauses) if (pause.webhookId === webhookId) pause.end();
   }
@@ -112,7 +112,7 @@ export class Sender {
       const facts = { webhook: webhookId, message: `msg_${message.id}` };
       let outcome: Attempt;
       if (webhook === undefined) outcome = { result: "dropped", error: "the webhook was removed" };
-      else if (behind.length >= WAITING_MAX) outcome = { result: "dropped", error: "too many messages wait" };
+      else if (behind.length >= WAITING_MAX) outcome = { result: "dropped", error: "too many messages are queued" };
       else if (waitMs > 0) {
         waitMs = await this.#pause(webhookId, waitMs, signal);
         continue;
@@ -120,17 +120,17 @@ export class Sender {
       const { error, retryAfterMs = 0 } = outcome;
       if (outcome.result === "delivered") backoff.reset();
       if (outcome.result === "failed") {
-        if (backoff.tries === 0) logger.warn("an alert cannot be delivered; trying again", { ...facts, error });
+        if (backoff.tries === 0) logger.warn("failed to deliver an alert; retrying", { ...facts, error });
         waitMs = Math.max(backoff.nextMs(), Math.min(retryAfterMs, RETRY_AFTER_MAX_MS));
         if (clock.now() - message.meta.createdAtMs > AGE_MAX_MS) outcome = { result: "dropped", error };
       }
-      if (outcome.result === "dropped") logger.warn("an alert is dropped", { ...facts, error });
+      if (outcome.result === "dropped") logger.warn("dropped an alert", { ...facts, error });
       this.counts[outcome.result] += 1;
       await this.#persist(() => outbox.record(message, outcome), signal);
     }
   }
 
-  /** Waits for a part of the time, and answers what is left of it. */
+  /** Waits for part of `waitMs` and returns the remainder. */
   async #pause(webhookId: string, waitMs: number, signal: AbortSignal): Promise<number> {
     const over = new Notice();
     let leftMs = waitMs - COUNT_EVERY_MS;
@@ -150,7 +150,7 @@ export class Sender {
     }
   }
 
-  /** While the log takes nothing, a message that has arrived is not sent again and again. */
+  /** Retries the write, so that a delivered message is not resent while the log is unavailable. */
   async #persist(write: () => Promise<void>, signal: AbortSignal): Promise<void> {
     for (;;) {
       try {

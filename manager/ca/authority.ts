@@ -1,5 +1,6 @@
-// The cluster's certificate authority: its root, and node certificates signed with it. It decides nothing: who gets a
-// certificate, and in which role, is serve.ts's. Certificates follow SwarmKit (ca/certificates.go): CN node id, OU role, O cluster.
+// The cluster's certificate authority: creates the root and signs node certificates. serve.ts decides which callers get
+// one, and with which role. Subjects follow SwarmKit (ca/certificates.go): CN is the node id, OU the role, O the
+// cluster.
 
 import "reflect-metadata";
 import { X509Certificate, webcrypto } from "node:crypto";
@@ -14,10 +15,10 @@ const CURVE = { name: "ECDSA", namedCurve: "P-256" } as const;
 const SIGNATURE = { name: "ECDSA", hash: "SHA-256" } as const;
 const ROOT_LIFE_MS = 20 * 365 * 86_400_000;
 const SERIAL_BYTES = 16;
-/** In characters of PEM; a request with a P-256 key has about 450. */
+/** In PEM characters. A request with a P-256 key has about 450. */
 export const CSR_LENGTH_MAX = 8_192;
 
-/** PEM; the digest is "sha256:<hex>" of the certificate's DER. */
+/** The digest is "sha256:<hex>" of the certificate's DER encoding. */
 export interface Root {
   readonly keyPem: string;
   readonly certPem: string;
@@ -28,7 +29,7 @@ export interface CertificateSubject {
   readonly nodeId: string;
   readonly role: NodeRoleName;
   readonly clusterId: string;
-  /** Life from now on. */
+  /** Lifetime, counted from now. */
   readonly expiryMs: number;
 }
 
@@ -42,7 +43,6 @@ export interface CaSources {
   readonly random: Random;
 }
 
-/** A new root for a new cluster. */
 export async function createRoot({ clock, random }: CaSources): Promise<Root> {
   const keys = await webcrypto.subtle.generateKey(CURVE, true, ["sign", "verify"]);
   const now = clock.now();
@@ -67,7 +67,7 @@ export async function createRoot({ clock, random }: CaSources): Promise<Root> {
   return { keyPem: x509.PemConverter.encode(key, "PRIVATE KEY"), certPem, caDigest: certificateDigest(certPem) };
 }
 
-/** Signs for nodes with a root. */
+/** Signs node certificates with a root key. */
 export class Authority {
   readonly #sources: CaSources;
   readonly #root: x509.X509Certificate;
@@ -90,8 +90,8 @@ export class Authority {
   }
 
   /**
-   * A certificate for the key in a signing request; nothing else of the request is used. Throws InvalidArgument for a
-   * request that is none, is not signed by its own key, or has a key other than ECDSA P-256.
+   * Issues a certificate for the key in a signing request and ignores the rest of the request. Throws InvalidArgument
+   * if the request is malformed, is not signed by its own key, or has a key other than ECDSA P-256.
    */
   async issue(csrPem: string, subject: CertificateSubject): Promise<IssuedCertificate> {
     const publicKey = await requestedKey(csrPem);
@@ -128,7 +128,7 @@ export class Authority {
   }
 }
 
-/** The node that a certificate (DER) is for, when this root (PEM) has signed it; whether it is still valid is not asked. */
+/** Returns the subject of a certificate (DER) if this root (PEM) signed it. Does not check expiry. */
 export function certifiedNode(
   der: Uint8Array,
   rootPem: Uint8Array,
@@ -137,7 +137,7 @@ export function certifiedNode(
   try {
     certificate = new X509Certificate(der);
   } catch {
-    // What cannot be read is no certificate.
+    // The bytes are not a certificate.
     return undefined;
   }
   if (!certificate.verify(new X509Certificate(rootPem).publicKey)) return undefined;
@@ -154,7 +154,7 @@ async function requestedKey(csrPem: string): Promise<x509.PublicKey> {
     request = new x509.Pkcs10CertificateRequest(csrPem);
     const algorithm = request.publicKey.algorithm as { readonly name: string; readonly namedCurve?: string };
     if (algorithm.name !== CURVE.name || algorithm.namedCurve !== CURVE.namedCurve)
-      throw badRequest(`its key is ${algorithm.name} ${algorithm.namedCurve ?? ""}, and only ECDSA P-256 is taken`);
+      throw badRequest(`its key is ${algorithm.name} ${algorithm.namedCurve ?? ""}, but only ECDSA P-256 is supported`);
     signed = await request.verify(webcrypto);
   } catch (error) {
     if (error instanceof SwarmError) throw error;
@@ -165,10 +165,10 @@ async function requestedKey(csrPem: string): Promise<x509.PublicKey> {
 }
 
 function badRequest(detail: string): SwarmError {
-  return new SwarmError("InvalidArgument", `the certificate signing request cannot be used: ${detail}`);
+  return new SwarmError("InvalidArgument", `invalid certificate signing request: ${detail}`);
 }
 
-/** Positive and of full length, as hex. */
+/** Returns a positive, full-length serial number in hex. */
 function serial(random: Random): string {
   const bytes = Buffer.from(random.bytes(SERIAL_BYTES));
   bytes.writeUInt8((bytes.readUInt8(0) & 0x3f) | 0x40, 0);

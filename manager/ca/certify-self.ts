@@ -1,4 +1,5 @@
-// A manager's certificate for itself, when all have run out: after months without power nobody is left who could be asked.
+// Lets a manager issue its own certificate when all have expired, such as after months without power, and no other
+// manager can be called.
 
 import type { Clock } from "../../proto/base/clock.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
@@ -8,7 +9,7 @@ import { DEFAULTS } from "../../proto/model/defaults.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { Authority } from "./authority.ts";
 
-/** Throws PermissionDenied for a node that is no manager by this state. PEM, all of it. */
+/** Throws PermissionDenied if the state does not list the node as a manager. */
 export async function certifySelf(
   of: { readonly view: ReadTx; readonly clock: Clock; readonly random: Random },
   { csrPem, nodeId }: { readonly csrPem: string; readonly nodeId: string },

@@ -1,5 +1,5 @@
-// How nodes get certificates (the NodeCa service): a new node by its join token, a known one by the certificate it has. It
-// writes the Node object; which calls may come without a certificate is the access table's.
+// The NodeCa service. It issues certificates to new nodes by join token and to known nodes by their current
+// certificate, and writes the Node object. The access table decides which calls need no certificate.
 
 import type { Clock } from "../../proto/base/clock.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
@@ -28,10 +28,10 @@ export interface NodeCaOptions {
   readonly logger: Logger;
 }
 
-/** Requests being signed at the same time; more are told to come again. */
+/** Limit on concurrent signing requests. Further callers are told to retry. */
 const UNDER_WAY_MAX = 64;
 
-/** PEM; undefined where there is no cluster yet. */
+/** Returns the PEM, or undefined if there is no cluster yet. */
 export function rootCertificate(view: ReadTx): Uint8Array | undefined {
   return view.clusters.all()[0]?.rootCa.caCertPem;
 }
@@ -46,7 +46,7 @@ export function nodeCaHandlers(options: NodeCaOptions): Handlers<typeof NodeCaSe
 
 class NodeCa {
   readonly #options: NodeCaOptions;
-  /** For the root key it was opened with. */
+  /** Cached until the root key changes. */
   #authority: { readonly keyPem: Uint8Array; readonly opened: Promise<Authority> } | undefined;
   #underWay = 0;
 
@@ -61,7 +61,7 @@ class NodeCa {
 
   async issue(request: IssueNodeCertificateRequest, caller: Caller): Promise<IssueNodeCertificateResponse> {
     if (this.#underWay >= UNDER_WAY_MAX)
-      throw new SwarmError("ResourceExhausted", "too many nodes ask for certificates at the same time; try again");
+      throw new SwarmError("ResourceExhausted", "too many concurrent certificate requests; try again");
     if (request.csrPem.length > CSR_LENGTH_MAX)
       throw new SwarmError("InvalidArgument", `the certificate signing request is longer than ${CSR_LENGTH_MAX} bytes`);
     this.#underWay += 1;
@@ -78,10 +78,10 @@ class NodeCa {
     const role =
       request.token.length > JOIN_TOKEN_LENGTH_MAX ? undefined : roleOfToken(request.token, this.cluster().rootCa);
     if (role === undefined) {
-      logger.warn("a node asked to join with a wrong token", { from });
+      logger.warn("rejected a join request with an invalid token", { from });
       throw new SwarmError(
         "PermissionDenied",
-        "invalid join token: it is not, or is no longer, a token of this cluster; `tsswarm swarm join-token worker` (or manager) on a manager shows the one to use",
+        "invalid join token: it is not a current token of this cluster; run `tsswarm swarm join-token worker` (or manager) on a manager to get one",
       );
     }
     const nodeId = newId(random);
@@ -104,8 +104,8 @@ class NodeCa {
     await store.update((tx) => {
       const current = tx.nodes.get(nodeId);
       if (current === undefined) throw removed(nodeId);
-      // A manager's certificate for a node that was demoted while it was signed would be good for months.
-      if (current.role !== node.role) throw notTaken(`node ${nodeId} has another role by now; ask again`);
+      // If the node was demoted during signing, it must not get a manager certificate that is valid for months.
+      if (current.role !== node.role) throw notTaken(`the role of node ${nodeId} has changed; try again`);
       checkSettled(current);
       tx.nodes.update({ ...current, certExpiresAtMs: response.certExpiresAtMs });
     });
@@ -113,7 +113,10 @@ class NodeCa {
     return response;
   }
 
-  /** Whose certificate the caller has. One that has expired is checked here: of it nothing is proved but that the caller has its key. */
+  /**
+   * Returns the subject of the caller's certificate. An expired one is verified here, because TLS only proved that the
+   * caller holds its key.
+   */
   #holder(caller: Caller): { readonly nodeId: string; readonly clusterId: string } {
     if (caller.kind === "node") return caller;
     const found =
@@ -121,7 +124,7 @@ class NodeCa {
         ? certifiedNode(Buffer.from(caller.certificate, "base64"), this.cluster().rootCa.caCertPem)
         : undefined;
     if (found !== undefined) return found;
-    throw new SwarmError("Unauthenticated", "a join token is needed: this caller has no certificate to renew");
+    throw new SwarmError("Unauthenticated", "a join token is required: the caller has no certificate to renew");
   }
 
   async #sign(
@@ -155,16 +158,18 @@ class NodeCa {
   }
 }
 
-/** Who is on the way to being a worker gets a certificate once it is one: a manager's would be good for months. */
+/**
+ * A node that is being demoted must wait for its certificate, because a manager certificate would be valid for months.
+ */
 function checkSettled({ id, role, spec }: WholeNode): void {
   if (role === NodeRole.MANAGER && spec.role !== NodeRole.MANAGER)
-    throw notTaken(`node ${id} is becoming a worker; ask again in a moment`);
+    throw notTaken(`node ${id} is being demoted; try again shortly`);
 }
 
 function availability(asked: NodeSpec_Availability): NodeSpec_Availability {
   const known: readonly number[] = Object.values(NodeSpec_Availability);
   if (known.includes(asked)) return asked;
-  throw new SwarmError("InvalidArgument", `there is no availability ${asked}; use active, pause or drain`);
+  throw new SwarmError("InvalidArgument", `invalid availability ${asked}: use active, pause or drain`);
 }
 
 function removed(nodeId: string): SwarmError {

@@ -1,4 +1,4 @@
-// The two join tokens of a cluster: made with it, and recognised without telling by time how much of one was right.
+// Creates a cluster's two join tokens and verifies them in constant time.
 
 import { createHash, timingSafeEqual } from "node:crypto";
 import type { Random } from "../../proto/base/random.ts";
@@ -7,7 +7,7 @@ import { newJoinToken } from "../../proto/model/join-token.ts";
 import type { NodeRoleName } from "../../proto/rpc/tls.ts";
 import type { Root } from "./authority.ts";
 
-/** The cluster's RootCa object for a new root, with fresh tokens. */
+/** Builds the RootCa object for a new root, with new tokens. */
 export function rootCaObject(root: Root, random: Random): RootCa {
   return {
     caKeyPem: Buffer.from(root.keyPem),
@@ -18,7 +18,7 @@ export function rootCaObject(root: Root, random: Random): RootCa {
   };
 }
 
-/** The same with fresh tokens for the given roles; nodes that have joined are not touched by it. */
+/** Replaces the tokens of the given roles. Nodes that have already joined are not affected. */
 export function rotateTokens(rootCa: RootCa, roles: readonly NodeRoleName[], random: Random): RootCa {
   return {
     ...rootCa,
@@ -27,14 +27,14 @@ export function rotateTokens(rootCa: RootCa, roles: readonly NodeRoleName[], ran
   };
 }
 
-/** The role that the token gives; undefined when it is none of this cluster's. */
+/** Returns the role that the token grants, or undefined if it is not one of this cluster's tokens. */
 export function roleOfToken(token: string, rootCa: RootCa): NodeRoleName | undefined {
   const isManager = same(token, rootCa.joinTokenManager);
   const isWorker = same(token, rootCa.joinTokenWorker);
   return isManager ? "manager" : isWorker ? "worker" : undefined;
 }
 
-/** In a time that does not depend on where they differ. An absent token equals nothing. */
+/** Compares in constant time. An empty token never matches. */
 function same(given: string, token: string): boolean {
   const hash = (text: string): Buffer => createHash("sha256").update(text).digest();
   return timingSafeEqual(hash(given), hash(token)) && token !== "";

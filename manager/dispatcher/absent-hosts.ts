@@ -1,17 +1,17 @@
-// A new leader has heard from no node, though nearly all are well. Until they register it asks their hosts, so that only the tasks of
-// a host that is gone, often the last leader's, lose their connections.
+// Probes the hosts of nodes that have not yet registered with a new leader. Most of them are healthy, so only tasks on
+// a host that is really gone, often the previous leader's, lose their connections.
 
 import type { Clock } from "../../proto/base/clock.ts";
 import { type HostProbe, PROBE_MS } from "./host-watch.ts";
 
-/** 100 questions a second. */
+/** Results in 100 probes per second. */
 const ASKED_AT_ONCE = 50;
-/** Longer than agents pause between two tries. */
+/** Longer than an agent's pause between connection attempts. */
 const REGISTER_MS = 10_000;
 
 export interface AbsentHost {
   readonly nodeId: string;
-  /** Bare. */
+  /** IP address without a port. */
   readonly addr: string;
   readonly isManager: boolean;
 }
@@ -19,20 +19,20 @@ export interface AbsentHost {
 export interface AbsentHostsOptions {
   readonly clock: Clock;
   readonly probe: HostProbe;
-  /** Neither registered nor down. */
+  /** Whether the node is neither registered nor down. */
   readonly isAbsent: (nodeId: string) => boolean;
-  /** After each question. */
+  /** Called after each probe. */
   readonly onVerdict: (nodeId: string, isGone: boolean) => void;
 }
 
-/** Asks by turns, managers first, until no node is absent. */
+/** Probes hosts round-robin, managers first, until no node is absent. */
 export async function askAbsentHosts(
   hosts: readonly AbsentHost[],
   { clock, probe, isAbsent, onVerdict }: AbsentHostsOptions,
   signal: AbortSignal,
 ): Promise<void> {
   const dueMs = clock.monotonicMs() + REGISTER_MS;
-  // Nothing listens at a worker's cluster port, so firewalls often drop the question.
+  // Nothing listens on a worker's cluster port, so firewalls often drop the probe.
   let workersAnswer = false;
   const ask = async ({ nodeId, addr, isManager }: AbsentHost): Promise<void> => {
     const isSilent = (await probe(addr, { timeoutMs: PROBE_MS, signal })) === "silent";

@@ -1,6 +1,5 @@
-// What one agent holds: the tasks of its node as they were last sent, and what must be said to bring it up to date. Pure.
-// A task is in the set from ASSIGNED on until it leaves the store: the agent keeps an ended task's logs for that long, and
-// takes everything away when the task leaves the set.
+// Tracks the tasks last sent to one agent and computes the changes that bring it up to date. Pure. A task is in the set
+// from ASSIGNED until it leaves the store. The agent keeps a finished task's logs for that long and then cleans it up.
 
 import {
   AssignmentChange_Action,
@@ -12,13 +11,13 @@ import { Task } from "../../proto/gen/objects.ts";
 import type { WholeTask } from "../../proto/model/objects.ts";
 import { TaskState, wantsToRun } from "../../proto/model/task-state.ts";
 
-/** Of one message; a task may have 128 KiB. */
+/** Limits per message. One task can take 128 KiB. */
 const CHANGES_MAX = 10_000;
 const BYTES_MAX = 1_048_576;
 
 export class AssignmentSet {
   readonly #nodeId: string;
-  /** What the agent has been told, by id. */
+  /** Tasks as last sent, by id. */
   readonly #sent = new Map<string, WholeTask>();
   #sequence = 0;
 
@@ -26,28 +25,28 @@ export class AssignmentSet {
     this.#nodeId = nodeId;
   }
 
-  /** The first message: everything. What else is `told` comes before the tasks that it is for. */
+  /** Builds the first, complete message. The changes in `told` precede the tasks that need them. */
   complete(tasks: Iterable<WholeTask>, told: readonly AssignmentChange[] = []): AssignmentsMessage {
     const changes = [...told];
     for (const task of tasks) if (this.#belongs(task)) changes.push(this.#update(task));
     return this.#message(AssignmentsMessage_Type.COMPLETE, changes);
   }
 
-  /** Is the task, as it is now (undefined: gone), not what the agent was told? */
+  /** Whether the task (undefined if removed) differs from what was last sent. */
   #differs(id: string, task: WholeTask | undefined): boolean {
     const before = this.#sent.get(id);
     if (task === undefined || !this.#belongs(task)) return before !== undefined;
     return before === undefined || !sameForAgent(before, task);
   }
 
-  /** Takes those out of `dirty` about which the agent knows all. */
+  /** Removes from `dirty` the tasks that the agent already has in their current form. */
   drop(dirty: Set<string>, find: (id: string) => WholeTask | undefined): void {
     for (const id of dirty) if (!this.#differs(id, find(id))) dirty.delete(id);
   }
 
   /**
-   * What changed among the `dirty` tasks, taking them out of it; `find` gives a task as it is now. Null when the agent knows all of
-   * it. A message that grows too large leaves the rest in `dirty` for the next one.
+   * Builds a message from the `dirty` tasks and removes them from the set. Returns null if nothing changed. Tasks that
+   * do not fit stay in `dirty` for the next message.
    */
   difference(
     dirty: Set<string>,
@@ -89,12 +88,12 @@ export class AssignmentSet {
   }
 }
 
-/** Agents ignore an update that does not raise the desired state: a kept task stays as its node has it, and no node starts it. */
+/** Agents ignore updates that do not raise the desired state, so a kept task stays as it is and no node starts it. */
 function forAgent(task: WholeTask): WholeTask {
   return task.kept !== undefined && wantsToRun(task.desiredState) ? { ...task, desiredState: TaskState.NEW } : task;
 }
 
-/** True when all that managers decide is equal. Status and meta are left out: the status came from the agent. */
+/** Compares the fields that managers set. Meta and status are ignored, since the status came from the agent. */
 function sameForAgent(a: WholeTask, b: WholeTask): boolean {
   if (a === b) return true;
   if (a.desiredState !== b.desiredState || a.notBeforeMs !== b.notBeforeMs) return false;

@@ -1,5 +1,5 @@
-// What nodes ask for containers that are no tasks and want to be on attachable networks. An attachment is written without addresses; the
-// allocator gives them, and the node is answered when they are committed.
+// Attaches standalone containers to attachable networks at a node's request. An attachment is stored without addresses,
+// and the call returns once the allocator has committed them.
 
 import { abortable } from "../../proto/base/abort.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
@@ -12,9 +12,9 @@ import type { Store } from "../store/store.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
 import { networkEntry, pathMtu } from "./network-entries.ts";
 
-/** Of one node. */
+/** Per node. */
 const ATTACHMENTS_MAX = 4_096;
-/** Its name, its id and its host name beside its aliases. */
+/** The aliases plus the container's name, id and hostname. */
 const NAMES_MAX = ALIASES_MAX + 3;
 
 type Asked = Omit<AttachContainerRequest, "sessionId"> & { readonly nodeId: string };
@@ -28,7 +28,7 @@ export function findAttachable(view: ReadTx, ref: string): NetworkEntry | undefi
   return network && networkEntry(attachable(network), { path: pathMtu(view.nodes.all()) });
 }
 
-/** The answer: its addresses. */
+/** Returns the allocated addresses. */
 export async function attachContainer(store: Store, asked: Asked, signal: AbortSignal): Promise<readonly string[]> {
   check(asked);
   const decided = Promise.withResolvers<WholeAttachment>();
@@ -62,7 +62,7 @@ function write(tx: WriteTx, { asked, id, names, networkId, nodeId }: Asked): Who
   if (old === undefined && tx.attachments.byNode(nodeId).length >= ATTACHMENTS_MAX)
     throw new SwarmError(
       "ResourceExhausted",
-      `a node has ${ATTACHMENTS_MAX} containers on networks of the cluster at most`,
+      `a node can attach at most ${ATTACHMENTS_MAX} containers to cluster networks`,
     );
   const has = old?.networkId === networkId ? old.addresses : [];
   const wishes = asked.flatMap((address) => parseAddress(address) ?? []).map(printAddress);
@@ -85,7 +85,7 @@ function ownAttachment(view: ReadTx, { id, nodeId }: Pick<Asked, "id" | "nodeId"
   if (attachment === undefined || attachment.nodeId === nodeId) return attachment;
   throw new SwarmError(
     "PermissionDenied",
-    `the container is attached as one of node ${attachment.nodeId}: remove that node if it is gone`,
+    `the container is attached on node ${attachment.nodeId}; remove that node if it is gone`,
   );
 }
 
@@ -94,14 +94,17 @@ function attachable(network: WholeNetwork): WholeNetwork {
   if (network.spec.attachable) return network;
   throw new SwarmError(
     "PermissionDenied",
-    `network ${name} not manually attachable: make it with --attachable, or with --scope local for the containers of one machine`,
+    `network ${name} not manually attachable: create it with --attachable, or with --scope local for containers on a single host`,
   );
 }
 
 function check({ asked, id, names }: Asked): void {
-  if (!/^[0-9a-f]{64}$/.test(id)) throw new SwarmError("InvalidArgument", "the id of an attachment is 64 hex digits");
+  if (!/^[0-9a-f]{64}$/.test(id)) throw new SwarmError("InvalidArgument", "an attachment id must be 64 hex digits");
   if (names.length === 0 || names.length > NAMES_MAX || !names.every(isAlias))
-    throw new SwarmError("InvalidArgument", `an attachment has 1 to ${NAMES_MAX} names of 1 to 255 characters`);
+    throw new SwarmError("InvalidArgument", `an attachment must have 1 to ${NAMES_MAX} names of 1 to 255 characters`);
   if (asked.length > 2 || asked.some((address) => parseAddress(address) === undefined))
-    throw new SwarmError("InvalidArgument", "an attachment asks for one bare address of each family at most");
+    throw new SwarmError(
+      "InvalidArgument",
+      "an attachment can request at most one address per family, without a prefix length",
+    );
 }

@@ -1,20 +1,20 @@
-// When the next batch may go. After a quiet time the first few go at once, so that one service starts without waiting; under
-// load there is one batch per window, so that ten thousand changes cost a few commits.
+// A token bucket that paces batches. After an idle period the first few go immediately, so a single service starts
+// without delay. Under load one batch goes per window, so ten thousand changes take only a few commits.
 
 import type { Clock } from "../../proto/base/clock.ts";
 
 export interface BatchWindowOptions {
   readonly clock: Clock;
-  /** Between two batches under load. */
+  /** Interval between batches under load. */
   readonly windowMs: number;
-  /** Batches that may go without waiting after `burst * windowMs` of quiet. */
+  /** Number of batches that can go immediately after `burst * windowMs` of idle time. */
   readonly burst: number;
 }
 
-/** Use it from one loop: it counts the turns that it grants. */
+/** Use an instance from one loop only. */
 export class BatchWindow {
   readonly #options: BatchWindowOptions;
-  /** Invariant: in [0, burst]; grows by one per window. */
+  /** Invariant: in [0, burst]. Grows by one per window. */
   #turns: number;
   #atMs: number;
 
@@ -24,13 +24,13 @@ export class BatchWindow {
     this.#atMs = options.clock.monotonicMs();
   }
 
-  /** Milliseconds until a turn is free; 0 for at once. */
+  /** Returns the milliseconds until a token is available. */
   waitMs(): number {
     this.#refill();
     return this.#turns >= 1 ? 0 : Math.ceil((1 - this.#turns) * this.#options.windowMs);
   }
 
-  /** Settles when the next batch may go, and takes the turn. Rejects with the signal's reason. */
+  /** Waits for a token and takes it. Rejects with the signal's reason. */
   async turn(signal: AbortSignal): Promise<void> {
     for (let waitMs = this.waitMs(); waitMs > 0; waitMs = this.waitMs()) {
       await this.#options.clock.sleep(waitMs, signal);
@@ -38,7 +38,7 @@ export class BatchWindow {
     this.take();
   }
 
-  /** Takes a turn whether or not one is free: a batch that is full goes at once. */
+  /** Takes a token even if none is available, because a full batch must not wait. */
   take(): void {
     this.#refill();
     this.#turns = Math.max(0, this.#turns - 1);

@@ -1,5 +1,5 @@
-// What agents report, written in batches: many small changes of many callers in one transaction, each caller answered when its
-// own are durable. It knows the store and a window; what a change does is the caller's.
+// Batches many small writes from agents into one transaction. Each caller's promise resolves when its own writes are
+// durable.
 
 import { AssertionError } from "../../proto/base/assert.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
@@ -10,8 +10,8 @@ import type { WriteTx } from "../store/tx.ts";
 import type { BatchWindow } from "./batch-window.ts";
 
 /**
- * Changes at most one object and answers about how many bytes it wrote, 0 for nothing. It must look at the transaction anew: what
- * was true when it was queued may no longer be. Never throws.
+ * Changes at most one object and returns the approximate bytes written, or 0 for no change. It must re-read the
+ * transaction, because the state may have changed since it was queued. Must not throw.
  */
 export type Write = (tx: WriteTx) => number;
 
@@ -39,18 +39,21 @@ export class BatchWriter {
     this.#window = options.window;
   }
 
-  /** Settles when all the writes are durable. Rejects as the store does, or with ResourceExhausted when too many wait. */
+  /**
+   * Resolves when all the writes are durable. Rejects with the store's error, or ResourceExhausted if the queue is
+   * full.
+   */
   async write(writes: readonly Write[]): Promise<void> {
     if (writes.length === 0) return;
     if (this.#waiting.length + writes.length > WAITING_MAX)
-      throw new SwarmError("ResourceExhausted", "the manager has too many reports waiting; report again later");
+      throw new SwarmError("ResourceExhausted", "the manager has too many reports queued; try again later");
     const caller: Caller = { left: writes.length, done: Promise.withResolvers() };
     for (const write of writes) this.#waiting.push({ write, caller });
     this.#notice.raise();
     await caller.done.promise;
   }
 
-  /** Writes until the signal aborts; those who wait then are told. */
+  /** Writes until the signal aborts, then rejects the queued writes. */
   async run(signal: AbortSignal): Promise<void> {
     try {
       for (;;) {

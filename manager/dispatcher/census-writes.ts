@@ -1,5 +1,5 @@
-// What a node's report after a restore changes in the store. Tasks of the backup get their real status, or end if the node no longer has
-// them; tasks that the backup lacks are stored as kept. Writing a report twice does no harm.
+// Applies a node's task report after a restore. Tasks in the backup get their real status, or end if the node no longer
+// has them. Tasks missing from the backup are stored as kept tasks. The writes are idempotent.
 
 import { overlaps, parseIpRange } from "../../proto/base/ip.ts";
 import { plainLine } from "../../proto/base/plain-text.ts";
@@ -18,7 +18,7 @@ import { taskOrphaned, taskStatus } from "./node-writes.ts";
 const UNKNOWN_NODES_MAX = 100;
 const HOSTNAME_LENGTH_MAX = 255;
 
-/** In an order in which an address is given up before a kept task takes it. */
+/** The writes are ordered so that an address is released before a kept task takes it. */
 export function censusWrites(view: ReadTx, nodeId: string, reported: ReadonlyMap<string, Task>): readonly Write[] {
   const hold = holdOf(view);
   if (hold === undefined) return [];
@@ -28,13 +28,14 @@ export function censusWrites(view: ReadTx, nodeId: string, reported: ReadonlyMap
     if (status !== undefined)
       return [
         changed(task.id, (now) => (now.nodeId === nodeId ? now : withItsVolumes({ ...now, nodeId }))),
-        // A node that was off reports the time at which it booted. The task may have ended, and been replaced, long before.
+        // A node that was powered off reports its boot time, but the task may have ended and been replaced long before.
         changed(task.id, (now) =>
           isEnded(status.state) && !isEnded(now.status.state) ? { ...now, endedAtMs: hold.restoredAtMs - 1 } : now,
         ),
         taskStatus(nodeId, { taskId: task.id, status }),
       ];
-    const message = task.nodeId === nodeId && nodeId !== hold.nodeId ? GONE_MESSAGE : "its machine was restored";
+    const message =
+      task.nodeId === nodeId && nodeId !== hold.nodeId ? GONE_MESSAGE : "its node was restored from a backup";
     return [(tx) => taskOrphaned(task.id, { nowMs: tx.atMs, message })(tx)];
   });
   const kept = [...reported.values()]
@@ -45,7 +46,7 @@ export function censusWrites(view: ReadTx, nodeId: string, reported: ReadonlyMap
   return [...known, ...addressesGivenUp(view, kept, silent), ...kept.map(created)];
 }
 
-/** `nodes` are those in the node's network table. */
+/** `nodes` lists the entries of the node's network table. */
 export function nodeReported(nodeId: string, nodes: readonly NodeEntry[]): Write {
   return (tx) => {
     const [cluster] = tx.clusters.all();
@@ -64,7 +65,7 @@ export function nodeReported(nodeId: string, nodes: readonly NodeEntry[]): Write
   };
 }
 
-/** The ids of the nodes that this node's report is about. */
+/** Returns the ids of the nodes that this node's report covers. */
 function reportedFor(view: ReadTx, nodeId: string): readonly string[] {
   const hold = holdOf(view);
   if (hold?.nodeId !== nodeId) return [nodeId];
@@ -78,7 +79,8 @@ function isTaken(view: ReadTx, id: string): boolean {
 function keptTask(view: ReadTx, reported: WholeTask): WholeTask {
   const task = reported.serviceId === "" ? unidentified(view, reported) : reported;
   const networks = (task.kept?.networks ?? []).filter(({ id }) => view.networks.get(id) === undefined);
-  // One that was stopping goes on stopping. One that waited for the order to start never ran, and has nothing to keep.
+  // A task that was stopping continues to stop. A task that was waiting to start never ran, so there is nothing to
+  // keep.
   const isWanted =
     wantsToRun(task.desiredState) &&
     task.desiredState !== TaskState.READY &&
@@ -90,13 +92,15 @@ function keptTask(view: ReadTx, reported: WholeTask): WholeTask {
   return { ...kept, volumes: undefined, desiredState: writesLocalVolume(task) ? TaskState.SHUTDOWN : TaskState.REMOVE };
 }
 
-/** The data is where the task runs now, whatever home the backup names. */
+/** Moves the volume's home to the node that runs the task, regardless of the home in the backup. */
 function withItsVolumes(task: WholeTask): WholeTask {
   if (!writesLocalVolume(task)) return task;
   return { ...task, volumes: { ...(task.volumes ?? TaskVolumes.create()), movesHome: true } };
 }
 
-/** The agent takes this spec in place of its own when the task is told to stop, so it has the longest grace period that is known. */
+/**
+ * The agent uses this spec instead of its own when it stops the task, so the spec has the longest known grace period.
+ */
 function unidentified(view: ReadTx, { id, nodeId, status }: WholeTask): WholeTask {
   const stopGraceMs = view.services
     .all()
@@ -117,7 +121,7 @@ function attachmentAt(view: ReadTx, address: string): readonly NetworkAttachment
   return network === undefined ? [] : [{ networkId: network.id, addresses: [address] }];
 }
 
-/** A task of the backup on a silent node no longer has an address that the lost manager gave to a kept task. */
+/** Releases addresses that the lost manager reassigned to kept tasks from the backup's tasks on unreported nodes. */
 function addressesGivenUp(view: ReadTx, kept: readonly WholeTask[], silentNodeIds: readonly string[]): Write[] {
   const keysOf = ({ addresses, networkId }: NetworkAttachment): string[] => addresses.map((at) => `${networkId}/${at}`);
   const taken = new Set(kept.flatMap(({ networks }) => networks.flatMap(keysOf)));

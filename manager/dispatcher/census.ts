@@ -1,8 +1,9 @@
-// After a restore, collects from each node which tasks it has, and holds its assignments back until that is stored: an agent removes every
-// task that its first assignments lack.
+// After a restore, collects each node's task list and withholds its assignments until the list is stored, because an
+// agent removes every task that is missing from its first assignments.
 //
-// An agent before 0.3.0 cannot be asked. It sends the status of every task as soon as its session begins, and nothing if it has none. So it
-// is told to beat fast, and its report is complete when a whole interval between two heartbeats brings no status.
+// Agents before 0.3.0 cannot be asked for a list. They send each task's status when the session begins, and nothing if
+// they have no tasks. They get a short heartbeat period, and their report is complete once a full interval passes
+// without a status.
 
 import { SwarmError } from "../../proto/base/errors.ts";
 import { Notice } from "../../proto/base/notice.ts";
@@ -18,16 +19,16 @@ import { checkReportedTask } from "./reported-task.ts";
 import type { Session } from "./session.ts";
 
 const FAST_BEAT_MS = 500;
-/** Of one node's report. */
+/** Limits per report. */
 const TASKS_MAX = 100_000;
 const BYTES_MAX = 268_435_456;
 
 interface Report {
-  /** The agent says when its report is complete. */
+  /** Whether the agent signals the end of its report. */
   readonly isExplicit: boolean;
   readonly tasks: Map<string, Task>;
   bytes: number;
-  /** There was a heartbeat, and no status since. */
+  /** Whether no status has arrived since the last heartbeat. */
   isQuiet: boolean;
   /** Set when the report is complete. */
   stored?: Promise<void>;
@@ -37,7 +38,7 @@ export class Census {
   readonly #store: Store;
   readonly #writer: BatchWriter;
   readonly #reports = new WeakMap<Session, Report>();
-  /** Raised at every commit. */
+  /** Notified on every commit. */
   readonly #waiting = new Set<Notice>();
 
   constructor(options: { readonly store: Store; readonly writer: BatchWriter }) {
@@ -49,7 +50,7 @@ export class Census {
     for (const notice of this.#waiting) notice.raise();
   }
 
-  /** A node registers. Answers whether it is to report its tasks. */
+  /** Called when a node registers. Returns whether it must report its tasks. */
   begin(session: Session, { reportsTasks }: SessionRequest): boolean {
     this.#reports.delete(session);
     if (!this.#isUnreported(session.nodeId)) return false;
@@ -57,7 +58,7 @@ export class Census {
     return true;
   }
 
-  /** True when the request became part of the node's report, and is stored with it. */
+  /** Returns true if the request became part of the node's report and will be stored with it. */
   async take(session: Session, { report: page, updates }: UpdateTaskStatusRequest): Promise<boolean> {
     const report = this.#reports.get(session);
     if (report === undefined) return false;
@@ -69,7 +70,7 @@ export class Census {
     return true;
   }
 
-  /** Answers the time until the next heartbeat, which is `periodMs` unless an older agent is reporting. */
+  /** Returns the next heartbeat period, which is `periodMs` unless an older agent is reporting. */
   async beat(session: Session, periodMs: number): Promise<number> {
     const report = this.#reports.get(session);
     if (report === undefined || report.isExplicit) return periodMs;
@@ -81,7 +82,7 @@ export class Census {
     return Math.min(periodMs, FAST_BEAT_MS);
   }
 
-  /** A node that has left runs nothing. */
+  /** Records an empty report for a node that has left the cluster. */
   async left(nodeId: string): Promise<void> {
     if (this.#isUnreported(nodeId)) await this.#writer.write([nodeReported(nodeId, [])]);
   }
@@ -90,7 +91,7 @@ export class Census {
     return this.#until(() => !this.#isUnreported(nodeId), signal);
   }
 
-  /** Settles when the node may be sent a network table. Until then it goes on with the one that it has. */
+  /** Resolves when the node may be sent a network table. Until then it keeps its current one. */
   untilTable(nodeId: string, signal: AbortSignal): Promise<void> {
     return this.#until(() => !keepsItsTable(this.#store.view(), nodeId), signal);
   }
@@ -124,6 +125,6 @@ export class Census {
 function add(report: Report, task: Task): void {
   report.bytes += Task.encode(task).finish().byteLength;
   if (report.tasks.size >= TASKS_MAX || report.bytes > BYTES_MAX)
-    throw new SwarmError("ResourceExhausted", `a node may report ${TASKS_MAX} tasks and ${BYTES_MAX} bytes at most`);
+    throw new SwarmError("ResourceExhausted", `a node can report at most ${TASKS_MAX} tasks and ${BYTES_MAX} bytes`);
   report.tasks.set(task.id, checkReportedTask(task));
 }

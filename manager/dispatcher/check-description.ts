@@ -1,5 +1,5 @@
-// What a node says of its machine, field by field: it goes into the tables of all nodes, so what cannot be is refused, and costs the node that
-// says it and nobody else.
+// Validates a node's description. It ends up in every node's network table, so invalid values are rejected here, where
+// they affect only the sender.
 
 import { SwarmError } from "../../proto/base/errors.ts";
 import { parseAddress, parseCidr, printAddress } from "../../proto/base/ip.ts";
@@ -11,19 +11,19 @@ const BYTES_MAX = 65_536;
 const TEXT = /^[\x20-\x7e]{0,256}$/;
 const LABELS_MAX = 1_000;
 const LABEL_LENGTH_MAX = 4_096;
-/** Of a device: the least that carries IPv4, and loopback's. */
+/** From the IPv4 minimum up to the loopback MTU. */
 const MTU = { min: 68, max: 65_536 } as const;
 const SUBNETS_MAX = 1_000;
-/** A thousand processors. */
+/** One million CPUs. */
 const NANO_CPUS_MAX = 1e15;
 
-/** Throws InvalidArgument for a description that cannot be a machine's, naming the field. */
+/** Throws InvalidArgument, naming the invalid field. */
 export function checkDescription(description: NodeDescription | undefined): NodeDescription {
-  if (description === undefined) throw new SwarmError("InvalidArgument", "a node describes itself when it registers");
+  if (description === undefined) throw new SwarmError("InvalidArgument", "a node description is required to register");
   const { engineLabels, engineVersion, hostname, kernelVersion, platform } = description;
-  if (!/^[\x21-\x7e]{1,253}$/.test(hostname)) throw wrong("host name", hostname);
+  if (!/^[\x21-\x7e]{1,253}$/.test(hostname)) throw wrong("hostname", hostname);
   if (NodeDescription.encode(description).finish().byteLength > BYTES_MAX)
-    throw new SwarmError("InvalidArgument", `the node's description takes more than ${BYTES_MAX} bytes`);
+    throw new SwarmError("InvalidArgument", `the node description is larger than ${BYTES_MAX} bytes`);
   const texts = {
     architecture: platform?.architecture ?? "",
     "operating system": platform?.os ?? "",
@@ -45,7 +45,7 @@ function checkResources({ generic, memoryBytes, nanoCpus, pids }: Resources): vo
   if (!isAmount(nanoCpus) || nanoCpus > NANO_CPUS_MAX) throw wrong("number of processors", nanoCpus / 1e9);
   if (!isAmount(memoryBytes)) throw wrong("memory", memoryBytes);
   if (!isAmount(pids)) throw wrong("number of processes", pids);
-  // The same words that an operator declares them with.
+  // Validate generic resources with the parser that operators' declarations go through.
   parseNodeResources(
     generic.flatMap(({ count, kind, names }) =>
       names.length > 0 ? names.map((name) => `${kind}=${name}`) : [`${kind}=${count}`],
@@ -61,7 +61,7 @@ function checkDataPath({ addr, mtu, subnets }: DataPath): void {
   if (bad !== undefined) throw wrong("subnet", bad);
 }
 
-/** One machine's: neither all of them nor a group. */
+/** Whether the address is unicast, that is, neither unspecified nor multicast. */
 function isHost(text: string): boolean {
   const address = parseAddress(text);
   if (address === undefined || address.address === 0n) return false;

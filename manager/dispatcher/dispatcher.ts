@@ -1,5 +1,5 @@
-// The agents' door (SwarmKit's dispatcher): registers nodes, counts their heartbeats, hands each its tasks and takes their
-// statuses. It decides nothing about tasks; it only says who is there, and carries.
+// The dispatcher, as in SwarmKit: registers nodes, tracks their heartbeats, sends them their tasks and records task
+// statuses. It makes no decisions about tasks.
 
 import { SwarmError } from "../../proto/base/errors.ts";
 import { Group } from "../../proto/base/group.ts";
@@ -39,7 +39,7 @@ import { taskFiles } from "./task-files.ts";
 import { neededVolumes, reportVolumes } from "./volume-reports.ts";
 
 const WINDOW_MS = 100;
-/** Batches that go at once after a quiet time. */
+/** Number of batches that go immediately after an idle period. */
 const STATUS_BURST = 10;
 const ASSIGNMENTS_BURST = 4;
 const REGISTRATIONS_MAX = 3;
@@ -51,14 +51,13 @@ export interface DispatcherOptions {
   readonly random: Random;
   readonly logger: Logger;
   readonly streams: StreamBroker;
-  /** host:port of this manager: the agent on its machine calls it within that. Absent: none does. */
+  /** This manager's host:port. It stands in for the loopback address that the local agent connects from. */
   readonly ownAddr?: string;
-  /** How hosts are asked whether they are there; absent: they are not. */
+  /** If unset, hosts are not probed. */
   readonly hosts?: HostsOptions;
 }
 
 export class Dispatcher {
-  /** What the RPC server calls. */
   readonly handlers: Handlers<DispatcherService>;
   readonly networkHandlers: Handlers<NetworksService>;
   readonly #options: DispatcherOptions;
@@ -66,11 +65,11 @@ export class Dispatcher {
   readonly #life: NodeLife;
   readonly #census: Census;
   readonly #registrations: RateLimit;
-  /** By node. Invariant: one session per node; ended ones are not here. */
+  /** By node id. Invariant: at most one session per node, and no ended sessions. */
   readonly #sessions = new Map<string, Session>();
-  /** host:port of every manager that says where it is. */
+  /** host:port of every manager with a known address. */
   #managers: readonly string[] = [];
-  /** While it works. */
+  /** Set while the dispatcher runs. */
   #networks: NetworkFeed | undefined;
 
   constructor(options: DispatcherOptions) {
@@ -88,7 +87,7 @@ export class Dispatcher {
       isHere: (nodeId) => this.#sessions.has(nodeId),
       onVerdict: (nodeId, isGone) => this.#networks?.noteHost(nodeId, isGone),
       onSilence: (nodeId) =>
-        this.#end(nodeId, new SwarmError("Unavailable", `no heartbeat of node ${nodeId} came in time; register again`)),
+        this.#end(nodeId, new SwarmError("Unavailable", `heartbeat of node ${nodeId} timed out; register again`)),
     });
     this.handlers = {
       session: (request, context) => this.#session(request, context),
@@ -141,7 +140,7 @@ export class Dispatcher {
     };
   }
 
-  /** Works until the signal aborts. Every node that was ready counts as unknown until it registers again. */
+  /** Runs until the signal aborts. Nodes that were ready become unknown until they register again. */
   async run(signal: AbortSignal): Promise<void> {
     const group = new Group(signal);
     const feed = new NetworkFeed(this.#options);
@@ -185,7 +184,7 @@ export class Dispatcher {
       let announced = new Set<string>();
       for (;;) {
         stream.signal.throwIfAborted();
-        // What the store had to leave out of the description, it may take now.
+        // At a new format level, the store may accept description fields that it had to omit before.
         if (level !== this.#storedLevel()) {
           level = this.#storedLevel();
           await this.#writer.write([(tx) => (stream.signal.aborted ? 0 : ready(tx))]);
@@ -207,14 +206,14 @@ export class Dispatcher {
     }
   }
 
-  /** The session to go on with, or a new one in place of any other of the node. */
+  /** Resumes the node's session, or replaces it with a new one. */
   #register(nodeId: string, sessionId: string): Session {
     this.#node(nodeId);
     const before = this.#sessions.get(nodeId);
     if (before !== undefined && before.id === sessionId) return before;
     if (!this.#registrations.admit(nodeId))
-      throw new SwarmError("Unavailable", `node ${nodeId} registers too often; wait a few seconds`);
-    this.#end(nodeId, new SwarmError("FailedPrecondition", `a newer session of node ${nodeId} took this one's place`));
+      throw new SwarmError("Unavailable", `node ${nodeId} is registering too often; wait a few seconds`);
+    this.#end(nodeId, new SwarmError("FailedPrecondition", `a newer session of node ${nodeId} replaced this one`));
     const session = new Session({ id: newId(this.#options.random), nodeId });
     this.#sessions.set(nodeId, session);
     this.#options.logger.info("node registered", { node: nodeId });
@@ -252,7 +251,7 @@ export class Dispatcher {
     }
   }
 
-  /** A task counts as running when the nodes know how to reach it. */
+  /** A task is recorded as running only after the other nodes know how to reach it. */
   async #updateTaskStatus(
     request: UpdateTaskStatusRequest,
     { caller, signal }: CallContext,
@@ -287,7 +286,7 @@ export class Dispatcher {
     { caller, signal }: CallContext,
   ): Promise<{ readonly unacknowledgedNodeIds: readonly string[] }> {
     const { nodeId } = this.#current(caller, sessionId);
-    // A task that left the store is in no table either.
+    // A task that is no longer in the store is not in any table.
     const task = this.#options.store.view().tasks.get(taskId);
     if (task !== undefined && task.nodeId !== nodeId)
       throw new SwarmError("PermissionDenied", `task ${taskId} is not on node ${nodeId}`);
@@ -314,7 +313,7 @@ export class Dispatcher {
     this.#node(nodeId);
     const session = this.#sessions.get(nodeId);
     if (session?.id !== sessionId)
-      throw new SwarmError("FailedPrecondition", `node ${nodeId} has no session of this id; register again`);
+      throw new SwarmError("FailedPrecondition", `node ${nodeId} has no session with this id; register again`);
     return session;
   }
 
@@ -324,7 +323,7 @@ export class Dispatcher {
     session?.end(reason);
   }
 
-  /** Tells each session what a commit means for it. */
+  /** Wakes the sessions that a commit affects. */
   #observe({ events }: StoreCommit): void {
     for (const { action, kind, object } of events) {
       if (kind === "task") {
@@ -346,12 +345,12 @@ export class Dispatcher {
     }
   }
 
-  /** Published ports that programs have, by the id of their node; only while this manager leads. */
+  /** Returns the published ports that other processes occupy, by node id. Only the leader has this. */
   programPorts(): ReadonlyMap<string, readonly string[]> {
     return this.#networks?.programPorts() ?? new Map<string, readonly string[]>();
   }
 
-  /** Where others reach the node. */
+  /** Returns the address at which other nodes reach the caller. */
   #addressOf(caller: Caller): string {
     const host = hostOf(nodeOf(caller).addr);
     const { ownAddr } = this.#options;
@@ -379,7 +378,7 @@ function removed(nodeId: string): SwarmError {
   return new SwarmError("PermissionDenied", `node ${nodeId} was removed from the cluster`);
 }
 
-/** The address without the port, which is only that of one connection. */
+/** Strips the port, which is the connection's ephemeral one. */
 function hostOf(addr: string): string {
   const colon = addr.lastIndexOf(":");
   const host = colon < 0 ? addr : addr.slice(0, colon);

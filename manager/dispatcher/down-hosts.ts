@@ -1,27 +1,27 @@
-// Keeps asking the hosts of nodes that are down until they fall silent too. While a host answers, only its daemon is gone: its containers
-// run on, and may write to shared storage.
+// Keeps probing the hosts of down nodes until they stop responding. While a host responds, only its daemon is gone, and
+// its containers may still be writing to shared storage.
 
 import type { Clock } from "../../proto/base/clock.ts";
 import { Notice } from "../../proto/base/notice.ts";
 import { type HostProbe, PROBE_MS, SILENCE_MS } from "./host-watch.ts";
 
-/** 100 probes a second. */
+/** Results in 100 probes per second. */
 const ASKED_AT_ONCE = 50;
-/** Counted, not timed: a pause of this process is no silence of the host. */
+/** A count instead of a timeout, so that a stall of this process is not blamed on the host. */
 const SILENT_PROBES = SILENCE_MS / PROBE_MS;
 
 export interface DownHostsOptions {
   readonly clock: Clock;
   readonly probe: HostProbe;
-  /** The bare address of a node that is stored as down with a host that answers; undefined for any other node. */
+  /** Returns the node's IP address if it is stored as down with a responding host, and undefined otherwise. */
   readonly addressOf: (nodeId: string) => string | undefined;
-  /** Called after each further silent probe, until `addressOf` no longer knows the node. */
+  /** Called after every further failed probe, until `addressOf` returns undefined. */
   readonly onSilence: (nodeId: string) => void;
 }
 
 export class DownHosts {
   readonly #options: DownHostsOptions;
-  /** Silent probes in a row by node, in the order in which the nodes are asked. */
+  /** Consecutive failed probes by node, in probe order. */
   readonly #silences = new Map<string, number>();
   readonly #added = new Notice();
 
@@ -34,7 +34,7 @@ export class DownHosts {
     this.#added.raise();
   }
 
-  /** Asks until the signal aborts. */
+  /** Probes until the signal aborts. */
   async run(signal: AbortSignal): Promise<void> {
     for (;;) {
       while (this.#silences.size === 0) await this.#added.wait(signal);

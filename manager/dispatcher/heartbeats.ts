@@ -1,5 +1,4 @@
-// When each node must be heard of next. A node that is silent for `grace` periods is given up: the owner is told once. It
-// knows ids and times only.
+// Tracks each node's heartbeat deadline and reports once when a node misses `grace` periods.
 
 import type { Clock } from "../../proto/base/clock.ts";
 import type { Random } from "../../proto/base/random.ts";
@@ -8,20 +7,20 @@ import { DEFAULTS } from "../../proto/model/defaults.ts";
 export interface HeartbeatsOptions {
   readonly clock: Clock;
   readonly random: Random;
-  /** The cluster's period at this moment, before the draw. */
+  /** Returns the cluster's current heartbeat period, without jitter. */
   readonly periodMs: () => number;
-  /** The node was silent for too long. */
+  /** Called when the node's deadline expires. */
   readonly onSilence: (nodeId: string) => void;
 }
 
-/** Part of the period that the draw may add or take. */
+/** Jitter, as a fraction of the period. */
 const SPREAD = DEFAULTS.heartbeatEpsilonMs / DEFAULTS.heartbeatPeriodMs;
-/** A manager whose deadlines come so late was held up itself: stopped, suspended, or out of processor time. */
+/** A timer that fires this late means that the manager itself was stopped, suspended or starved of CPU. */
 const LATE_MS = 1_000;
 
 export class Heartbeats {
   readonly #options: HeartbeatsOptions;
-  /** By node: cancels the deadline. */
+  /** Functions that cancel the deadlines, by node id. */
   readonly #deadlines = new Map<string, () => void>();
   #closed = false;
 
@@ -29,7 +28,7 @@ export class Heartbeats {
     this.#options = options;
   }
 
-  /** The node was heard of: answers the period until its next beat, drawn anew, and sets the deadline to `grace` of them. */
+  /** Records a heartbeat. Returns the next period, with new jitter, and sets the deadline to `grace` such periods. */
   beat(nodeId: string, grace: number = DEFAULTS.heartbeatGrace): number {
     const { random } = this.#options;
     const base = this.#options.periodMs();
@@ -40,7 +39,9 @@ export class Heartbeats {
     return periodMs;
   }
 
-  /** Waits so long for the node. A wake-up that comes late shows that nobody could be heard meanwhile: the wait begins anew. */
+  /**
+   * Sets the deadline. If the timer fires late, no heartbeat could have been received meanwhile, so the wait restarts.
+   */
   #expect(nodeId: string, ms: number): void {
     const { clock, onSilence } = this.#options;
     const dueMs = clock.monotonicMs() + ms;
@@ -57,7 +58,7 @@ export class Heartbeats {
     this.#deadlines.delete(nodeId);
   }
 
-  /** No deadline is left behind, and none begins. */
+  /** Cancels all deadlines and prevents new ones. */
   close(): void {
     this.#closed = true;
     for (const cancel of this.#deadlines.values()) cancel();

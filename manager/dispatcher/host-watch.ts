@@ -1,5 +1,5 @@
-// Whether the hosts of nodes are still there, found out sooner than by missed heartbeats: each is asked now and then, and one that fell
-// silent is asked again and again until it is heard or given up. It knows ids, addresses and times, and neither sockets nor the store.
+// Detects dead hosts faster than missed heartbeats do. Each host is probed periodically, and an unresponsive one is
+// probed continuously until it responds or is declared dead. The probe itself is injected.
 
 import type { Clock } from "../../proto/base/clock.ts";
 import { Group } from "../../proto/base/group.ts";
@@ -8,8 +8,8 @@ import { Notice } from "../../proto/base/notice.ts";
 export type HostAnswer = "answered" | "silent";
 
 /**
- * Asks the host at a bare address for any sign of life. "silent": none came within `timeoutMs`, or the way there is broken. Rejects only
- * when the signal aborts.
+ * Probes the host at an IP address. Returns "silent" if it does not respond within `timeoutMs` or is unreachable.
+ * Rejects only when the signal aborts.
  */
 export type HostProbe = (
   addr: string,
@@ -19,47 +19,49 @@ export type HostProbe = (
 export interface HostWatchOptions {
   readonly clock: Clock;
   readonly probe: HostProbe;
-  /** The host said nothing for SILENCE_MS, though it had answered before and others still do. */
+  /** Called when a host that used to respond has been unresponsive for SILENCE_MS while other hosts still respond. */
   readonly onDead: (nodeId: string) => void;
 }
 
-/** Longest wait for one answer, and the pace at which a silent host is asked. */
+/** The timeout of one probe, and the interval between probes of an unresponsive host. */
 export const PROBE_MS = 500;
-/** A host that says nothing for so long is dead: longer than a stall or a loose cable of three seconds, and what the wire needs after it. */
+/**
+ * A host that is unresponsive this long is dead. This outlasts a three-second stall or link outage plus its recovery.
+ */
 export const SILENCE_MS = 4_500;
-/** Another host has answered within this time: the way out of this one is open. */
+/** If another host responded within this time, this host's own network is working. */
 const WITNESS_MS = 2_000;
-/** Each host is asked so often, where there are few enough of them. */
+/** Probe interval per host, as long as PACE_MS allows it. */
 const PERIOD_MS = 1_000;
-/** Between two questions that are asked by turns, whatever the number of hosts: each takes about half a millisecond. */
+/** Minimum interval between round-robin probes, however many hosts there are. Each costs about half a millisecond. */
 const PACE_MS = 10;
-/** Hosts that are asked at the same time. When more than these are silent at once, heartbeats decide. */
+/** Limit on concurrent probes. If more hosts than this are unresponsive at once, heartbeats decide. */
 const ASKED_AT_ONCE_MAX = 256;
-/** An answer awaited for so much longer than it may take shows that this process was held up itself. */
+/** A probe that overruns its timeout by this much means that this process was stalled. */
 const LATE_MS = 500;
-/** A heartbeat is overdue after so many of its periods. */
+/** A heartbeat is overdue after this many periods. */
 const OVERDUE_PERIODS = 1.2;
 
 interface Host {
   readonly nodeId: string;
   readonly addr: string;
   readonly over: AbortController;
-  /** It has answered before: its silence means something. */
+  /** Whether it has ever responded. If not, a failed probe means nothing. */
   answers: boolean;
   isAsked: boolean;
-  /** Monotonic, both. */
+  /** Both are monotonic times. */
   heardMs: number;
   dueMs: number;
 }
 
 export class HostWatch {
   readonly #options: HostWatchOptions;
-  /** By node, in the order in which they are asked. */
+  /** By node id, in probe order. */
   readonly #hosts = new Map<string, Host>();
   readonly #news = new Notice();
   readonly #questions = new Set<string>();
   #group: Group | undefined;
-  /** When the newest question was asked that was answered. */
+  /** Start time of the latest successful probe. */
   #answeredMs = -Infinity;
   #nextSweepMs = 0;
   #nextArrivalMs = 0;
@@ -68,7 +70,7 @@ export class HostWatch {
     this.#options = options;
   }
 
-  /** The node is here, at this bare address. It is asked at once, unless many come together: they are asked by turns. */
+  /** Starts watching a node at this IP address. It is probed immediately unless many nodes arrive together. */
   follow(nodeId: string, addr: string): void {
     if (this.#hosts.get(nodeId)?.addr === addr) return;
     this.forget(nodeId);
@@ -82,7 +84,7 @@ export class HostWatch {
     this.#ask(host);
   }
 
-  /** The node beat, and is to beat again after `periodMs`. */
+  /** Records a heartbeat. The next one is due after `periodMs`. */
   heard(nodeId: string, periodMs: number): void {
     const host = this.#hosts.get(nodeId);
     if (host === undefined) return;
@@ -90,7 +92,7 @@ export class HostWatch {
     host.dueMs = host.heardMs + periodMs * OVERDUE_PERIODS;
   }
 
-  /** A connection of the node ended: its host is asked at once. */
+  /** Probes the host immediately, because one of the node's connections closed. */
   suspect(nodeId: string): void {
     const host = this.#hosts.get(nodeId);
     if (host !== undefined) this.#ask(host);
@@ -102,7 +104,7 @@ export class HostWatch {
     host?.over.abort();
   }
 
-  /** Asks until the signal aborts. */
+  /** Probes until the signal aborts. */
   async run(signal: AbortSignal): Promise<void> {
     const { clock } = this.#options;
     const group = new Group(signal);
@@ -159,7 +161,7 @@ export class HostWatch {
     });
   }
 
-  /** Asks the host until it is heard of, or so long that it is dead. */
+  /** Probes the host until it responds, sends a heartbeat or is declared dead. */
   async #untilHeard(host: Host, signal: AbortSignal): Promise<void> {
     const { clock, probe, onDead } = this.#options;
     let silentSinceMs = clock.monotonicMs();
@@ -176,8 +178,8 @@ export class HostWatch {
       if (restMs > 0) await clock.sleep(restMs, signal);
       const nowMs = clock.monotonicMs();
       if (host.heardMs >= silentSinceMs) return;
-      // While nobody else answers either, it is this host that is cut off, and while this process is held up, nobody is heard: neither
-      // counts.
+      // Do not count time during which this process was stalled, or during which no host responded, since this host may
+      // be the one that is cut off.
       if (nowMs - askedMs > PROBE_MS + LATE_MS) silentSinceMs += nowMs - askedMs;
       else if (this.#answeredMs < nowMs - WITNESS_MS) silentSinceMs = nowMs;
       if (nowMs - silentSinceMs < SILENCE_MS) continue;

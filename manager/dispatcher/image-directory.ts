@@ -1,13 +1,16 @@
-// Which node has which image, and who is fetching it from whom: in the leader's memory only, as agents tell it. It decides where the next
-// one gets an image, so that many who want the same form a tree. It knows ids, and neither nodes nor the store.
+// Tracks, in the leader's memory, which nodes have or are fetching each image, as agents report it. It picks sources so
+// that many nodes fetching the same image form a tree.
 
 type Holding =
   | { readonly kind: "whole" }
-  /** `order`: who came earlier has more. `from`: the node that it was sent to first; undefined: the registry. */
+  /**
+   * A node with a lower `order` started earlier and has more data. `from` is its first source, or undefined for the
+   * registry.
+   */
   | { readonly kind: "fetching"; readonly order: number; readonly from: string | undefined };
 
 export interface Told {
-  /** All of it: what was told before is forgotten. */
+  /** Whether this report replaces all earlier ones. */
   readonly complete: boolean;
   readonly has: readonly string[];
   readonly fetching: readonly string[];
@@ -16,24 +19,26 @@ export interface Told {
 
 export interface Wish {
   readonly digest: string;
-  /** Nodes that could not give it. */
+  /** Nodes that failed to serve the image. */
   readonly failed: readonly string[];
-  /** Whether a node can be asked: "far" for one that may have other parts of the image than are wanted. */
+  /** Rates a node as a source. "far" means that it may have different parts of the image than the requester needs. */
   readonly reach: (nodeId: string) => "near" | "far" | "never";
 }
 
-/** Nodes that are sent to one node for the same image, as long as others have room. */
+/** Number of nodes that fetch an image from one source, as long as other sources have capacity. */
 export const CHILDREN_MAX = 3;
 const SOURCES_MAX = 8;
-/** After so many who gave up one after the other, nobody waits for who is still trying: each hears for himself what the registry says. */
+/**
+ * After this many consecutive failed fetches, nodes stop waiting for each other and each gets the registry's error
+ * itself.
+ */
 const FAILURES_MAX = 3;
-/** Images of one node that are remembered. */
 export const IMAGES_OF_NODE_MAX = 1_000;
 
 interface Image {
-  /** By node. */
+  /** By node id. */
   readonly holders: Map<string, Holding>;
-  /** Nodes that gave up fetching it since one had it whole. */
+  /** Number of failed fetches since a node last had the complete image. */
   failures: number;
 }
 
@@ -41,15 +46,15 @@ interface Candidate {
   readonly nodeId: string;
   readonly isFull: boolean;
   readonly isFar: boolean;
-  /** Negative for one that has the whole image, less for one that few ask. */
+  /** Sort key. Negative for a node with the complete image, and lower for a less loaded one. */
   readonly turn: number;
 }
 
 export class ImageDirectory {
-  /** By digest; only those that somebody has or fetches. */
+  /** By digest. Holds only images that some node has or is fetching. */
   readonly #images = new Map<string, Image>();
   readonly #ofNode = new Map<string, Set<string>>();
-  /** Nobody is sent to one who came later, so that no two wait for each other. */
+  /** A node is never pointed to one that started later, so two nodes cannot wait for each other. */
   #last = 0;
   #first = 0;
 
@@ -71,7 +76,7 @@ export class ImageDirectory {
     }
   }
 
-  /** Who can give the image, best first; empty: nobody. The node counts as fetching it from now on. */
+  /** Returns the sources for an image, best first, and records that the node is now fetching it. */
   find(nodeId: string, { digest, failed, reach }: Wish): readonly string[] {
     const { failures, holders } = this.#images.get(digest) ?? { failures: 0, holders: new Map<string, Holding>() };
     const own = holders.get(nodeId);
@@ -98,7 +103,7 @@ export class ImageDirectory {
     return sources;
   }
 
-  /** Ids of the nodes that can send all of the image, or of those that are fetching it. */
+  /** Returns the ids of the nodes that have the complete image, or of those that are fetching it. */
   nodesWith(digest: string, kind: Holding["kind"]): readonly string[] {
     const holders = this.#images.get(digest)?.holders ?? [];
     return [...holders].flatMap(([nodeId, holding]) => (holding.kind === kind ? [nodeId] : []));
@@ -110,7 +115,7 @@ export class ImageDirectory {
 
   #orderAfter(own: Holding | undefined): number {
     if (own === undefined) return (this.#last += 1);
-    // It had the whole image and lost it: any of the others may have been sent to it.
+    // The node had the complete image and lost it, so any of the others may be fetching from it.
     return own.kind === "whole" ? (this.#first -= 1) : own.order;
   }
 

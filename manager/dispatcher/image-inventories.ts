@@ -1,5 +1,5 @@
-// The images that nodes can run and where those came from, as reported to this leader. Where an image came from is remembered after its
-// last copy is gone. Knows ids only, neither nodes nor the store.
+// Tracks the images on each node and their provenance, as reported to this leader. Provenance is retained after the
+// last copy of an image is gone.
 
 import { SwarmError } from "../../proto/base/errors.ts";
 import type { ImageInventory, InventoryTag } from "../../proto/gen/blobs.ts";
@@ -8,7 +8,7 @@ import { IMAGES_OF_NODE_MAX } from "./image-directory.ts";
 export interface Provenance {
   /** Repositories that a node pulled it from or pushed it to. */
   readonly publishedIn: readonly string[];
-  /** A node built, loaded, imported or committed it. */
+  /** Whether a node built, loaded, imported or committed it. */
   readonly isLocal: boolean;
 }
 
@@ -22,12 +22,12 @@ const TAG_LENGTH_MAX = 512;
 const PLATFORM_LENGTH_MAX = 64;
 const PUBLISHED_IN_MAX = 10;
 const REPOSITORY_LENGTH_MAX = 255;
-/** Beyond this, the images that were reported longest ago are forgotten. */
+/** Beyond this limit, the least recently reported images are evicted. */
 const REMEMBERED_MAX = 50_000;
 
 export class ImageInventories {
   readonly #ofNode = new Map<string, NodeImages>();
-  /** By digest, the oldest report first. */
+  /** By digest, least recently reported first. */
   readonly #provenance = new Map<string, Provenance>();
 
   get isEmpty(): boolean {
@@ -59,7 +59,7 @@ export class ImageInventories {
     this.#ofNode.delete(nodeId);
   }
 
-  /** Undefined: the node has not reported, or has more images than it can list. */
+  /** Returns undefined if the node has not reported, or has more images than it can list. */
   has(nodeId: string, digest: string): boolean | undefined {
     const inventory = this.#ofNode.get(nodeId);
     if (inventory?.digests.has(digest) === true) return true;
@@ -70,13 +70,13 @@ export class ImageInventories {
     return this.#ofNode.get(nodeId)?.tags.get(tag);
   }
 
-  /** Undefined: no node has reported the image to this leader. */
+  /** Returns undefined if no node has reported the image to this leader. */
   provenance(digest: string): Provenance | undefined {
     return this.#provenance.get(digest);
   }
 }
 
-/** Throws InvalidArgument for an inventory that exceeds its bounds. */
+/** Throws InvalidArgument if the inventory exceeds its limits. */
 export function checkInventory({ images, tags }: ImageInventory): void {
   if (images.length > IMAGES_OF_NODE_MAX)
     throw new SwarmError("InvalidArgument", `an inventory lists at most ${IMAGES_OF_NODE_MAX} images`);

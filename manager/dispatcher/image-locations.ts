@@ -1,4 +1,4 @@
-// What the leader can conclude from the nodes' reports about an image that may be in no registry: who has it, and why it is out of reach.
+// Uses the nodes' reports to find which nodes have an image that may not be in any registry, or why it is unavailable.
 
 import { shortList } from "../../proto/base/short-list.ts";
 import type { TagOnNode } from "../../proto/gen/blobs.ts";
@@ -31,12 +31,12 @@ export class ImageLocations {
     this.#options = options;
   }
 
-  /** No node has reported an image yet. */
+  /** Whether no node has reported an image yet. */
   get isEmpty(): boolean {
     return this.#options.inventories.isEmpty;
   }
 
-  /** The image is pinned, a node has reported it, and none has seen it in the repository that the service names. */
+  /** Whether the image is pinned and reported, but no node has seen it in the repository that the service names. */
   isUnpublished(container: Container): boolean {
     const provenance = this.#options.inventories.provenance(imageDigestOf(container) ?? "");
     if (provenance === undefined) return false;
@@ -44,7 +44,7 @@ export class ImageLocations {
     return publishedIn.length === 0 || !publishedIn.includes(repositoryOfImage(container.image) ?? "");
   }
 
-  /** What the tag refers to on the other managers. A worker neither learns this nor has a say in what services run. */
+  /** Resolves the tag on the other managers. Workers cannot query this or influence which image a service runs. */
   tagOnManagers(tag: string, asker: WholeNode): readonly TagOnNode[] {
     const { inventories, store } = this.#options;
     if (asker.role !== NodeRole.MANAGER) return [];
@@ -54,7 +54,7 @@ export class ImageLocations {
       .filter((found) => found.tag !== undefined);
   }
 
-  /** Ready nodes that can send all of the image, or that are fetching it. */
+  /** Returns the ready nodes that have the complete image, or that are fetching it. */
   readyNodesWith(digest: string, kind: "whole" | "fetching"): readonly WholeNode[] {
     const { directory, store } = this.#options;
     return directory
@@ -63,14 +63,14 @@ export class ImageLocations {
       .filter(({ status }) => status.state === NodeStatus_State.READY);
   }
 
-  /** For a node that was given no source: names the nodes that are down and have the image. Empty if there are none. */
+  /** Explains a missing source by naming the down nodes that have the image. Returns "" if there are none. */
   whyNoSource(digest: string, askerId: string): string {
     const { inventories, store } = this.#options;
     const view = store.view();
     const wanting = view.tasks.byNode(askerId).find(({ spec }) => imageDigestOf(spec.container) === digest);
     if (wanting === undefined) return "";
     if (inventories.provenance(digest) !== undefined && !this.isUnpublished(wanting.spec.container)) return "";
-    // A node that went down before this leader was elected has reported nothing, but its tasks show what it had.
+    // A node that went down before this leader was elected has not reported, but its tasks show which images it had.
     const ranOn = new Set(
       view.tasks
         .byService(wanting.serviceId)
@@ -84,7 +84,10 @@ export class ImageLocations {
     return holders.length > 0 && holders.every(isDown) ? onlyOn(holders) : "";
   }
 
-  /** Why no node can get the image. Undefined unless it was made on a node, never pushed, and every running node reports not having it. */
+  /**
+   * Explains why no node can get the image. Returns undefined unless it was created on a node, was never pushed, and
+   * every running node reports not having it.
+   */
   whyLost(container: Container): string | undefined {
     const { inventories, store } = this.#options;
     const digest = imageDigestOf(container) ?? "";

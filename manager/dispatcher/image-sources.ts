@@ -1,5 +1,5 @@
-// Who may have which image, and from whom: a node gets what its own tasks name, or what somebody sends to it. Agents say what they have; it is
-// kept in memory, and told anew to the next leader.
+// Authorizes image transfers between nodes and finds sources for them. A node may fetch the images of its own tasks and
+// images that are being sent to it. Agents' reports are held in memory and repeated to each new leader.
 
 import { isIPv6 } from "node:net";
 import { SwarmError } from "../../proto/base/errors.ts";
@@ -28,27 +28,26 @@ const PORT_MAX = 65_535;
 const PROBLEM_LENGTH_MAX = 300;
 const FAILED_MAX = 100;
 
-/** Where a node gives images to others. */
+/** The endpoint at which a node serves images to its peers. */
 interface Gate {
-  /** 0: nowhere. */
+  /** 0 if the node does not serve images. */
   readonly port: number;
   readonly problem: string;
 }
 
 export class ImageSources {
-  /** What the RPC server calls. */
   readonly handlers: Handlers<ImageSourcesService>;
   readonly locations: ImageLocations;
   readonly #store: Store;
   readonly #onNews: (() => void) | undefined;
   readonly #inventories = new ImageInventories();
   readonly #directory = new ImageDirectory();
-  /** By node. */
+  /** By node id. */
   readonly #gates = new Map<string, Gate>();
-  /** Images that are being sent to nodes without a task that names them: "node digest", and by how many. */
+  /** Reference counts, keyed by "node digest", of images being sent to nodes that have no task for them. */
   readonly #sent = new Map<string, number>();
 
-  /** `onNews`: a node has reported its images. */
+  /** `onNews` is called after a node reports its images. */
   constructor({ onNews, store }: { readonly store: Store; readonly onNews?: () => void }) {
     this.#store = store;
     this.#onNews = onNews;
@@ -67,13 +66,13 @@ export class ImageSources {
         Promise.try(() => {
           this.#node(caller);
           if (images.length > IMAGES_OF_NODE_MAX)
-            throw new SwarmError("InvalidArgument", `a node asks about at most ${IMAGES_OF_NODE_MAX} images at a time`);
+            throw new SwarmError("InvalidArgument", `a node can query at most ${IMAGES_OF_NODE_MAX} images at a time`);
           return { needs: neededAmong(store.view(), images) };
         }),
     };
   }
 
-  /** Somebody sends the image to the node, which may have it until the answer is called. */
+  /** Allows the node to fetch the image until the returned function is called. */
   send(nodeId: string, digest: string): () => void {
     const key = `${nodeId} ${digest}`;
     this.#sent.set(key, (this.#sent.get(key) ?? 0) + 1);
@@ -87,17 +86,17 @@ export class ImageSources {
     };
   }
 
-  /** Whether the node takes part: an older one does not. */
+  /** Whether the node takes part in image sharing. Older versions do not. */
   takesPart(nodeId: string): boolean {
     return this.#gates.has(nodeId);
   }
 
-  /** Why nodes give no images to others, by their id. */
+  /** Returns the reasons why nodes cannot serve images, by node id. */
   problems(): ReadonlyMap<string, string> {
     return new Map([...this.#gates].flatMap(([id, { problem }]) => (problem === "" ? [] : [[id, problem]])));
   }
 
-  /** host:port of the node; undefined: it gives none, or does not say. */
+  /** Returns the host:port at which the node serves images, or undefined if it has reported none. */
   addressOf({ id, status }: WholeNode): string | undefined {
     const port = this.#gates.get(id)?.port ?? 0;
     if (port === 0 || status.addr === "") return undefined;
@@ -108,11 +107,11 @@ export class ImageSources {
     const { complete, fetching, gone, has, inventory, port, problem } = request;
     const lists = [fetching, gone, has];
     if (lists.some((list) => list.length > IMAGES_OF_NODE_MAX))
-      throw new SwarmError("InvalidArgument", `a node tells of ${IMAGES_OF_NODE_MAX} images at a time`);
+      throw new SwarmError("InvalidArgument", `a node can report at most ${IMAGES_OF_NODE_MAX} images at a time`);
     lists.flat().forEach(checkDigest);
     if (inventory !== undefined) checkInventory(inventory);
     for (const { digest } of [...(inventory?.images ?? []), ...(inventory?.tags ?? [])]) checkDigest(digest);
-    if (port > PORT_MAX) throw new SwarmError("InvalidArgument", `port ${port} is over ${PORT_MAX}`);
+    if (port > PORT_MAX) throw new SwarmError("InvalidArgument", `port ${port} is greater than ${PORT_MAX}`);
     if (complete) this.#forgetRemoved();
     this.#gates.set(id, { port, problem: plainLine(problem.slice(0, PROBLEM_LENGTH_MAX)) });
     this.#directory.tell(id, { complete, fetching, gone, has });
@@ -126,7 +125,7 @@ export class ImageSources {
     checkDigest(digest);
     if (failed.length > FAILED_MAX) throw new SwarmError("InvalidArgument", `more than ${FAILED_MAX} nodes failed`);
     if (!this.#mayHave(asker.id, digest))
-      throw new SwarmError("PermissionDenied", `no task of node ${asker.id} has an image ${digest}`);
+      throw new SwarmError("PermissionDenied", `no task on node ${asker.id} uses image ${digest}`);
     const { nodes } = this.#store.view();
     const architecture = architectureOf(asker);
     const reach = (nodeId: string): "near" | "far" | "never" => {
@@ -158,7 +157,7 @@ export class ImageSources {
   }
 
   #node(caller: Caller): WholeNode {
-    if (caller.kind !== "node") throw new SwarmError("PermissionDenied", "only nodes of the cluster have images here");
+    if (caller.kind !== "node") throw new SwarmError("PermissionDenied", "only nodes of the cluster can share images");
     const node = this.#store.view().nodes.get(caller.nodeId);
     if (node === undefined)
       throw new SwarmError("PermissionDenied", `node ${caller.nodeId} was removed from the cluster`);
@@ -178,7 +177,7 @@ export class ImageSources {
 
 function checkDigest(digest: string): void {
   if (!DIGEST.test(digest))
-    throw new SwarmError("InvalidArgument", `${JSON.stringify(digest.slice(0, 100))} is no digest`);
+    throw new SwarmError("InvalidArgument", `invalid digest ${JSON.stringify(digest.slice(0, 100))}`);
 }
 
 function architectureOf({ description }: WholeNode): string {

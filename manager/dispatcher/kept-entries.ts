@@ -1,5 +1,5 @@
-// Keeps the names, virtual addresses and ports of kept tasks working during a held restore. The entries that their nodes reported take
-// precedence over the catalog's. Where nodes cannot report any, they keep the table that they have.
+// Keeps the names, virtual IPs and ports of kept tasks working during a restore hold. Entries reported by their nodes
+// take precedence over the catalog's. Nodes that cannot report entries keep their current table.
 
 import type { ServiceEntry } from "../../proto/gen/networks.ts";
 import type { WholeTask } from "../../proto/model/objects.ts";
@@ -12,7 +12,7 @@ import type { EntrySource } from "./network-subscription.ts";
 
 interface KeptEntry {
   readonly entry: Entry;
-  /** The nodes that are to know it. */
+  /** The nodes that receive the entry. */
   readonly nodeIds: Set<string> | "all";
 }
 
@@ -20,7 +20,7 @@ export class KeptEntries implements EntrySource {
   readonly #catalog: EntrySource;
   readonly #view: () => ReadTx;
   #entries: ReadonlyMap<EntryKey, KeptEntry> = new Map();
-  /** What kept services occupy, as `claimsOf` names it. */
+  /** The names, ports and addresses that kept services occupy (see `claimsOf`). */
   #claims: ReadonlySet<string> = new Set();
 
   constructor(catalog: EntrySource, view: () => ReadTx) {
@@ -78,7 +78,9 @@ function claimsOf({ name, ports, virtualAddresses }: ServiceEntry): readonly str
   ];
 }
 
-/** Whether the node must not be sent a table yet, because the restored manager's would lack tasks that are serving. */
+/**
+ * Whether the node must keep its current table, because the restored manager's table would lack tasks that are serving.
+ */
 export function keepsItsTable(view: ReadTx, nodeId: string): boolean {
   const hold = holdOf(view);
   if (hold === undefined) return false;
@@ -92,7 +94,7 @@ function needsTable({ desiredState, kept, networks, status }: WholeTask): boolea
   return kept === undefined && networks.length > 0 && wantsToRun(desiredState) && status.state < TaskState.RUNNING;
 }
 
-/** Its first address is on the node's own bridge. */
+/** A task's first address is on the node's own bridge. */
 function isNetworked({ networks, status }: WholeTask): boolean {
   return networks.length > 0 || (status.container?.addresses.length ?? 0) > 1;
 }

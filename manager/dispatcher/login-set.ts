@@ -1,5 +1,5 @@
-// What one agent holds of the cluster's logins: to registries of images of tasks that are to run on its node, and to Redis. It says what
-// must be told to bring the agent up to date. Pure.
+// Tracks the credentials sent to one agent, for the registries of its tasks' images and for Redis, and computes the
+// changes that bring it up to date. Pure.
 
 import { AssignmentChange, AssignmentChange_Action } from "../../proto/gen/dispatcher.ts";
 import { RegistryCredential } from "../../proto/gen/objects.ts";
@@ -14,7 +14,7 @@ import type { ReadTx } from "../store/tx.ts";
 
 export class LoginSet {
   readonly #nodeId: string;
-  /** What the agent has been told, by id. */
+  /** Credentials as last sent, by id. */
   readonly #sent = new Map<string, WholeRegistryCredential>();
   #sentRedis: RedisSetting | undefined;
 
@@ -22,7 +22,7 @@ export class LoginSet {
     this.#nodeId = nodeId;
   }
 
-  /** What changed since the last call, which the caller tells the agent. */
+  /** Returns the changes since the last call. The caller must send them to the agent. */
   changes(view: ReadTx): readonly AssignmentChange[] {
     const wanted = this.#wanted(view);
     const changes: AssignmentChange[] = [];
@@ -62,7 +62,7 @@ export class LoginSet {
 
   #wanted(view: ReadTx): ReadonlyMap<string, WholeRegistryCredential> {
     const wanted = new Map<string, WholeRegistryCredential>();
-    // Most clusters keep none, and this is asked at each change of a task.
+    // Fast path: this runs on every task change, and most clusters store no credentials.
     if (view.registryCredentials.count() === 0) return wanted;
     if (this.#level(view) < REGISTRY_LOGINS.level) return wanted;
     const knowsServices = this.#level(view) >= SERVICE_LOGINS.level;
@@ -83,8 +83,9 @@ export class LoginSet {
 }
 
 /**
- * An older node uses one login for a registry. It gets one for the task that is about to pull and has failed least, a task with a login
- * of its own first. Each failure moves on to the next login, in a cycle: the service's latest, the cluster's, then the others.
+ * An older node uses one credential per registry. It gets the one for the task that is about to pull and has failed
+ * least, preferring a task with its own credential. Each failure rotates to the next credential: the service's latest,
+ * the cluster's, then the others.
  */
 function inTurn(logins: readonly WholeRegistryCredential[], tasks: readonly WholeTask[]): WholeRegistryCredential[] {
   const owners = new Set(logins.map(({ serviceId }) => serviceId));
@@ -103,7 +104,7 @@ function inTurn(logins: readonly WholeRegistryCredential[], tasks: readonly Whol
 }
 
 function mayPull({ desiredState, kept, status }: WholeTask): boolean {
-  // The node itself said what a kept task's image is.
+  // A kept task's image name came from the node itself, so it is not trusted.
   if (kept !== undefined) return false;
   return status.state >= TaskState.ASSIGNED && !isEnded(status.state) && wantsToRun(desiredState);
 }

@@ -1,5 +1,5 @@
-// Which node is to know which part of the network table: indexes over the store that follow its commits, so that one change costs
-// only those whom it concerns. It knows no sessions and sends nothing.
+// Indexes which nodes need each entry of the network table. The indexes follow the store's commits, so a change costs
+// work only for the nodes that it affects.
 
 import { never } from "../../proto/base/assert.ts";
 import type { NetworkTableChange } from "../../proto/gen/networks.ts";
@@ -25,17 +25,16 @@ export type EntryKind = Entry["$case"];
 /** Kind and id: "endpoint/<task id>". */
 export type EntryKey = `${EntryKind}/${string}`;
 
-/** What a change concerns: these entries, and the nodes that may have to be told. */
+/** The entries that a change affects, and the nodes that may need an update. */
 export interface Concern {
   readonly keys: readonly EntryKey[];
-  /** "all": every node. */
   readonly nodeIds: ReadonlySet<string> | "all";
 }
 
 interface Members {
   readonly taskIds: Set<string>;
   readonly serviceIds: Set<string>;
-  /** Nodes with tasks there, and how many. */
+  /** Task counts by node id. */
   readonly nodes: Map<string, number>;
 }
 
@@ -43,16 +42,16 @@ export class NetworkCatalog {
   readonly #view: () => ReadTx;
   readonly #members = new Map<string, Members>();
   readonly #ingress = new Set<string>();
-  /** Of each endpoint: where it is counted. */
+  /** The node and networks under which each endpoint is indexed. */
   readonly #placed = new Map<string, Place>();
-  /** Networks of each service, published ones with those of the ingress. */
+  /** The networks of each service. For a published service this includes the ingress network. */
   readonly #attached = new Map<string, readonly string[]>();
   readonly #published = new Set<string>();
   readonly #withdrawn = new Set<string>();
   readonly #announced = new Set<string>();
-  /** Ids of nodes. */
+  /** Node ids. */
   readonly #goneHosts = new Set<string>();
-  /** Made when first asked for, until something changes. */
+  /** Entries are built on demand and cached until they change. */
   readonly #entries = new Map<EntryKey, Entry | undefined>();
   #path: PathMtu;
 
@@ -65,7 +64,7 @@ export class NetworkCatalog {
     for (const each of [...tasks.all(), ...attachments.all()]) this.#placeTask(each.id, placeOf(each));
   }
 
-  /** Brings the indexes up to date with one change, which is in the view already. */
+  /** Updates the indexes for one change, which the view already reflects. */
   observe(event: StoreEvent): readonly Concern[] {
     const { kind, object } = event;
     const gone = event.action === "remove";
@@ -89,12 +88,12 @@ export class NetworkCatalog {
       case "attachment":
         return this.#observeTask(object.id, gone ? undefined : placeOf(event.object));
       default:
-        // Nothing else is told to nodes by their tables.
+        // Other kinds do not appear in network tables.
         return [];
     }
   }
 
-  /** Marks a task whose agent is about to stop it, until it is an endpoint no more. */
+  /** Marks a task that its agent is about to stop. The mark lasts until the task is no longer an endpoint. */
   withdraw(taskId: string): readonly Concern[] {
     const placed = this.#placed.get(taskId);
     if (placed === undefined || this.#withdrawn.has(taskId)) return [];
@@ -102,7 +101,7 @@ export class NetworkCatalog {
     return this.#touch([`endpoint/${taskId}`], placed.networkIds);
   }
 
-  /** Has a task count as running before that is written, until it ends. */
+  /** Treats a task as running before that status is stored, until the task ends. */
   announce(taskId: string): readonly Concern[] {
     const placed = this.#placed.get(taskId);
     if (placed === undefined || this.#announced.has(taskId)) return [];
@@ -110,7 +109,7 @@ export class NetworkCatalog {
     return this.#touch([`endpoint/${taskId}`], placed.networkIds);
   }
 
-  /** Whether the node's host seems gone, which counts while the node is unknown. */
+  /** Records whether the node's host appears to be gone. This matters only while the node's state is unknown. */
   noteHost(nodeId: string, isGone: boolean): readonly Concern[] {
     if (this.#goneHosts.has(nodeId) === isGone) return [];
     if (isGone) this.#goneHosts.add(nodeId);
@@ -118,7 +117,7 @@ export class NetworkCatalog {
     return this.#touchEndpointsOn(nodeId);
   }
 
-  /** Every key that the node is to know. */
+  /** Returns the keys of all entries that the node needs. */
   keysFor(nodeId: string): readonly EntryKey[] {
     const keys = new Set<EntryKey>(
       this.#view()
@@ -132,7 +131,7 @@ export class NetworkCatalog {
     return [...keys];
   }
 
-  /** The entry as the node is to know it; undefined: it is not to. The same object until it changes. */
+  /** Returns the entry, or undefined if the node does not need it. Returns the same object until the entry changes. */
   entryFor(nodeId: string, key: EntryKey): Entry | undefined {
     if (!this.#concerns(nodeId, key)) return undefined;
     if (!this.#entries.has(key)) this.#entries.set(key, this.#make(key));
@@ -200,7 +199,7 @@ export class NetworkCatalog {
     return this.#touch([`service/${serviceId}`], [...before, ...this.#reach(serviceId)]);
   }
 
-  /** A service keeps the networks and aliases of an earlier version for as long as a task of that version is an endpoint. */
+  /** A service keeps the networks and aliases of an earlier version while a task of that version is an endpoint. */
   #observeEarlierTask({ serviceId, specVersion }: WholeTask): readonly Concern[] {
     const service = this.#view().services.get(serviceId);
     return service === undefined || service.specVersion === specVersion ? [] : this.#observeService(serviceId, service);
@@ -217,7 +216,7 @@ export class NetworkCatalog {
     return [...concerns, ...this.#touchEndpointsOn(nodeId)];
   }
 
-  /** Whether the node is there decides whether its tasks serve. */
+  /** A node's state decides whether its tasks are serving. */
   #touchEndpointsOn(nodeId: string): readonly Concern[] {
     const { attachments, tasks } = this.#view();
     const concerns: Concern[] = [];
@@ -235,16 +234,16 @@ export class NetworkCatalog {
     const after = this.#placed.get(taskId);
     const networkIds = [...(before?.networkIds ?? []), ...(after?.networkIds ?? [])];
     const concerns = this.#touch([`endpoint/${taskId}`], networkIds);
-    // A node that comes to a network, or leaves it, is told all of the network; those who were there know it.
+    // A node that joins or leaves a network needs an update for all of its entries. The other nodes already have them.
     const turned = changed.map(({ nodeId, networkId }) => ({
-      // A task that has left is none of the network's any more.
+      // A task that has left is no longer among the network's keys.
       keys: [...this.#keysOf(networkId), `endpoint/${taskId}` as const],
       nodeIds: new Set([nodeId]),
     }));
     return [...concerns, ...turned];
   }
 
-  /** The answer: nodes that came to a network, or left one. */
+  /** Returns the nodes that joined or left a network. */
   #placeTask(taskId: string, place: Place | undefined): { readonly nodeId: string; readonly networkId: string }[] {
     const turned: { readonly nodeId: string; readonly networkId: string }[] = [];
     const before = this.#placed.get(taskId);
@@ -293,7 +292,7 @@ export class NetworkCatalog {
     for (const networkId of networkIds) this.#membersOf(networkId).serviceIds.add(serviceId);
   }
 
-  /** Networks whose nodes are to know the service. */
+  /** Returns the networks whose nodes need the service's entry. */
   #reach(serviceId: string): readonly string[] {
     return [...(this.#attached.get(serviceId) ?? []), ...(this.#published.has(serviceId) ? this.#ingress : [])];
   }

@@ -1,4 +1,4 @@
-// What agents are told of stored objects: one entry each, with nothing in it that no agent needs. Pure.
+// Converts stored objects to network table entries, which hold only what agents need. Pure.
 
 import { isSwarmError } from "../../proto/base/errors.ts";
 import type { EndpointEntry, NetworkAlias, NetworkEntry, NodeEntry, ServiceEntry } from "../../proto/gen/networks.ts";
@@ -11,13 +11,13 @@ import { isIngressPort } from "../../proto/model/port.ts";
 import { taskName } from "../../proto/model/task-name.ts";
 import { TaskState, isEnded, wantsToRun } from "../../proto/model/task-state.ts";
 
-/** UDP port of VXLAN as registered. */
+/** The IANA port for VXLAN. */
 const DATA_PATH_PORT = 4_789;
 const ETHERNET_MTU = 1_500;
-/** Every path of IPv6 carries as much. A node that says less has narrow networks by itself: what it says must not narrow those of all. */
+/** The IPv6 minimum. A node that reports less limits only its own networks and must not lower the MTU for all nodes. */
 const MTU_MIN = 1_280;
 
-/** The largest packet that every pair of nodes can carry, in bytes: encapsulated by VXLAN, and as it is. */
+/** The largest packet in bytes that every pair of nodes can carry, with and without VXLAN encapsulation. */
 export interface PathMtu {
   readonly encapsulated: number;
   readonly bare: number;
@@ -36,7 +36,6 @@ export function pathMtu(nodes: readonly WholeNode[]): PathMtu {
   };
 }
 
-/** `path`: what there is between the nodes. */
 export function networkEntry(network: Network, { path }: { readonly path: PathMtu }): NetworkEntry {
   const { spec } = network;
   const mtu = spec !== undefined && isDirect(spec) ? path.bare : path.encapsulated;
@@ -49,13 +48,13 @@ export function networkEntry(network: Network, { path }: { readonly path: PathMt
     gateways: network.ipam.map(({ gateway }) => gateway),
     internal: spec?.internal ?? false,
     ingress: spec?.ingress ?? false,
-    // What a device of the nodes is in has its own.
+    // A macvlan network has the MTU of its parent device.
     mtu: network.mtu === 0 && spec?.driver !== MACVLAN_DRIVER ? mtu : Math.min(network.mtu, mtu),
     options: spec?.options ?? {},
   };
 }
 
-/** `port`: the cluster's setting; 0: the registered one. */
+/** `port` is the cluster's setting, or 0 for the default. */
 export function nodeEntry(node: WholeNode, { port }: { readonly port: number }): NodeEntry {
   return {
     id: node.id,
@@ -66,13 +65,13 @@ export function nodeEntry(node: WholeNode, { port }: { readonly port: number }):
   };
 }
 
-/** Where its encapsulated packets go: what it says, else where its session comes from. */
+/** Returns the node's VXLAN address: the one that it reports, or else the source address of its session. */
 function nodeAddress({ description, status }: WholeNode): string {
   const addr = description.dataPath?.addr ?? "";
   return addr === "" ? status.addr : addr;
 }
 
-/** `tasks`: all of the service. */
+/** `tasks` must be all tasks of the service. */
 export function serviceEntry(service: WholeService, tasks: readonly WholeTask[]): ServiceEntry {
   const { endpoint, spec } = service;
   const earlier = earlierNetworks(service, tasks);
@@ -89,7 +88,7 @@ export function serviceEntry(service: WholeService, tasks: readonly WholeTask[])
   };
 }
 
-/** The networks of each earlier version of the service that still has an endpoint, oldest version first. */
+/** Returns the networks of each earlier service version that still has an endpoint, oldest first. */
 function earlierNetworks(service: WholeService, tasks: readonly WholeTask[]): readonly NetworkAttachmentConfig[] {
   const versions = new Map<number, readonly NetworkAttachmentConfig[]>();
   for (const task of tasks)
@@ -103,13 +102,13 @@ function aliasesOf(networks: readonly NetworkAttachmentConfig[]): readonly Netwo
 }
 
 export interface EndpointFacts {
-  /** The node that it runs on; undefined: it was removed. */
+  /** The task's node, or undefined if it was removed. */
   readonly node: WholeNode | undefined;
-  /** The host was silent when a new leader asked. */
+  /** Whether the host failed a new leader's probe. */
   readonly isHostGone: boolean;
-  /** Its agent is about to stop it. */
+  /** Whether the agent is about to stop the task. */
   readonly withdrawn: boolean;
-  /** Its agent says that it runs, which is not written yet. */
+  /** Whether the agent has reported the task as running, even if that is not stored yet. */
   readonly announced: boolean;
 }
 
@@ -132,7 +131,7 @@ export function endpointEntry(
     ),
     aliases: [],
     serving: runs && !withdrawn && isThere,
-    // A kept task is reached as the service entry says that its node reported.
+    // A kept task is routed according to the service entry that its node reported.
     routes:
       task.kept === undefined
         ? { ports: task.ports.filter(isIngressPort), aliases: aliasesOf(task.spec.networks) }
@@ -145,7 +144,7 @@ function hostnameOn(task: WholeTask, { description }: WholeNode): string {
   try {
     return hostnameOf(task, { ...description, platform: description.platform ?? { architecture: "", os: "" } });
   } catch (error) {
-    // The node rejects such a task, with the reason.
+    // The node rejects such a task and reports the reason.
     if (isSwarmError(error, "InvalidArgument")) return "";
     throw error;
   }
@@ -155,7 +154,7 @@ export function attachmentEntry(attachment: WholeAttachment, node: WholeNode | u
   const { id: taskId, networkId, nodeId } = attachment;
   const [name = "", ...aliases] = attachment.names;
   const addresses = attachment.addresses.map((address) => ({ networkId, address }));
-  // An alias may be that of containers on other nodes too, which are there.
+  // Drop a down node's aliases, because containers on healthy nodes may share them.
   const serving = node !== undefined && node.status.state !== NodeStatus_State.DOWN;
   return {
     taskId,
@@ -172,13 +171,12 @@ export function attachmentEntry(attachment: WholeAttachment, node: WholeNode | u
   };
 }
 
-/** Where an endpoint is. */
 export interface Place {
   readonly nodeId: string;
   readonly networkIds: readonly string[];
 }
 
-/** Undefined: it is no endpoint now. */
+/** Returns undefined if the object is not currently an endpoint. */
 export function placeOf(object: WholeTask | WholeAttachment): Place | undefined {
   const { nodeId } = object;
   if ("networkId" in object)
@@ -186,13 +184,13 @@ export function placeOf(object: WholeTask | WholeAttachment): Place | undefined 
   return isEndpoint(object) ? { nodeId, networkIds: object.networks.map(({ networkId }) => networkId) } : undefined;
 }
 
-/** On a node and not ended: what it has of addresses is in use there. */
+/** Whether the task is assigned and has not ended, so that its addresses are in use on its node. */
 function isEndpoint(task: WholeTask): boolean {
   const { state } = task.status;
   return task.networks.length > 0 && task.nodeId !== "" && state >= TaskState.ASSIGNED && !isEnded(state);
 }
 
-/** Ids of the networks that the service has a name, an address or tasks on. */
+/** Returns the ids of the networks on which the service has a name, an address or tasks. */
 export function networksOf(service: WholeService, tasks: readonly WholeTask[]): readonly string[] {
   const ids = [
     ...(service.endpoint?.virtualAddresses ?? []).map(({ networkId }) => networkId),

@@ -1,5 +1,5 @@
-// Keeps the agents' network tables up to date, and takes tasks out of them before they stop. It serves within the dispatcher's
-// sessions, which it is handed.
+// Streams network table updates to agents within their dispatcher sessions, and withdraws tasks from the tables before
+// they stop.
 
 import { isSwarmError } from "../../proto/base/errors.ts";
 import { withDeadline } from "../../proto/base/abort.ts";
@@ -14,15 +14,18 @@ import { KeptEntries } from "./kept-entries.ts";
 import { type Concern, type EntryKey, NetworkCatalog } from "./network-catalog.ts";
 import { NetworkSubscription } from "./network-subscription.ts";
 
-/** Between two messages to one node under load. */
+/** Interval between messages to one node under load. */
 const WINDOW_MS = 20;
 const BURST = 10;
-/** Longest a task is kept from running, and from stopping, by nodes that do not confirm. */
+/** How long unresponsive nodes can delay a task's start or stop. */
 const CONFIRM_MS_MAX = 3_000;
-/** The same for a stop while other tasks of the service run: an overloaded node would lose requests that they could answer. */
+/**
+ * The longer limit for a stop while other tasks of the service run. An overloaded node would otherwise drop requests
+ * that those tasks could serve.
+ */
 const HANDOVER_MS_MAX = 20_000;
 
-/** Tasks that are named in a line of the log. */
+/** Limit on task ids in one log line. */
 const NAMED_MAX = 5;
 
 export interface NetworkFeedOptions {
@@ -33,13 +36,13 @@ export interface NetworkFeedOptions {
 
 interface Follower {
   readonly subscription: NetworkSubscription;
-  /** Raised when there is something to send. */
+  /** Notified when there is something to send. */
   readonly news: Notice;
-  /** It was waited for in vain; nobody waits again until it confirms something. */
+  /** Set when a wait for this node timed out. It is not waited for again until it acknowledges something. */
   isLate: boolean;
-  /** It missed a whole handover, so stops wait only briefly for it until it confirms something. */
+  /** Set when the node missed a full handover. Stops wait only briefly for it until it acknowledges something. */
   isStuck: boolean;
-  /** As the node said last. */
+  /** As last reported by the node. */
   programPorts: readonly string[];
 }
 
@@ -47,12 +50,11 @@ export class NetworkFeed {
   readonly #options: NetworkFeedOptions;
   readonly #catalog: NetworkCatalog;
   readonly #kept: KeptEntries;
-  /** By node. */
+  /** By node id. */
   readonly #followers = new Map<string, Follower>();
-  /** Those who wait for confirmations. */
+  /** Callers waiting for acknowledgements. */
   readonly #waiting = new Set<Notice>();
 
-  /** Follows the store until `close`. */
   constructor(options: NetworkFeedOptions) {
     this.#options = options;
     this.#catalog = new NetworkCatalog(() => options.store.view());
@@ -68,7 +70,7 @@ export class NetworkFeed {
     this.#tell(this.#catalog.noteHost(nodeId, isGone));
   }
 
-  /** The table of one node, until the signal aborts. A second one of the same node takes the place of the first. */
+  /** Streams one node's table until the signal aborts. A new stream for the same node replaces the old one. */
   async *table(nodeId: string, signal: AbortSignal): AsyncGenerator<NetworkTableMessage, void, undefined> {
     const subscription = new NetworkSubscription(nodeId, this.#kept);
     const follower: Follower = { subscription, news: new Notice(), isLate: false, isStuck: false, programPorts: [] };
@@ -84,7 +86,7 @@ export class NetworkFeed {
         await window.turn(signal);
         const message = follower.subscription.next();
         if (message !== undefined) yield message;
-        // What was marked has come to nothing that it need confirm.
+        // The marked entries did not change, so the node has nothing to acknowledge.
         else this.#wake();
       }
     } finally {
@@ -93,7 +95,7 @@ export class NetworkFeed {
     }
   }
 
-  /** Published ports that programs have, by the id of their node. */
+  /** Returns the published ports that other processes occupy, by node id. */
   programPorts(): ReadonlyMap<string, readonly string[]> {
     return new Map([...this.#followers].map(([nodeId, { programPorts }]) => [nodeId, programPorts]));
   }
@@ -109,7 +111,10 @@ export class NetworkFeed {
     this.#wake();
   }
 
-  /** Has names, virtual addresses and ports lead to tasks that run. Settles when all nodes that answer have confirmed, or after 3 s. */
+  /**
+   * Routes names, virtual IPs and ports to tasks that started running. Resolves when all responsive nodes have
+   * acknowledged, or after 3 s.
+   */
   async announce(taskIds: readonly string[], signal: AbortSignal): Promise<void> {
     const { tasks } = this.#options.store.view();
     const begun = taskIds.flatMap((id) => tasks.get(id) ?? []).filter(({ status }) => status.state < TaskState.RUNNING);
@@ -119,13 +124,16 @@ export class NetworkFeed {
     const keys = begun.flatMap(({ id, serviceId }): EntryKey[] => [`endpoint/${id}`, `service/${serviceId}`]);
     const late = await this.untilKnown(keys, signal);
     if (late.length === 0) return;
-    this.#options.logger.warn("nodes did not confirm in time that they know of a task that runs", {
+    this.#options.logger.warn("timed out waiting for nodes to start routing to a task", {
       tasks: taskIds.slice(0, NAMED_MAX).join(","),
       nodes: late.join(","),
     });
   }
 
-  /** Waits as `announce` does, for these entries as they are now. The answer: ids of the nodes that have not confirmed. */
+  /**
+   * Waits like `announce` for the current version of these entries. Returns the ids of nodes that have not
+   * acknowledged.
+   */
   async untilKnown(keys: readonly EntryKey[], signal: AbortSignal): Promise<readonly string[]> {
     const late = await this.#confirmed(
       ({ subscription, isLate }) => isLate || keys.every((key) => subscription.hasConfirmed(key)),
@@ -139,8 +147,8 @@ export class NetworkFeed {
   }
 
   /**
-   * Takes the task out of every table. Settles when all connected nodes have confirmed, or at the bound. Returns the IDs of those
-   * that have not.
+   * Withdraws the task from every table and waits until all connected nodes acknowledge or the timeout expires. Returns
+   * the ids of nodes that have not acknowledged.
    */
   async withdraw(taskId: string, signal: AbortSignal): Promise<readonly string[]> {
     this.#tell(this.#catalog.withdraw(taskId));
@@ -153,7 +161,7 @@ export class NetworkFeed {
       for (const follower of this.#followers.values()) follower.isStuck ||= !hasConfirmed(follower);
     }
     if (late.length > 0)
-      this.#options.logger.warn("nodes did not confirm in time that nothing new is led to a task", {
+      this.#options.logger.warn("timed out waiting for nodes to stop routing to a task", {
         task: taskId,
         nodes: late.join(","),
       });
@@ -170,7 +178,7 @@ export class NetworkFeed {
     return [...this.#followers].flatMap(([nodeId, follower]) => (hasConfirmed(follower) ? [] : nodeId));
   }
 
-  /** Waits until all who follow have confirmed, within the bound. The answer: ids of the nodes that have not. */
+  /** Waits up to `ms` for all subscribers to acknowledge. Returns the ids of nodes that have not. */
   async #confirmed(
     hasConfirmed: (follower: Follower) => boolean,
     { ms, signal }: { readonly ms: number; readonly signal: AbortSignal },

@@ -1,10 +1,10 @@
-// What one agent holds of the network table: as it was last sent, what must be said to bring it up to date, and up to where the
-// node says that its kernel has followed. Pure.
+// Tracks one agent's network table: what was last sent, what must be sent next, and how much the node has applied to
+// its kernel. Pure.
 
 import { NetworkTableChange, NetworkTableChange_Action, type NetworkTableMessage } from "../../proto/gen/networks.ts";
 import { type Entry, type EntryKey, type NetworkCatalog, partsOf } from "./network-catalog.ts";
 
-/** Of one message. */
+/** Limits per message. */
 const CHANGES_MAX = 5_000;
 const BYTES_MAX = 1_048_576;
 
@@ -13,7 +13,7 @@ export type EntrySource = Pick<NetworkCatalog, "entryFor" | "keysFor">;
 interface Sent {
   readonly entry: Entry;
   readonly bytes: Uint8Array;
-  /** Of the message that it was in. */
+  /** Sequence number of the message that carried it. */
   readonly sequence: number;
 }
 
@@ -22,11 +22,11 @@ export class NetworkSubscription {
   readonly #catalog: EntrySource;
   readonly #sent = new Map<EntryKey, Sent>();
   readonly #dirty: Set<EntryKey>;
-  /** Task ids that connections may still be led to by the node, and the sequence that ends it. */
+  /** Tasks that the node may still route to, each with the sequence number that withdraws it. */
   readonly #leaving = new Map<string, number>();
   #sequence = 0;
   #acknowledged = 0;
-  /** The first table is not whole yet. */
+  /** True until the initial table has been sent in full. */
   #first = true;
 
   constructor(nodeId: string, catalog: EntrySource) {
@@ -43,7 +43,7 @@ export class NetworkSubscription {
     for (const key of keys) this.#dirty.add(key);
   }
 
-  /** The next message; undefined: the agent knows all of it. */
+  /** Returns the next message, or undefined if the agent is up to date. */
   next(): NetworkTableMessage | undefined {
     const changes: NetworkTableChange[] = [];
     let size = 0;
@@ -69,12 +69,12 @@ export class NetworkSubscription {
     for (const [taskId, until] of this.#leaving) if (until <= sequence) this.#leaving.delete(taskId);
   }
 
-  /** The node has confirmed the entry as it is now, or is not to know it. */
+  /** Whether the node has acknowledged the current entry or does not need it. */
   hasConfirmed(key: EntryKey): boolean {
     return !this.#dirty.has(key) && (this.#sent.get(key)?.sequence ?? 0) <= this.#acknowledged;
   }
 
-  /** The node may still lead connections to the task: it was told that it serves, and did not confirm what was said since. */
+  /** Whether the node may still route to the task: it was sent as serving, and no withdrawal has been acknowledged. */
   mayLeadTo(taskId: string): boolean {
     return this.#leaving.has(taskId) || this.#serves(`endpoint/${taskId}`);
   }

@@ -1,5 +1,6 @@
-// Which nodes are there: beats keep a node ready, silence makes it down (sooner where its host does not answer either), and after a day its
-// tasks are given up. When a manager begins, nobody has been heard yet: what was ready is unknown, with twice the time to come back.
+// Tracks node liveness. Heartbeats keep a node ready, and missed ones mark it down (sooner if its host also fails
+// probes). After a day its tasks are orphaned. A new leader marks ready nodes as unknown and gives them twice the usual
+// time to register.
 
 import type { Clock } from "../../proto/base/clock.ts";
 import { aborted } from "../../proto/base/abort.ts";
@@ -21,7 +22,7 @@ import { Heartbeats } from "./heartbeats.ts";
 import { type HostProbe, HostWatch, SILENCE_MS } from "./host-watch.ts";
 import { hostSilent, nodeState, taskOrphaned } from "./node-writes.ts";
 
-/** How long the tasks of a node that is down may still come back. */
+/** How long the tasks of a down node can still come back. */
 const ORPHANED_AFTER_MS = 86_400_000;
 
 export const LEFT_MESSAGE = "the node has left the cluster";
@@ -32,19 +33,19 @@ export interface NodeLifeOptions {
   readonly random: Random;
   readonly logger: Logger;
   readonly writer: BatchWriter;
-  /** Has the node a session at this moment? */
+  /** Whether the node currently has a session. */
   readonly isHere: (nodeId: string) => boolean;
-  /** Before the node is written down as down. */
+  /** Called before the node is marked down. */
   readonly onSilence: (nodeId: string) => void;
-  /** Whether the host of a node that is unknown seems gone. */
+  /** Reports whether the host of a node in the unknown state appears to be gone. */
   readonly onVerdict: (nodeId: string, isGone: boolean) => void;
-  /** Absent: heartbeats alone tell. */
+  /** If unset, only heartbeats are used. */
   readonly hosts?: HostsOptions | undefined;
 }
 
 export interface HostsOptions {
   readonly probe: HostProbe;
-  /** Its host is the one that asks: it is not asked. */
+  /** The leader's own node, which is not probed. */
   readonly ownNodeId: string;
 }
 
@@ -53,9 +54,9 @@ export class NodeLife {
   readonly #heartbeats: Heartbeats;
   readonly #hosts: HostWatch | undefined;
   readonly #downHosts: DownHosts | undefined;
-  /** By node that is down: cancels giving up its tasks. */
+  /** Functions that cancel the orphan timers of down nodes, by node id. */
   readonly #givingUp = new Map<string, () => void>();
-  /** Nodes that were unknown at the start and have not been heard since. */
+  /** Nodes that were unknown at the start and have not sent a heartbeat since. */
   readonly #unknown = new Set<string>();
 
   constructor(options: NodeLifeOptions) {
@@ -77,22 +78,22 @@ export class NodeLife {
         const status = store.view().nodes.get(nodeId)?.status;
         return status?.hostAnswers === true ? status.addr : undefined;
       },
-      onSilence: (nodeId) => this.#write([hostSilent(nodeId)], "a silent host cannot be recorded"),
+      onSilence: (nodeId) => this.#write([hostSilent(nodeId)], "failed to record an unresponsive host"),
     });
   }
 
-  /** The node registered, from this bare address. */
+  /** Called when the node registers from this IP address. */
   arrived(nodeId: string, addr: string): void {
     if (nodeId !== this.#options.hosts?.ownNodeId) this.#hosts?.follow(nodeId, addr);
     this.beat(nodeId);
   }
 
-  /** A connection of the node ended. */
+  /** Called when one of the node's connections closes. */
   lost(nodeId: string): void {
     this.#hosts?.suspect(nodeId);
   }
 
-  /** The node was heard; answers when it is to beat again (ms). */
+  /** Records a heartbeat and returns the next period in milliseconds. */
   beat(nodeId: string): number {
     this.#unknown.delete(nodeId);
     this.#givingUp.get(nodeId)?.();
@@ -102,7 +103,7 @@ export class NodeLife {
     return periodMs;
   }
 
-  /** The node says that it leaves the cluster: nothing of it will come back. Settles when that is written down. */
+  /** Marks a departing node down and orphans its tasks. Resolves when that is stored. */
   async left(nodeId: string): Promise<void> {
     const { clock, isHere, logger, store, writer } = this.#options;
     this.#unknown.delete(nodeId);
@@ -117,7 +118,7 @@ export class NodeLife {
     ]);
   }
 
-  /** The node's object is gone: nobody reports on its tasks any more. */
+  /** Orphans the tasks of a removed node, since they will get no more status reports. */
   removed(nodeId: string): void {
     this.#unknown.delete(nodeId);
     this.#heartbeats.forget(nodeId);
@@ -127,7 +128,7 @@ export class NodeLife {
     this.#giveUp(nodeId, `node ${nodeId} was removed from the cluster`);
   }
 
-  /** Takes stock, then keeps time until the signal aborts. */
+  /** Loads the nodes' states, then monitors them until the signal aborts. */
   async run(signal: AbortSignal): Promise<void> {
     try {
       this.#takeStock();
@@ -156,10 +157,10 @@ export class NodeLife {
       }
       this.#unknown.add(id);
       this.#heartbeats.beat(id, DEFAULTS.heartbeatGrace * 2);
-      const message = 'Node moved to "unknown" state because a manager began';
+      const message = 'Node moved to "unknown" state because a new leader started';
       writes.push(nodeState(id, { state: NodeStatus_State.UNKNOWN, message, stale: () => isHere(id) }));
     }
-    this.#write(writes, "nodes cannot be written down as unknown");
+    this.#write(writes, "failed to mark nodes as unknown");
     const homeless = new Set([...view.tasks.all()].map((task) => task.nodeId).filter((id) => id !== ""));
     for (const nodeId of homeless)
       if (view.nodes.get(nodeId) === undefined) this.#giveUp(nodeId, `node ${nodeId} was removed from the cluster`);
@@ -185,14 +186,14 @@ export class NodeLife {
     const message = this.#unknown.delete(nodeId)
       ? 'heartbeat failure for node in "unknown" state'
       : "heartbeat failure";
-    // Missed heartbeats say nothing about the host: it counts as answering until probes show otherwise.
+    // Missed heartbeats say nothing about the host, so it counts as responding until probes fail.
     const isProbed = this.#downHosts !== undefined && this.#options.store.view().nodes.get(nodeId)?.status.addr !== "";
     this.#down(nodeId, message, isProbed ? true : undefined);
   }
 
   #hostDead(nodeId: string): void {
     this.#heartbeats.forget(nodeId);
-    this.#down(nodeId, `the host has not answered for ${SILENCE_MS / 1_000} s`);
+    this.#down(nodeId, `the host has not responded for ${SILENCE_MS / 1_000} s`);
   }
 
   #down(nodeId: string, message: string, hostAnswers?: true): void {
@@ -204,7 +205,7 @@ export class NodeLife {
     const down = { state: NodeStatus_State.DOWN, message, hostAnswers, stale: () => isHere(nodeId) };
     const written = this.#options.writer.write([nodeState(nodeId, down)]).then(() => this.#downHosts?.follow(nodeId));
     written.catch((error: unknown) => {
-      logger.warn("a node cannot be written down as down; trying again", { node: nodeId, error: errorText(error) });
+      logger.warn("failed to mark a node as down; retrying", { node: nodeId, error: errorText(error) });
       if (!isHere(nodeId)) this.#heartbeats.beat(nodeId);
     });
   }
@@ -218,7 +219,7 @@ export class NodeLife {
     this.#givingUp.set(nodeId, cancel);
   }
 
-  /** Are the tasks of its service waited for, however long that takes? */
+  /** Whether the task's service is still waiting for it, which can outlast the orphan timeout. */
   #isAwaited(task: WholeTask): boolean {
     const view = this.#options.store.view();
     if (isAwaitedWriter(view, task)) return true;
@@ -232,11 +233,11 @@ export class NodeLife {
     const tasks = this.#options.store.view().tasks.byNode(nodeId).filter(isLost);
     this.#write(
       tasks.map((task) => taskOrphaned(task.id, { nowMs, message })),
-      "tasks cannot be given up",
+      "failed to mark tasks as orphaned",
     );
   }
 
-  /** A failure here is made good at the manager's next start: it is said and no more. */
+  /** Failures are only logged, because the next leader start repairs them. */
   #write(writes: readonly Write[], trouble: string): void {
     this.#options.writer.write(writes).catch((error: unknown) => {
       this.#options.logger.warn(trouble, { error: errorText(error) });

@@ -1,5 +1,4 @@
-// What the dispatcher writes about nodes and their tasks. Each is a Write: it looks at the transaction anew and may find that
-// there is nothing left to do.
+// The dispatcher's writes to nodes and tasks. Each re-reads the transaction and may turn out to be a no-op.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { Node, NodeDescription, NodeStatus_State, Task } from "../../proto/gen/objects.ts";
@@ -10,7 +9,7 @@ import type { WriteTx } from "../store/tx.ts";
 import type { Write } from "./batch-writer.ts";
 import { type CheckedUpdate, supersedes } from "./reports.ts";
 
-/** The node is here, as it describes itself, at this address. */
+/** Marks the node ready and stores its description and address. */
 export function nodeReady(
   nodeId: string,
   seen: { readonly description: NodeDescription; readonly addr: string },
@@ -27,7 +26,7 @@ export function nodeReady(
   });
 }
 
-/** The node is in another state, unless `stale` says at that moment that it is not so any more. */
+/** Sets the node's state, unless `stale` returns true when the write runs. */
 export function nodeState(
   nodeId: string,
   change: {
@@ -46,7 +45,7 @@ export function nodeState(
     })(tx);
 }
 
-/** The host of a node that is down no longer answers either. */
+/** Records that the host of a down node has also stopped responding. */
 export function hostSilent(nodeId: string): Write {
   return onNode(nodeId, (node) =>
     node.status.hostAnswers === true ? { ...node, status: { ...node.status, hostAnswers: undefined } } : node,
@@ -63,7 +62,7 @@ export function taskStatus(nodeId: string, { taskId, status }: CheckedUpdate): W
   };
 }
 
-/** Nobody will ever report on the task again. */
+/** Marks a task that will never get another status report. */
 export function taskOrphaned(taskId: string, change: { readonly nowMs: UnixMs; readonly message: string }): Write {
   return (tx) => {
     const task = tx.tasks.get(taskId);

@@ -1,4 +1,4 @@
-// How often one key may do something: at most `max` times in any window that begins with the first of them.
+// A fixed-window rate limiter: each key may act `max` times in a window that starts with its first action.
 
 import type { Clock } from "../../proto/base/clock.ts";
 
@@ -13,7 +13,7 @@ export interface RateLimitOptions {
   readonly windowMs: number;
 }
 
-/** Keys are the caller's to bound; those whose window is over are forgotten when the map doubles. */
+/** The caller must bound the number of keys. Expired ones are swept whenever the map doubles in size. */
 export class RateLimit {
   readonly #options: RateLimitOptions;
   readonly #counts = new Map<string, Count>();
@@ -23,7 +23,7 @@ export class RateLimit {
     this.#options = options;
   }
 
-  /** Counts one more; false when it is one too many. */
+  /** Counts an action and returns false if it exceeds the limit. */
   admit(key: string): boolean {
     const { clock, max, windowMs } = this.#options;
     const nowMs = clock.monotonicMs();

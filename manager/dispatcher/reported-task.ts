@@ -1,5 +1,5 @@
-// Checks a task that a node reports after a restore. The report is stored and parts of it reach other nodes' network tables, but its spec
-// is never run and gives the node no secret and no login.
+// Validates a task that a node reports after a restore. The report is stored, and parts of it reach other nodes'
+// network tables, but its spec is never run and grants the node no secrets or credentials.
 
 import { SwarmError } from "../../proto/base/errors.ts";
 import { parseIpRange } from "../../proto/base/ip.ts";
@@ -9,11 +9,11 @@ import { checkStatus } from "./reports.ts";
 
 const ID = /^[a-z0-9]{1,64}$/;
 const NAME = /^[\w.-]{0,255}$/;
-/** A spec has at most 128 KiB. */
+/** A spec takes at most 128 KiB. */
 const BYTES_MAX = 262_144;
 const PORT_MAX = 65_535;
 
-/** Throws InvalidArgument for what no manager ever assigned. */
+/** Throws InvalidArgument for a task that no manager could have assigned. */
 export function checkReportedTask(task: Task): Task {
   const { id, kept, networks, serviceId, serviceName, status } = task;
   if (!ID.test(id) || status === undefined) throw invalid("no valid id or no status");
@@ -30,8 +30,8 @@ export function checkReportedTask(task: Task): Task {
   if (addresses.some((address) => parseIpRange(address) === undefined)) throw invalid("an invalid address");
   const ports = [...task.ports, ...(service?.ports ?? [])];
   if (ports.some(({ publishedPort, targetPort }) => Math.max(publishedPort, targetPort) > PORT_MAX))
-    throw invalid(`a port over ${PORT_MAX}`);
-  // An agent that first heard of a task as orphaned repeats that state.
+    throw invalid(`a port greater than ${PORT_MAX}`);
+  // An agent that first received a task as orphaned reports that state back.
   const state = status.state === TaskState.ORPHANED ? TaskState.SHUTDOWN : status.state;
   return { ...task, status: checkStatus({ ...status, state }) };
 }

@@ -1,4 +1,4 @@
-// What an agent may say of its own tasks, checked before it is believed. Every text and list is bounded; a task's state only rises.
+// Validates agents' task status reports. Every string and list is bounded, and a task's state only moves forward.
 
 import { SwarmError } from "../../proto/base/errors.ts";
 import { parseIpRange } from "../../proto/base/ip.ts";
@@ -19,27 +19,30 @@ export interface CheckedUpdate {
   readonly status: TaskStatus;
 }
 
-/** Throws PermissionDenied for a task of another node, InvalidArgument for what no agent reports. Unknown tasks are left out. */
+/**
+ * Drops updates for unknown tasks. Throws PermissionDenied for another node's task and InvalidArgument for an invalid
+ * status.
+ */
 export function checkUpdates(
   updates: readonly TaskStatusUpdate[],
   from: { readonly nodeId: string; readonly find: (id: string) => WholeTask | undefined },
 ): CheckedUpdate[] {
   if (updates.length > UPDATES_MAX)
-    throw new SwarmError("InvalidArgument", `${updates.length} statuses in one report; ${UPDATES_MAX} are allowed`);
+    throw new SwarmError("InvalidArgument", `a report has ${updates.length} statuses; the limit is ${UPDATES_MAX}`);
   return updates.flatMap(({ taskId, status }) => {
     if (status === undefined) throw new SwarmError("InvalidArgument", "a report has no status");
     const task = from.find(taskId);
     if (task === undefined) return [];
     if (task.nodeId !== from.nodeId)
       throw new SwarmError("PermissionDenied", `task ${taskId} is not assigned to node ${from.nodeId}`);
-    // An agent that first heard of the task as orphaned repeats that state.
+    // An agent that first received the task as orphaned reports that state back.
     if (task.status.state === TaskState.ORPHANED) return [];
     const checked = checkStatus(status);
     return supersedes(checked, task.status) ? [{ taskId, status: checked }] : [];
   });
 }
 
-/** Is it news? A lower state never is. */
+/** Whether `status` should replace `before`. An earlier state never does. */
 export function supersedes(status: TaskStatus, before: TaskStatus): boolean {
   if (status.state !== before.state) return status.state > before.state;
   return Buffer.compare(TaskStatus.encode(status).finish(), TaskStatus.encode(before).finish()) !== 0;
@@ -48,16 +51,17 @@ export function supersedes(status: TaskStatus, before: TaskStatus): boolean {
 export function checkStatus(status: TaskStatus): TaskStatus {
   const known = Object.values(TaskState).includes(status.state);
   if (!known || status.state < TaskState.ASSIGNED || status.state > TaskState.REJECTED)
-    throw new SwarmError("InvalidArgument", `an agent does not report state ${status.state}`);
+    throw new SwarmError("InvalidArgument", `an agent cannot report state ${status.state}`);
   if (status.ports.length > PORTS_MAX || (status.container?.addresses.length ?? 0) > ADDRESSES_MAX)
     throw new SwarmError("InvalidArgument", "a status has too many ports or addresses");
   const texts = [status.container?.containerId ?? "", ...(status.container?.addresses ?? [])];
   if (texts.some((text) => text.length > 128) || status.ports.some((port) => port.name.length > 64))
-    throw new SwarmError("InvalidArgument", "a status has an id, an address or a port's name that is too long");
+    throw new SwarmError("InvalidArgument", "a status has an id, address or port name that is too long");
   const bad = status.container?.addresses.find((address) => parseIpRange(address) === undefined);
-  if (bad !== undefined) throw new SwarmError("InvalidArgument", `a status has ${JSON.stringify(bad)} as an address`);
+  if (bad !== undefined)
+    throw new SwarmError("InvalidArgument", `a status has an invalid address ${JSON.stringify(bad)}`);
   const port = status.ports.find(({ publishedPort, targetPort }) => publishedPort > PORT_MAX || targetPort > PORT_MAX);
-  if (port !== undefined) throw new SwarmError("InvalidArgument", `a status has a port over ${PORT_MAX}`);
+  if (port !== undefined) throw new SwarmError("InvalidArgument", `a status has a port greater than ${PORT_MAX}`);
   return {
     ...status,
     message: plainLine(status.message.slice(0, TEXT_LENGTH_MAX)),
@@ -68,7 +72,7 @@ export function checkStatus(status: TaskStatus): TaskStatus {
 /** Far more than a cluster publishes. */
 const PROGRAM_PORTS_MAX = 1_000;
 
-/** Those that are ports, "22/tcp": what else a node says costs it alone. */
+/** Keeps only well-formed ports, such as "22/tcp", so that a bad report affects no other node. */
 export function checkProgramPorts(ports: readonly string[]): readonly string[] {
   return ports.slice(0, PROGRAM_PORTS_MAX).filter((port) => /^\d{1,5}\/(tcp|udp|sctp)$/.test(port));
 }

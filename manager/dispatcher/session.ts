@@ -1,14 +1,13 @@
-// One registration of one node: its id, what its streams must be told, and how it ends. A stream that the agent opens
-// anew takes the place of the one before.
+// One node's registration: its id, its streams and their pending updates. A reopened stream replaces the previous one.
 
 import { type ChildAbort, childOf } from "../../proto/base/abort.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
 import { Notice } from "../../proto/base/notice.ts";
 
-/** One of the session's streams. Its signal aborts with the caller, the session, or the stream that replaces it. */
+/** A stream's signal aborts when the caller cancels, the session ends, or a new stream replaces it. */
 export interface SessionStream {
   readonly signal: AbortSignal;
-  /** Call it when the stream is over. */
+  /** Must be called when the stream ends. */
   release(): void;
 }
 
@@ -17,11 +16,11 @@ export type StreamKind = "session" | "assignments" | "networks";
 export class Session {
   readonly id: string;
   readonly nodeId: string;
-  /** Raised when the session's message may have changed. */
+  /** Notified when the session message may have changed. */
   readonly news: Notice = new Notice();
-  /** Raised when `dirty` grew. */
+  /** Notified when `dirty` grows. */
   readonly work: Notice = new Notice();
-  /** Ids of tasks that may have to be told to the agent. */
+  /** Ids of tasks that may need to be sent to the agent. */
   readonly dirty: Set<string> = new Set();
   readonly #ended = new AbortController();
   readonly #streams = new Map<StreamKind, ChildAbort>();
@@ -31,13 +30,13 @@ export class Session {
     this.nodeId = options.nodeId;
   }
 
-  /** Ends its streams with the reason; the agent hears it. */
+  /** Ends all streams. The agent receives the reason. */
   end(reason: SwarmError): void {
     this.#ended.abort(reason);
   }
 
   open(kind: StreamKind, caller: AbortSignal): SessionStream {
-    this.#streams.get(kind)?.abort(new SwarmError("FailedPrecondition", "the agent opened this stream anew"));
+    this.#streams.get(kind)?.abort(new SwarmError("FailedPrecondition", "the agent reopened this stream"));
     const stream = childOf(caller);
     const end = (): void => stream.abort(this.#ended.signal.reason);
     if (this.#ended.signal.aborted) end();

@@ -1,6 +1,6 @@
-// Joins a person's stream (exec, attach, logs) with the one that the task's agent opens for it (ARCHITECTURE.md, "How exec and logs reach
-// a task"). The broker announces, waits for the agent, and then each end pulls from the other, so the slower one sets the pace and nothing
-// is held here. It knows nodes and frames, not what a frame means beyond which one is the last.
+// Connects a client's stream (exec, attach, logs) to the stream that the task's agent opens for it. The broker
+// announces the stream and waits for the agent. Each end then pulls from the other, so the slower one sets the pace and
+// nothing is buffered. Frames are opaque, except that the broker recognizes the last one.
 
 import { abortable, childOf } from "../../proto/base/abort.ts";
 import type { Clock } from "../../proto/base/clock.ts";
@@ -10,25 +10,25 @@ import type { StreamRequest } from "../../proto/gen/dispatcher.ts";
 import type { StreamFrame, StreamOpen } from "../../proto/gen/streams.ts";
 import { newId } from "../../proto/model/ids.ts";
 
-/** Longest wait for the agent to open a stream, and for its first frame when it has. */
+/** Timeout for the agent to open a stream, and then for its first frame. */
 const OPEN_MS_MAX = 10_000;
-/** Streams of one node, opening or open; less than the agent serves. */
+/** Limit on pending and open streams per node. It is below the agent's own limit. */
 const NODE_STREAMS_MAX = 200;
 
 export interface StreamTarget {
   readonly nodeId: string;
-  /** How messages name the node. */
+  /** Used in error messages. */
   readonly nodeName: string;
 }
 
 interface Joint {
   readonly request: StreamRequest;
   readonly target: StreamTarget;
-  /** What the client sends. */
+  /** Frames from the client. */
   readonly input: AsyncIterable<StreamFrame>;
-  /** Settles with what the agent sends, when it has opened the stream. */
+  /** Resolves to the agent's frames once it has opened the stream. */
   readonly opened: PromiseWithResolvers<AsyncIterator<StreamFrame>>;
-  /** Aborts when either end is over; the reason says which and why. */
+  /** Aborts when either side ends. The reason says which side and why. */
   readonly over: AbortController;
   accepted: boolean;
 }
@@ -37,7 +37,7 @@ export class StreamBroker {
   readonly #clock: Clock;
   readonly #random: Random;
   readonly #joints = new Map<string, Joint>();
-  /** By node: told when its announcements changed. */
+  /** By node id. Called when the node's announced streams change. */
   readonly #listeners = new Map<string, Set<() => void>>();
 
   constructor(options: { readonly clock: Clock; readonly random: Random }) {
@@ -45,14 +45,14 @@ export class StreamBroker {
     this.#random = options.random;
   }
 
-  /** Streams that the node's agent has yet to open. */
+  /** Returns the streams that the node's agent has not opened yet. */
   announced(nodeId: string): readonly StreamRequest[] {
     return this.#of(nodeId)
       .filter((joint) => !joint.accepted)
       .map((joint) => joint.request);
   }
 
-  /** Calls `listener` when `announced` has more; the answer stops that. */
+  /** Calls `listener` when a stream is announced. Returns a function that unsubscribes. */
   listen(nodeId: string, listener: () => void): () => void {
     const listeners = this.#listeners.get(nodeId) ?? new Set();
     this.#listeners.set(nodeId, listeners.add(listener));
@@ -63,9 +63,9 @@ export class StreamBroker {
   }
 
   /**
-   * Asks the node for a stream, hands it `input`, and gives what it answers until its last frame (exit or error). Throws
-   * "Unavailable" when the agent does not open it in time or goes away before the end, "ResourceExhausted" when the node has
-   * too many. Leaving the loop ends the agent's side.
+   * Opens a stream to the node, sends it `input`, and yields its frames up to the last one (exit or error). Leaving the
+   * loop closes the agent's side. Throws Unavailable if the agent does not open the stream in time or disconnects
+   * early, and ResourceExhausted if the node has too many streams.
    */
   async *connect(
     target: StreamTarget,
@@ -88,12 +88,12 @@ export class StreamBroker {
     } finally {
       cancel();
       this.#joints.delete(joint.request.streamId);
-      joint.over.abort(new SwarmError("Cancelled", "the client has gone away"));
+      joint.over.abort(new SwarmError("Cancelled", "the client disconnected"));
       child.release();
     }
   }
 
-  /** The agent's end (Dispatcher.Stream). Its first frame must accept a stream that was announced to this very node. */
+  /** The agent's side (Dispatcher.Stream). Its first frame must accept a stream that was announced to this node. */
   async *accept(
     nodeId: string,
     frames: AsyncIterable<StreamFrame>,
@@ -111,12 +111,12 @@ export class StreamBroker {
         if (next.done === true) break;
         yield next.value;
       }
-      // The client has no more to say; the agent goes on until its own last frame.
+      // The client's input has ended. The agent continues until its own last frame.
       await abortable(new Promise<never>(() => undefined), child.signal);
     } catch (error) {
-      // The client's end, whether it left or heard the last frame, is an ordinary end here.
+      // The client disconnected or received the last frame. Both are a normal end.
       if (joint.over.signal.aborted) return;
-      // What the client sent was refused: it is the one to hear why.
+      // The client's input was rejected, so the client gets the error.
       if (!signal.aborted) joint.over.abort(error);
       throw error;
     } finally {
@@ -132,7 +132,7 @@ export class StreamBroker {
     if (this.#of(target.nodeId).length >= NODE_STREAMS_MAX) {
       throw new SwarmError(
         "ResourceExhausted",
-        `node ${target.nodeName} has ${NODE_STREAMS_MAX} streams open already; close some and try again`,
+        `node ${target.nodeName} already has ${NODE_STREAMS_MAX} open streams; close some and try again`,
       );
     }
     const request: StreamRequest = { streamId: newId(this.#random), open };
@@ -146,7 +146,7 @@ export class StreamBroker {
   async #firstFrame(frames: AsyncIterator<StreamFrame>, signal: AbortSignal): Promise<string> {
     const child = childOf(signal);
     const cancel = this.#clock.after(OPEN_MS_MAX, () =>
-      child.abort(new SwarmError("DeadlineExceeded", "the stream's first frame did not come")),
+      child.abort(new SwarmError("DeadlineExceeded", "timed out waiting for the stream's first frame")),
     );
     try {
       const first = await abortable(frames.next(), child.signal);
@@ -162,7 +162,7 @@ export class StreamBroker {
   #claim(nodeId: string, streamId: string): Joint {
     const joint = this.#joints.get(streamId);
     if (joint === undefined || joint.accepted || joint.over.signal.aborted)
-      throw new SwarmError("NotFound", "nobody waits for this stream any more");
+      throw new SwarmError("NotFound", "no client is waiting for this stream");
     if (joint.target.nodeId !== nodeId)
       throw new SwarmError("PermissionDenied", "this stream was announced to another node");
     joint.accepted = true;
@@ -174,7 +174,7 @@ export class StreamBroker {
   }
 }
 
-/** The agent's next frame; a stream that ends or breaks before its last frame means that the agent is gone. */
+/** Returns the agent's next frame. If the stream ends or fails before its last frame, the agent has disconnected. */
 async function pull(frames: AsyncIterator<StreamFrame>, target: StreamTarget): Promise<StreamFrame> {
   const next = await frames.next().catch((cause: unknown) => {
     throw lost(target, cause);
@@ -190,14 +190,14 @@ function isLast({ frame }: StreamFrame): boolean {
 function silent({ nodeName }: StreamTarget): SwarmError {
   return new SwarmError(
     "Unavailable",
-    `node ${nodeName} did not open the stream within ${OPEN_MS_MAX / 1000} s: it may be down or cut off; see tsswarm node ls`,
+    `node ${nodeName} did not open the stream within ${OPEN_MS_MAX / 1000} s: it may be down or unreachable; see tsswarm node ls`,
   );
 }
 
 function lost({ nodeName }: StreamTarget, cause?: unknown): SwarmError {
   return new SwarmError(
     "Unavailable",
-    `node ${nodeName} went away before the stream ended; try again when it is back`,
+    `node ${nodeName} disconnected before the stream ended; try again when it is back`,
     cause === undefined ? {} : { cause },
   );
 }

@@ -1,4 +1,4 @@
-// The one way by which the content of a secret leaves the managers for a node: that node asks for the files of a task that it is to run.
+// Serves a task's secrets and configs to the node that must run it. This is the only way secret contents reach a node.
 
 import { SwarmError } from "../../proto/base/errors.ts";
 import { FILE_NOUNS, versionId } from "../../proto/model/files.ts";
@@ -6,7 +6,10 @@ import type { WholeFileVersion } from "../../proto/model/objects.ts";
 import { TaskState, isEnded, wantsToRun } from "../../proto/model/task-state.ts";
 import type { ReadTx } from "../store/tx.ts";
 
-/** Each once. Throws PermissionDenied for any other task, and FailedPrecondition for a content that is not there. */
+/**
+ * Throws PermissionDenied unless the node is meant to run the task, and FailedPrecondition if a file's content is
+ * missing.
+ */
 export function taskFiles(
   view: ReadTx,
   { nodeId, taskId }: { readonly nodeId: string; readonly taskId: string },
@@ -19,7 +22,7 @@ export function taskFiles(
     isEnded(task.status.state) ||
     !wantsToRun(task.desiredState)
   )
-    throw new SwarmError("PermissionDenied", `node ${nodeId} is not to run this task`);
+    throw new SwarmError("PermissionDenied", `node ${nodeId} is not assigned to run this task`);
   const versions = FILE_NOUNS.flatMap((noun) =>
     task.spec.container[`${noun}s`].map((reference) => {
       const { name } = reference;
@@ -28,7 +31,7 @@ export function taskFiles(
       if (version.data.length > 0) return version;
       throw new SwarmError(
         "FailedPrecondition",
-        `${noun} ${name} has no content, for the backup that it came from was not sealed: give it one with 'tsswarm ${noun} set ${name}'`,
+        `${noun} ${name} has no content because it was restored from an unencrypted backup; set it with 'tsswarm ${noun} set ${name}'`,
       );
     }),
   );

@@ -1,4 +1,4 @@
-// The dispatcher's calls about volumes: checks what a node sends and stores it, in as many transactions as it takes.
+// The dispatcher's volume calls. Validates a node's report and stores it in as many transactions as needed.
 
 import { SwarmError } from "../../proto/base/errors.ts";
 import type { ReportVolumesRequest, ReportVolumesResponse, VolumeReport } from "../../proto/gen/volumes.ts";
@@ -11,7 +11,7 @@ import { storeReports, withAbsent } from "../volumes/reports.ts";
 
 const NAME_LENGTH_MAX = 255;
 
-/** `sessionNode` throws once the session is over, so that an old report never overwrites a newer one. */
+/** `sessionNode` throws once the session has ended, so an old report never overwrites a newer one. */
 export async function reportVolumes(
   store: Pick<Store, "update">,
   request: ReportVolumesRequest,
@@ -43,6 +43,6 @@ function checkNames(names: readonly string[]): void {
   if (names.length <= VOLUME_PAGE_MAX && names.every((name) => name !== "" && name.length <= NAME_LENGTH_MAX)) return;
   throw new SwarmError(
     "InvalidArgument",
-    `a call may name ${VOLUME_PAGE_MAX} volumes, each with 1 to ${NAME_LENGTH_MAX} characters`,
+    `a call can name at most ${VOLUME_PAGE_MAX} volumes, each with 1 to ${NAME_LENGTH_MAX} characters`,
   );
 }

@@ -1,5 +1,5 @@
-// What the Archive adds to the events of a manager's history: the cluster's from before its reach and in its gaps, and those of all
-// nodes' containers. A Redis that does not answer costs one warning.
+// Supplements a manager's history with events from Redis: cluster events that predate the history or fall in its gaps,
+// and container events from all nodes. If Redis is unavailable, the reader gets one warning.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { isSwarmError } from "../../proto/base/errors.ts";
@@ -10,7 +10,7 @@ import type { EventPeriod, EventWarning } from "../../proto/model/events.ts";
 import type { Gap } from "../history/types.ts";
 
 const MINUTE_US = 60_000_000;
-/** Of one minute, put in order together. */
+/** Limit on events from one minute that are sorted together. */
 const SORTED_MAX = 20_000;
 
 export class ArchivedEvents {
@@ -26,20 +26,20 @@ export class ArchivedEvents {
     this.#signal = signal;
   }
 
-  /** Time of the cluster's first event between the two moments, whatever the period. */
+  /** Returns the time of the first cluster event within the gap, regardless of the requested period. */
   async firstIn({ fromMs, toMs }: Gap): Promise<UnixMs | undefined> {
     for await (const { atUs } of this.#read(CLUSTER_EVENTS, { sinceMs: fromMs + 1, untilMs: toMs - 1 }))
       return atUs / 1_000;
     return undefined;
   }
 
-  /** Each once, though both have those at the ends of a gap. */
+  /** Fills the gaps from Redis. Events at the edges of a gap are in both sources and are yielded once. */
   async *filled(recorded: AsyncIterable<ClusterEvent>, gaps: readonly Gap[]): AsyncGenerator<ClusterEvent> {
     let last: ClusterEvent | undefined;
     for await (const event of this.#withGaps(recorded, gaps)) if (comesAfter(event, last)) yield (last = event);
   }
 
-  /** In the order of time. */
+  /** Merges in container events in time order. */
   async *withContainers(cluster: AsyncIterable<ClusterEvent>): AsyncGenerator<ClusterEvent | EventWarning> {
     const containers = this.#containers();
     let next = await containers.next();
@@ -75,7 +75,7 @@ export class ArchivedEvents {
     yield* sorted();
     try {
       const lost = this.#isAway ? 0 : await this.#archive.lostIn(CONTAINER_EVENTS, this.#period, this.#signal);
-      if (lost > 0) this.#warnings.push({ warning: `${lost} events of containers never reached Redis` });
+      if (lost > 0) this.#warnings.push({ warning: `${lost} container events never reached Redis` });
     } catch (error) {
       this.#failed(error);
     }
@@ -94,7 +94,7 @@ export class ArchivedEvents {
     this.#signal.throwIfAborted();
     if (!isSwarmError(error)) throw error;
     if (!this.#isAway)
-      this.#warnings.push({ warning: `only the events that this node has are shown: ${error.message}` });
+      this.#warnings.push({ warning: `showing only the events stored on this node: ${error.message}` });
     this.#isAway = true;
   }
 }

@@ -1,5 +1,5 @@
-// Puts the name of who called on every entry that a call writes, whichever handler writes it. Only writes through `signingStore` are named:
-// passes and timers that a call wakes inherit its context, and write in nobody's name.
+// Records the caller as the author of every log entry that a call writes. Only writes through `signingStore` get an
+// author, because passes and timers that a call wakes inherit its async context but do not act on its behalf.
 
 import { AsyncLocalStorage } from "node:async_hooks";
 import type { CallContext } from "../../proto/rpc/caller.ts";
@@ -10,7 +10,7 @@ type Handler = (request: unknown, context: CallContext) => Promise<unknown> | As
 
 const calls = new AsyncLocalStorage<CallContext>();
 
-/** The store for the handlers that `withAuthors` is given. */
+/** Wraps the store for the handlers that are passed to `withAuthors`. */
 export function signingStore(store: Store, leaderId: string): Store {
   const members = [{ nodeId: leaderId, isLeader: true }];
   const update: Store["update"] = (write) => {
@@ -37,7 +37,7 @@ export function withAuthors<H extends object>(handlers: H): H {
   return Object.fromEntries(entries) as H;
 }
 
-/** A generator runs in the context of whoever asks for its next item. */
+/** A generator runs in the context of the code that calls `next`, so the call's context is restored for each item. */
 function streamIn(context: CallContext, stream: AsyncIterable<unknown>): AsyncIterableIterator<unknown> {
   const items = stream[Symbol.asyncIterator]();
   return {

@@ -1,15 +1,17 @@
-// Which fields of a stored object differ, by their names alone. Secret ones are passed over: history does not keep them, and an event is
-// the same whether it is made at once or a week later.
+// Lists the names of the fields that changed in a stored object. Secret fields are skipped: history does not store
+// them, and an event must be the same whether it is built live or a week later.
 
 import { snake } from "../../proto/model/spec-diff.ts";
 import { equalValues } from "../control/equal.ts";
 import type { StoreEvent } from "../store/events.ts";
 import { KINDS } from "../store/kinds.ts";
 
-/** Their keys are the user's. */
+/** Maps whose keys are user-defined. */
 const MAP = /(labels|options|sysctls)$/i;
 
-/** "task.container.env" for a field of the specification; with "all" the others too: "cert_expires_at_ms". */
+/**
+ * Returns spec fields as in "task.container.env". With "all", also returns other fields, as in "cert_expires_at_ms".
+ */
 export function changedFields({ kind, object, old }: StoreEvent, which: "spec" | "all"): readonly string[] {
   const found: string[] = [];
   const compare = (pair: readonly unknown[], path: string): void => {

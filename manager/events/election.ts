@@ -1,4 +1,5 @@
-// A leader begins with an entry that says so, and changes nothing: every manager then knows who led when.
+// A new leader first commits an entry that records its election, so every manager knows the leader at any point in
+// time.
 
 import type { Clock } from "../../proto/base/clock.ts";
 import { isSwarmError } from "../../proto/base/errors.ts";
@@ -8,7 +9,7 @@ import type { Store } from "../store/store.ts";
 
 const RETRY_MS = 1_000;
 
-/** At most once: what may have been written is not tried again. */
+/** Writes at most once: an attempt that may have been committed is not retried. */
 export async function recordElection(
   { clock, store }: { readonly clock: Clock; readonly store: Store },
   elected: Election,

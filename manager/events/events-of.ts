@@ -1,5 +1,5 @@
-// The events of one entry of the log: one for each object that it changed, and one more where an update took a turn, a task left
-// its data or a leader began. Pure, so every manager tells the same, at once or from its history.
+// Derives the events of one log entry: one per changed object, plus one for an update's state change, a task moving
+// away from its data, or an election. Pure, so all managers report the same events, live or from history.
 
 import { isHidden } from "../control/shown.ts";
 import type { ClusterEvent } from "../../proto/gen/events.ts";
@@ -60,11 +60,11 @@ function draftOf(change: StoreEvent, find: Find): Draft {
     id: object.id,
     attributes: { ...about, ...more },
   });
-  // To people a service is gone once it is marked; the object stays until its tasks have ended.
+  // To users, a service is removed as soon as it is marked. The object remains until its tasks have ended.
   if (kind === "service" && old?.pendingDelete === true)
     return draft(change.action === "remove" ? "destroy" : "removing");
   if (kind === "service" && object.pendingDelete) return draft("remove");
-  // The record of a deployment goes, not the stack.
+  // Removing a deployment record does not remove the stack.
   if (change.action === "remove") return draft(kind === "deployment" ? "prune" : "remove");
   if (old === undefined) return draft(kind === "deployment" ? "started" : "create", details);
   const before = OUTLINES[kind](old as never, find).facts ?? {};
@@ -78,7 +78,7 @@ function draftOf(change: StoreEvent, find: Find): Draft {
   if (kind !== "task" || !isTold) told["changed"] = changedFields(change, isTold ? "spec" : "all").join(" ");
   const state = told["state.new"];
   if (state === undefined) return draft("update", told);
-  // Docker has events of nodes, and calls them all "update".
+  // Docker uses the action "update" for all node state changes.
   return draft(kind === "node" ? "update" : String(state), { ...told, ...details });
 }
 
@@ -89,7 +89,7 @@ function volumeWarning({ object, old }: ChangeOf<"task">, find: Find): readonly 
   return [{ type: "task", action: "volume_warning", id: object.id, attributes }];
 }
 
-/** By the ids of objects: who asked earlier for what a pass does to them now, in a deploy or for a secret's new version. */
+/** Maps object ids to the user whose earlier request (a deploy or a new secret version) a pass is now carrying out. */
 function laterAuthors(changes: readonly StoreEvent[], find: Find): ReadonlyMap<string, string | undefined> {
   const authors = new Map<string, string | undefined>();
   for (const { action, kind, object } of changes) {
@@ -101,7 +101,7 @@ function laterAuthors(changes: readonly StoreEvent[], find: Find): ReadonlyMap<s
   return authors;
 }
 
-/** Docker's events have a name also where it is empty. */
+/** Docker's events always have a name attribute, even an empty one. */
 function texts(attributes: Attributes): Record<string, string> {
   const said: Record<string, string> = { name: "" };
   for (const [key, value] of Object.entries(attributes))

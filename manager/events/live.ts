@@ -1,5 +1,5 @@
-// The events of new entries for all who listen, made once: a reader of history holds a whole state, and decodes every entry. A listener
-// that falls far behind holds nothing here, and reads what it missed by itself.
+// Builds the events of new log entries once for all listeners, because each history reader holds a full state and
+// decodes every entry. A listener that falls far behind loses its queue and catches up from history by itself.
 
 import type { Clock, UnixMs } from "../../proto/base/clock.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
@@ -11,7 +11,10 @@ import { eventsOf } from "./events-of.ts";
 
 const LISTENERS_MAX = 128;
 const WAITING_EVENTS_MAX = 20_000;
-/** With more listeners, each gathers events for a moment: a write to every socket for every entry costs more than the entry. */
+/**
+ * With more listeners than this, events are briefly batched. Writing to every socket for every entry costs more than
+ * the entry.
+ */
 const PROMPT_LISTENERS_MAX = 4;
 const GATHER_MS = 50;
 
@@ -42,7 +45,7 @@ export class LiveEvents {
   readonly #store: Pick<Store, "version">;
   readonly #clock: Clock;
   readonly #listeners = new Set<Listener>();
-  /** Aborted while there is no listener. */
+  /** Aborted while there are no listeners. */
   #reading: AbortController | undefined;
 
   constructor(history: History, store: Pick<Store, "version">, clock: Clock) {
@@ -51,7 +54,7 @@ export class LiveEvents {
     this.#clock = clock;
   }
 
-  /** Each entry once, in order, without end. Throws as `History.commits` does. */
+  /** Yields each entry once, in order, indefinitely. Throws the same errors as `History.commits`. */
   async *after(index: number, signal: AbortSignal): AsyncGenerator<EntryEvents> {
     for (let last = index; ;) {
       const listener = this.#add();
@@ -86,7 +89,7 @@ export class LiveEvents {
     if (this.#listeners.size >= LISTENERS_MAX)
       throw new SwarmError(
         "ResourceExhausted",
-        `${LISTENERS_MAX} clients listen to this manager's events; ask another`,
+        `${LISTENERS_MAX} clients are already listening to this manager's events; use another manager`,
       );
     if (this.#listeners.size === 0) {
       this.#reading = new AbortController();
@@ -103,7 +106,7 @@ export class LiveEvents {
     if (this.#listeners.size === 0) this.#reading?.abort();
   }
 
-  /** Never rejects: its listeners throw. */
+  /** Never rejects. Errors are thrown to the listeners. */
   async #read(signal: AbortSignal): Promise<void> {
     try {
       for await (const entry of entryEvents(this.#history, { from: "now", until: "never" }, signal))

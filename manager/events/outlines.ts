@@ -1,5 +1,5 @@
-// What events say of each kind of stored object. Events leave the cluster: of a specification they hold the name, the image and the
-// number of replicas, and no other value. A kind without a row here does not compile.
+// The event attributes of each kind of stored object. Events leave the cluster, so the only spec values in them are the
+// name, the image and the replica count. Omitting a kind here is a compile error.
 
 import { ContainerStatus_Health, NodeStatus_State, UpdateStatus_State } from "../../proto/gen/objects.ts";
 import { NodeRole, NodeSpec_Availability } from "../../proto/gen/specs.ts";
@@ -17,20 +17,20 @@ import { taskName } from "../../proto/model/task-name.ts";
 import { taskStateName } from "../../proto/model/task-state.ts";
 import type { Kind, Objects } from "../store/kinds.ts";
 
-/** What is undefined or empty is left out. */
+/** Undefined and empty values are omitted. */
 export type Attributes = Readonly<Record<string, string | number | undefined>>;
 
 export interface Outline {
   readonly type: string;
-  /** In every event of the object. */
+  /** Included in every event of the object. */
   readonly about: Attributes;
-  /** Told when they change, as "state.old" and "state.new". */
+  /** Included when they change, as in "state.old" and "state.new". */
   readonly facts?: Attributes;
-  /** Told when the object is created, and when its state changes. */
+  /** Included when the object is created and when its state changes. */
   readonly details?: Attributes;
 }
 
-/** Also finds what the same commit removed. */
+/** Also finds objects that the same commit removed. */
 export type Find = <K extends Kind>(kind: K, id: string) => Objects[K] | undefined;
 
 export const OUTLINES: { readonly [K in Kind]: (object: Objects[K], find: Find) => Outline } = {
@@ -66,7 +66,7 @@ export const OUTLINES: { readonly [K in Kind]: (object: Objects[K], find: Find) 
     facts: { addresses: addresses.join(" ") },
   }),
   volume: ({ homeOf, hostname, missing, name, nodeId, stale }) => ({
-    // Docker's type "volume" is for the volumes of the node that is asked.
+    // Docker reserves the type "volume" for the local node's volumes.
     type: "volume_copy",
     about: { name, node: hostname, "node.id": nodeId },
     facts: { home: homeOf.join(" "), state: missing ? "missing" : stale ? "stale" : "ok" },

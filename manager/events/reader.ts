@@ -1,4 +1,5 @@
-// The cluster's events for one listener, from this manager's history: those up to the moment at which it was made, and those after.
+// Reads cluster events for one client from this manager's history, split into those before and after the reader's
+// creation.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { printMoment, printReach } from "../../proto/base/moment.ts";
@@ -12,12 +13,12 @@ import { type LiveEvents, entryEvents } from "./live.ts";
 
 export interface EventReaderOptions {
   readonly history: History;
-  /** Absent: it follows history by itself, as one does that ends at a time. */
+  /** If unset, the reader follows the history by itself, as it also does when it has an end time. */
   readonly live?: LiveEvents;
-  /** Of the last entry that is committed now. */
+  /** The index of the last committed entry. */
   readonly index: number;
   readonly changedAtMs: UnixMs;
-  /** Is read up to `nowMs`. */
+  /** Redis is read up to `nowMs`. */
   readonly archive?: Archive | undefined;
   readonly nowMs?: UnixMs;
 }
@@ -40,7 +41,7 @@ export class EventReader implements ClusterEvents {
     const isAsked = (gap: Gap): boolean => gap.toMs >= sinceMs && gap.fromMs <= untilMs;
     for (const gap of gaps.filter(isAsked)) if ((await archived.firstIn(gap)) === undefined) yield gapWarning(gap);
     yield* archived.withContainers(archived.filled(this.#recorded(period, signal), [before, ...gaps]));
-    // Reading may have come upon damage.
+    // Reading may have uncovered corruption, and with it new gaps.
     for (const gap of history.reach().gaps.filter(isAsked))
       if (!gaps.some((known) => known.fromMs <= gap.fromMs && known.toMs >= gap.toMs)) yield gapWarning(gap);
   }
@@ -69,5 +70,7 @@ export class EventReader implements ClusterEvents {
 }
 
 function gapWarning({ fromMs, toMs }: Gap): EventWarning {
-  return { warning: `this manager has no events from ${printMoment(fromMs)} to ${printReach(toMs)}; another may` };
+  return {
+    warning: `this manager has no events from ${printMoment(fromMs)} to ${printReach(toMs)}; another manager may have them`,
+  };
 }

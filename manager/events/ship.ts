@@ -1,5 +1,5 @@
-// The leader sends the cluster's events from its history to the Archive. Redis alone says how far they have come, so a new leader, a write
-// whose answer was lost and a Redis that was emptied are one case: begin again after its last event.
+// The leader ships cluster events from its history to Redis. Progress is tracked only in Redis, so a new leader, a lost
+// reply and a flushed Redis are all handled the same way: resume after the last event in Redis.
 
 import { AssertionError } from "../../proto/base/assert.ts";
 import { errorText } from "../../proto/base/errors.ts";
@@ -19,10 +19,10 @@ export interface ShipOptions extends ArchiveWriter {
   readonly logger: Logger;
 }
 
-/** With so many waiting, history is read no further. */
+/** Reading pauses while this many events are queued. */
 const BATCH_EVENTS = 1_000;
 const GATHER_MS = 1_000;
-/** After a full batch: a week of history is sent beside the leader's work. */
+/** Pause after a full batch, so that shipping a week of history does not starve the leader's other work. */
 const REST_MS = 100;
 const AFTER_FAILURE_MS = 10_000;
 
@@ -33,7 +33,7 @@ export async function shipEvents(options: ShipOptions, signal: AbortSignal): Pro
       await options.clock.sleep(GATHER_MS, signal);
     } catch (error) {
       if (signal.aborted || error instanceof AssertionError) throw error;
-      options.logger.warn("events cannot be sent to Redis; trying again", { error: errorText(error) });
+      options.logger.warn("failed to send events to Redis; retrying", { error: errorText(error) });
       await options.clock.sleep(AFTER_FAILURE_MS, signal);
     }
   }
@@ -48,16 +48,16 @@ class Shipping {
   readonly #waiting: ClusterEvent[] = [];
   readonly #more = new Notice();
   readonly #room = new Notice();
-  /** What Redis should end with. */
+  /** The event that should be the last one in Redis. */
   #last: ClusterEvent | undefined;
-  /** The Archive orders by time, so that of the records never goes back, though leaders' clocks differ. */
+  /** Redis orders records by time, so their timestamps must never decrease, even if leaders' clocks differ. */
   #atMs = 0;
 
   constructor(options: ShipOptions) {
     this.#options = options;
   }
 
-  /** Settles when Redis does not stand where it was left, or is another. */
+  /** Resolves when the last event in Redis is not the expected one, or the Redis setting changes. */
   async run(signal: AbortSignal): Promise<void> {
     this.#last = await untilArchived(this.#options, () => this.#newest(signal), signal);
     const group = new Group(signal);
@@ -69,7 +69,7 @@ class Shipping {
 
   async #read(last: ClusterEvent | undefined, signal: AbortSignal): Promise<void> {
     const { history, store } = this.#options;
-    // An index from before a restore means another entry now.
+    // An index from before a restore now refers to a different entry.
     const isInLog = last !== undefined && last.index <= store.version && this.#atMs >= history.reach().fromMs;
     const from = isInLog ? { afterIndex: last.index - 1 } : { sinceMs: this.#atMs };
     for await (const commit of history.commits({ from, until: "never" }, signal)) {
@@ -93,7 +93,7 @@ class Shipping {
       const append = async (): Promise<boolean> => {
         if (!isSame(await this.#newest(signal), this.#last)) return false;
         await archive.write(CLUSTER_EVENTS, records, signal);
-        // The first may be too old to be kept.
+        // The first events may be older than the retention period.
         this.#last = this.#last === undefined ? await this.#newest(signal) : events.at(-1);
         return true;
       };

@@ -1,4 +1,4 @@
-// The turns of a rolling update, read from two states of its service.
+// Derives rolling update events from two versions of a service.
 
 import { UpdateStatus_State as State } from "../../proto/gen/objects.ts";
 import type { WholeService } from "../../proto/model/objects.ts";
@@ -6,7 +6,7 @@ import { STACK_LABEL } from "../../proto/model/stack.ts";
 import { updateStateName } from "../../proto/model/update-plan.ts";
 import type { Attributes } from "./outlines.ts";
 
-/** Undefined: no update began, and none changed its state. */
+/** Returns undefined if no update started or changed state. */
 export function updateTurn(change: {
   readonly old: WholeService | undefined;
   readonly object: WholeService;

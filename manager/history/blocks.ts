@@ -1,5 +1,5 @@
-// States and entries as the compressed blocks of a segment, and back. Pure. A block is small enough to be made or read in one turn
-// of the event loop.
+// Encodes states and entries as a segment's compressed blocks, and decodes them. Pure. A block is small enough to
+// process in one turn of the event loop.
 
 import { constants, zstdCompressSync, zstdDecompressSync } from "node:zlib";
 import { StoreChange_Action, StoreChanges } from "../../proto/gen/control.ts";
@@ -13,17 +13,17 @@ import { type KindAndObject, messageOf, wholeObject } from "../store/events.ts";
 import { decodeChanges } from "./brief.ts";
 import type { Detail } from "./types.ts";
 
-/** Before compression; a block ends with the object or entry that takes it beyond this. */
+/** Uncompressed size. A block ends with the object or entry that exceeds it. */
 export const BLOCK_BYTES = 393_216;
-/** Less, for its objects are decoded all at once. */
+/** State blocks are smaller, because all their objects are decoded at once. */
 const STATE_BLOCK_BYTES = 131_072;
-/** Well above a block that ends with the largest transaction. */
+/** Well above the size of a block that ends with the largest transaction. */
 export const BLOCK_BYTES_MAX = 4_194_304;
 
-/** The beginning of a segment. The empty block of entries at its end shows that the state is whole. */
+/** Yields the blocks that start a segment. A final empty entries block marks the state as complete. */
 export function* stateBlocks(state: readonly KindAndObject[], span: SegmentSpan): Generator<SegmentBlock, void> {
   const empty = StoreChanges.create();
-  // One writer for all: growing a new one costs as much as the encoding.
+  // Reuse one writer, because growing a new one costs as much as the encoding.
   const writer = StoreChanges.encode(empty);
   let pieces: Uint8Array[] = [];
   let sizeBytes = 0;

@@ -1,4 +1,5 @@
-// Tasks are nearly all of a history's bytes. For a reader that only counts them, they are decoded no further than BriefTask.
+// Partial decoding of tasks, which make up nearly all of the history. Readers that only count tasks decode just the
+// BriefTask fields.
 
 import { BriefChange, BriefChanges } from "../../proto/gen/brief-changes.ts";
 import { StoreChange, StoreChanges } from "../../proto/gen/control.ts";

@@ -1,5 +1,5 @@
-// One reader's way through the segments. It knows its place by the log's index alone, so segments may be written, fetched, found
-// damaged and removed under it. It gives the event loop a turn every few milliseconds.
+// One reader's position in the history. The position is only a log index, so segments can be written, fetched, found
+// corrupt or removed during a read. The cursor yields to the event loop every few milliseconds.
 
 import type { Clock } from "../../proto/base/clock.ts";
 import type { SegmentEntry } from "../../proto/gen/history-segments.ts";
@@ -42,14 +42,14 @@ export class Cursor {
     return this.#state.view();
   }
 
-  /** Goes to the store's state as it is at the call. */
+  /** Moves to the store's state at the time of the call. */
   toPresent(): Promise<void> {
     const view = this.#options.store.view();
     this.#state = new PastState(view, view.version, this.#detail);
     return this.#fill(keptState(view));
   }
 
-  /** Goes to the beginning of the chosen segment; the choice is made again when that is damaged. False: none was chosen. */
+  /** Moves to the start of the chosen segment, choosing again if it is corrupt. Returns false if none was chosen. */
   async toSegment(choose: () => Segment | undefined): Promise<boolean> {
     for (let segment = choose(); segment !== undefined; segment = choose()) {
       const { baseIndex, baseLeaderId } = segment.span;
@@ -61,7 +61,7 @@ export class Cursor {
     return false;
   }
 
-  /** The next entries up to an index, or to a gap. Each is to be applied before the next is asked for. */
+  /** Yields entries up to `lastIndex` or the next gap. The caller must apply each one before requesting the next. */
   async *entries(lastIndex: number): AsyncGenerator<SegmentEntry, void> {
     while (this.index < lastIndex) {
       const segment = this.#options.segments.within({ after: this.index, upTo: this.index + 1 });

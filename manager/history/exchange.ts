@@ -1,4 +1,4 @@
-// The call by which managers get segments from each other, at both its ends.
+// The server and client sides of the call that transfers history segments between managers.
 
 import { HistorySegmentsService } from "../../proto/gen/history-segments.ts";
 import type { Handlers } from "../../proto/rpc/methods.ts";
@@ -18,7 +18,7 @@ export function segmentHandlers(keeper: HistoryKeeper, store: Store): Handlers<H
   };
 }
 
-/** The leader first: it is known to be there, and to have the newest entries. */
+/** Lists the leader first, because it is known to be up and to have the newest entries. */
 export function segmentSources(log: GroupLog, peers: Peers): readonly Source[] {
   return log
     .members()

@@ -1,9 +1,9 @@
-// No failure of the history's disk or peers ends a manager; a failed assertion does.
+// Error handling for history: disk and peer errors never stop a manager, but failed assertions do.
 
 import { AssertionError } from "../../proto/base/assert.ts";
 import { errorText } from "../../proto/base/errors.ts";
 
-/** For the log line of who goes on. */
+/** Returns the text to log for an error. Rethrows a failed assertion. */
 export function failureText(error: unknown): string {
   if (error instanceof AssertionError) throw error;
   return errorText(error);

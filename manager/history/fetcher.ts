@@ -1,5 +1,5 @@
-// Gets from the other managers the segments that this one lacks, the newest first. Blocks travel unsealed inside TLS, since each
-// manager has keys of its own. A manager that is away, or of a release without history, is asked again later.
+// Fetches missing segments from other managers, newest first. Blocks are sent decrypted over TLS, because each manager
+// has its own keys. A manager that is offline or too old to have history is retried later.
 
 import { withDeadline } from "../../proto/base/abort.ts";
 import { Backoff } from "../../proto/base/backoff.ts";
@@ -14,7 +14,7 @@ import type { Segments } from "./segments.ts";
 import type { Writer } from "./writer.ts";
 
 const AGAIN_FIRST_MS = 1_000;
-/** Also how often segments expire in a cluster where nothing changes. */
+/** Also the interval at which segments expire in an idle cluster. */
 const AGAIN_MAX_MS = 3_600_000;
 const SEGMENT_TIMEOUT_MS = 60_000;
 const SEGMENT_BYTES_MAX = 128 * 1_048_576;
@@ -36,7 +36,7 @@ export class Fetcher {
   readonly #due = new Notice();
   readonly #backoff: Backoff;
   #sources: (() => readonly Source[]) | undefined;
-  /** Since the last loss. */
+  /** Fetch rounds since the last loss. */
   #rounds = 0;
 
   constructor(options: FetcherOptions) {
@@ -44,12 +44,15 @@ export class Fetcher {
     this.#backoff = new Backoff({ firstMs: AGAIN_FIRST_MS, maxMs: AGAIN_MAX_MS, random: options.random });
   }
 
-  /** A gap may be filled in a moment. The first round often comes before this manager has caught up. */
+  /**
+   * Whether a gap may be filled soon. The first round often runs before this manager has caught up, so two rounds
+   * count.
+   */
   get isFetching(): boolean {
     return this.#rounds < 2 && (this.#sources?.().length ?? 0) > 0;
   }
 
-  /** Something is missing that was not before. */
+  /** Starts fetching again because something new is missing. */
   want(): void {
     this.#rounds = 0;
     this.#backoff.reset();
@@ -67,7 +70,7 @@ export class Fetcher {
         try {
           await this.#fetchAll(source, signal);
         } catch (error) {
-          logger.debug("history cannot be fetched from a manager now", { error: failureText(error) });
+          logger.debug("failed to fetch history from a manager", { error: failureText(error) });
           signal.throwIfAborted();
         }
       }
@@ -84,7 +87,7 @@ export class Fetcher {
       if (wanted === undefined || !(await writer.hasRoomToAdopt())) return;
       const range = { after: wanted.after, upTo: Math.min(wanted.upTo, below) };
       const blocks = await withDeadline(deadline, (signal) => gather(source(range, signal)));
-      // Never what this manager's log lacks: --force-new-cluster would give those indexes to other entries.
+      // Never keep entries beyond the local log, because --force-new-cluster would reuse their indexes.
       const end = blocks.findLastIndex(({ span }) => span !== undefined && span.lastIndex <= segments.lastIndex);
       const span = blocks[end]?.span;
       below = Math.min(range.upTo - 1, blocks.at(-1)?.span?.baseIndex ?? range.after);
@@ -102,7 +105,7 @@ async function gather(stream: AsyncIterable<SegmentBlock>): Promise<readonly Seg
     blocks.push(block);
     sizeBytes += block.packed.length;
     if (sizeBytes > SEGMENT_BYTES_MAX)
-      throw new SwarmError("ResourceExhausted", `a segment has more than ${SEGMENT_BYTES_MAX} bytes`);
+      throw new SwarmError("ResourceExhausted", `a segment is larger than ${SEGMENT_BYTES_MAX} bytes`);
   }
   return blocks;
 }

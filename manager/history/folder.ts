@@ -1,5 +1,6 @@
-// The folder of the segments' files, `<first index>-<key id>.seg`, and their keys. Each file has a key of its own, which goes after it.
-// The ring is not the log's: the log drops every key that it does not use itself. One call at a time.
+// The directory of segment files, named `<first index>-<key id>.seg`, and their keys. Each file has its own key, which
+// is removed after the file. The key ring is separate from the log's, because the log drops keys that it does not use.
+// Calls must not overlap.
 
 import type { Disk } from "../../proto/base/disk.ts";
 import { isSwarmError } from "../../proto/base/errors.ts";
@@ -23,11 +24,11 @@ export interface FoundFile {
   readonly span: SegmentSpan;
 }
 
-/** Files that hold nothing of this log are removed; what the disk refuses is left for the next start. */
+/** Removes files that hold nothing from this log. Files that fail with a disk error are left for the next start. */
 export async function loadFiles(folder: Folder, lastIndex: number): Promise<readonly FoundFile[]> {
   const found: FoundFile[] = [];
   const warn = (error: unknown): undefined => {
-    folder.logger.warn("history cannot be read", { error: failureText(error) });
+    folder.logger.warn("failed to read history", { error: failureText(error) });
   };
   const load = async (file: SegmentFile): Promise<void> => {
     const span = await file.load();
@@ -74,7 +75,7 @@ async function list(folder: Folder): Promise<{ readonly keys: KeyRing; readonly 
       if (keyId !== undefined)
         files.push(new SegmentFile({ ...folder, path, key: keys.find(Number(keyId), { path }) }));
     } catch {
-      // Its key is lost.
+      // The file's key is lost.
       await discard(folder, path);
     }
   }
@@ -82,6 +83,6 @@ async function list(folder: Folder): Promise<{ readonly keys: KeyRing; readonly 
 }
 
 function discard({ disk, logger }: Folder, path: string): Promise<void> {
-  logger.warn("a file of the history is damaged, or of an earlier membership, and is removed", { path });
+  logger.warn("removing a history file that is corrupt or from an earlier membership", { path });
   return disk.remove(path);
 }

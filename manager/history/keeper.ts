@@ -1,5 +1,4 @@
-// A manager's history with its parts joined: the recorder at the store, the writer at the disk, the fetcher at the other managers,
-// and the reader for who asks. Nothing that goes wrong with its files stops the manager.
+// Assembles a manager's history from its recorder, writer, fetcher and reader. File errors never stop the manager.
 
 import type { Clock } from "../../proto/base/clock.ts";
 import { Group } from "../../proto/base/group.ts";
@@ -15,16 +14,16 @@ import { Segments } from "./segments.ts";
 import type { History } from "./types.ts";
 import { Writer } from "./writer.ts";
 
-/** Files of another format get another folder. */
+/** A new file format gets a new directory. */
 const FOLDER = "history/v1";
 
 export interface KeeperOptions extends Omit<Folder, "raftId"> {
-  /** Of the manager's state. */
+  /** The manager's state directory. */
   readonly dir: string;
   readonly clock: Clock;
   readonly store: Store;
   readonly storage: LoggedEntries;
-  /** Absent: 512 MiB. */
+  /** Defaults to 512 MiB. */
   readonly keepBytes?: number;
 }
 
@@ -59,7 +58,9 @@ export class HistoryKeeper {
     options.store.recordTo(this.#recorder);
   }
 
-  /** Open it before the log fills the store: what a crash kept from the files is recorded as the log is replayed. */
+  /**
+   * Call this before the log fills the store, so that replaying the log records entries that a crash left unwritten.
+   */
   static async open(options: KeeperOptions): Promise<HistoryKeeper> {
     const { dir, storage } = options;
     const inFolder = { ...options, dir: `${dir}/${FOLDER}`, raftId: storage.meta.raftId };
@@ -70,7 +71,7 @@ export class HistoryKeeper {
     return this.#reader;
   }
 
-  /** Writes, and fetches from the other managers, until the signal aborts. */
+  /** Writes segments and fetches missing ones until the signal aborts. */
   async run(sources: () => readonly Source[], signal: AbortSignal): Promise<void> {
     const group = new Group(signal);
     group.spawn((stop) => this.#writer.run(stop));
@@ -78,7 +79,7 @@ export class HistoryKeeper {
     await group.join();
   }
 
-  /** Answers another manager's HistorySegments.Fetch. */
+  /** Serves HistorySegments.Fetch to another manager. */
   async *serve(range: IndexRange): AsyncGenerator<SegmentBlock, void> {
     const segment = this.#segments.within(range);
     if (segment === undefined) return;
@@ -89,7 +90,7 @@ export class HistoryKeeper {
     }
   }
 
-  /** Writes what waits, where the disk takes it. */
+  /** Writes buffered entries, if the disk allows it. */
   flush(): Promise<void> {
     return this.#writer.flush();
   }

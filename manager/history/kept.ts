@@ -1,4 +1,4 @@
-// What history keeps of states and entries: everything but the fields that their kinds call secret.
+// Removes secret fields from states and entries before history stores them.
 
 import type { StoreChanges } from "../../proto/gen/control.ts";
 import type { SegmentEntry } from "../../proto/gen/history-segments.ts";
@@ -16,7 +16,7 @@ export const WITH_SECRETS: ReadonlySet<Kind> = new Set(
   KIND_NAMES.filter((kind) => Object.keys(KINDS[kind].secrets).length > 0),
 );
 
-/** Fixed at the call, for the objects are frozen. */
+/** The result is a stable snapshot, because the objects are frozen. */
 export function keptState(view: ReadTx): readonly KindAndObject[] {
   return KIND_NAMES.flatMap((kind) =>
     view[`${kind}s`].all().map((object) => ({ kind, object: shownTo(ANYBODY, kind, object) }) as KindAndObject),

@@ -1,5 +1,5 @@
-// A state of the past in one reader's hands: filled from a segment's beginning, then moved on entry by entry. Objects that have not
-// changed since are the store's own, so that a reader near the present holds little more than indexes.
+// One reader's copy of a historical state, loaded from the start of a segment and advanced entry by entry. Unchanged
+// objects are shared with the store, so a reader near the present holds little more than indexes.
 
 import { type StoreChange, StoreChange_Action } from "../../proto/gen/control.ts";
 import type { SegmentEntry } from "../../proto/gen/history-segments.ts";
@@ -17,7 +17,7 @@ export class PastState {
   readonly #tables = new Tables();
   readonly #present: ReadTx;
   readonly #detail: Detail;
-  /** The log up to here is in it. */
+  /** The last log index that the state includes. */
   index: number;
   leaderId = "";
 

@@ -1,4 +1,4 @@
-// Answers what is asked of the history, from the segments. Each reader holds a state of its own, so their number is bounded.
+// Answers history queries from the segments. Each reader holds its own state, so the number of readers is limited.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
@@ -10,12 +10,12 @@ import type { Segment } from "./segment.ts";
 import type { CommitRange, Detail, History, PastCommit, PastView, Reach } from "./types.ts";
 
 const READERS_MAX = 32;
-/** Readers that may stall leave so many places to `--at`, `diff`, Redis and the one that listeners share. */
+/** Reader slots that stalling clients cannot take, reserved for `--at`, `diff`, Redis and the shared live reader. */
 const PLACES_KEPT = 8;
 const LOADING_MAX = 2;
-/** A reader waits so long at a gap that is being fetched. */
+/** How long a reader waits at a gap that is being fetched. */
 const GAP_WAIT_MS = 5_000;
-/** The wall clock may be set meanwhile. */
+/** Limit on a single wait, because the wall clock may change during it. */
 const LOOK_AGAIN_MS = 60_000;
 
 export interface ReaderOptions extends CursorOptions {
@@ -32,7 +32,7 @@ export class Reader implements History {
     this.#options = options;
   }
 
-  /** There may be more to read. */
+  /** Notifies readers that there may be more to read. */
   wake(): void {
     for (const reader of this.#readers) reader.raise();
   }
@@ -58,7 +58,7 @@ export class Reader implements History {
   }
 
   commits({ from, ...rest }: CommitRange, signal: AbortSignal): AsyncIterable<PastCommit> {
-    // "now" is the moment of the call, however late the first commit is asked for.
+    // Resolve "now" at the time of the call, not when iteration starts.
     return this.#commits(
       { from: from === "now" ? { afterIndex: this.#options.store.version } : from, ...rest },
       signal,
@@ -119,7 +119,7 @@ export class Reader implements History {
     const { clock, segments } = this.#options;
     const { all } = segments;
     if (afterIndex >= 0) return all.findLast(({ span }) => span.baseIndex <= afterIndex) ?? all[0];
-    // A later segment that claims a time before the first is a wrong clock's.
+    // A later segment with a time before the first segment's was recorded with a wrong clock.
     const { fromMs } = this.reach();
     return sinceMs <= fromMs && fromMs <= clock.now() ? all[0] : (segments.before(sinceMs - 1) ?? all[0]);
   }
@@ -149,7 +149,7 @@ export class Reader implements History {
     if (this.#readers.size >= readersMax)
       throw new SwarmError(
         "ResourceExhausted",
-        "too many clients read this manager's events and history at once; try again later, or ask another manager",
+        "too many clients are reading this manager's events and history; try again later or use another manager",
       );
     const reader = new Notice();
     this.#readers.add(reader);
@@ -160,10 +160,10 @@ export class Reader implements History {
     const { fromMs, gaps } = this.reach();
     const gap = gaps.findLast((each) => each.fromMs <= atMs);
     const but =
-      gap === undefined ? "" : `, but has nothing between ${printMoment(gap.fromMs)} and ${printReach(gap.toMs)}`;
+      gap === undefined ? "" : `, but has a gap between ${printMoment(gap.fromMs)} and ${printReach(gap.toMs)}`;
     return new SwarmError(
       "FailedPrecondition",
-      `this manager's history reaches back to ${printReach(fromMs)}${but}; ask for a later time`,
+      `this manager's history reaches back to ${printReach(fromMs)}${but}; specify a later time`,
     );
   }
 }

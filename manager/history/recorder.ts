@@ -1,5 +1,5 @@
-// Puts what the store commits into segments, and says where one ends and the next begins. It is called on the path of every commit,
-// and so only notes things in memory; writing them is writer.ts's.
+// Records the store's commits in segments and decides when to start a new one. It runs on every commit, so it only
+// updates memory. writer.ts writes to disk.
 
 import { type IndexRange, SegmentSpan } from "../../proto/gen/history-segments.ts";
 import type { KindAndObject } from "../store/events.ts";
@@ -11,21 +11,24 @@ import { Segment, type SegmentOptions } from "./segment.ts";
 import type { Segments } from "./segments.ts";
 
 const SEGMENT_MS = 3_600_000;
-/** A segment also ends when its entries weigh more than this and than the state, which bounds both reading and rewriting. */
+/**
+ * A segment also ends when its entries outweigh both this and the state, which bounds the cost of reading and
+ * rewriting.
+ */
 const WEIGHT_MIN = 16_000;
 
 export interface RecorderOptions extends SegmentOptions {
   readonly store: Store;
   readonly segments: Segments;
-  /** The changes in a committed range of the log; undefined where it no longer has them all. */
+  /** Returns the changes in a committed range of the log, or undefined if some were compacted. */
   readonly logged: (range: IndexRange) => readonly LoggedEntry[] | undefined;
-  /** So many bytes of entries more wait. */
+  /** Called with the number of newly buffered bytes. */
   readonly onRecord: (sizeBytes: number) => void;
 }
 
 export class Recorder implements EntryListener {
   readonly #options: RecorderOptions;
-  /** Invariant: it reaches at least to the store's version; further while the log is replayed. */
+  /** Invariant: it extends at least to the store's version, and further during log replay. */
   #current: Segment | undefined;
 
   constructor(options: RecorderOptions) {
@@ -52,7 +55,10 @@ export class Recorder implements EntryListener {
       this.#begin(keptState(view), { index: logged.index, atMs, isRestored: false });
   }
 
-  /** A new member's snapshot is cut at an entry without changes: without this, nobody might know that none is missing. */
+  /**
+   * Extends the segment over entries without changes. A new member's snapshot is taken at such an entry, and would
+   * otherwise appear to follow a gap.
+   */
   reached(index: number): void {
     if (this.#current === undefined || index <= this.#current.span.lastIndex) return;
     this.#current.extend(index);
@@ -74,7 +80,7 @@ export class Recorder implements EntryListener {
     this.reached(range.upTo);
   }
 
-  /** After a loss: goes on in a new segment where the current one takes no more. */
+  /** Starts a new segment after a loss if the current one can no longer take entries. */
   recover(): void {
     if (this.#current !== undefined && this.#current.condition !== "whole") this.#beginAnew();
   }

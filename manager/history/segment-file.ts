@@ -1,7 +1,7 @@
-// The file of one segment: sealed blocks, each of which is bound to its place. Each has a key derived for it alone, so that a torn
-// one can be written over; the length stands at both ends, so that the last one is found without reading the others.
+// A segment file: encrypted blocks, each bound to its offset. Each block has its own derived key, so a torn one can be
+// overwritten safely. The length is stored at both ends, so the last block can be found without reading the others.
 //
-//   length of it all (u32, big-endian)   salt (16)   sealed SegmentBlock   the length again
+//   total length (u32, big-endian) | salt (16) | encrypted SegmentBlock | total length
 
 import type { Disk, DiskFile, OpenMode } from "../../proto/base/disk.ts";
 import type { Random } from "../../proto/base/random.ts";
@@ -20,16 +20,16 @@ export interface SegmentFileOptions {
   readonly random: Random;
   readonly path: string;
   readonly key: SealKey;
-  /** Of the log whose entries these are. The files of another log do not open: its indexes mean other entries. */
+  /** Identifies the log. Files from another log fail to decrypt, because its indexes refer to different entries. */
   readonly raftId: number;
 }
 
 export class SegmentFile {
   readonly #options: SegmentFileOptions;
   readonly #header: Uint8Array;
-  /** Up to the end of the last durable block. */
+  /** The end of the last durable block. */
   #sizeBytes = 0;
-  /** Where the state ends, as far as it has been written or read. */
+  /** The end of the state blocks that have been written or read so far. */
   #stateBytes = 0;
 
   constructor(options: SegmentFileOptions) {
@@ -45,7 +45,7 @@ export class SegmentFile {
     return this.#options.path;
   }
 
-  /** What a file that is there holds, without a torn end. Undefined: not even a whole state. */
+  /** Returns the span of an existing file, ignoring a torn tail. Returns undefined if even the state is incomplete. */
   async load(): Promise<SegmentSpan | undefined> {
     const file = await this.#options.disk.open(this.path, "read");
     try {
@@ -66,7 +66,7 @@ export class SegmentFile {
     }
   }
 
-  /** The file is there with all of them, or not at all. */
+  /** Creates the file atomically. */
   async create(blocks: Iterable<SegmentBlock>): Promise<void> {
     const { disk, path } = this.#options;
     const draft = `${path}.tmp`;
@@ -79,19 +79,19 @@ export class SegmentFile {
     }
   }
 
-  /** Durable when it settles. After a failure the next one goes to the same place. */
+  /** Resolves when the block is durable. After a failure, the next block is written at the same offset. */
   append(block: SegmentBlock): Promise<void> {
     return this.#write({ path: this.path, mode: "write" }, [block]);
   }
 
-  /** Throws at a damaged block. From "entries", blocks of the state may still come first. */
+  /** Throws at a corrupt block. With "entries", some state blocks may still come first. */
   async *blocks(from: "state" | "entries"): AsyncGenerator<SegmentBlock, void> {
     const file = await this.#options.disk.open(this.path, "read");
     try {
       const ahead = readingAhead(file, () => this.#sizeBytes);
       for (let offset = from === "state" ? 0 : this.#stateBytes; offset < this.#sizeBytes;) {
         const found = await this.#read(ahead, offset);
-        if (found === undefined) throw new Error(`the block at byte ${offset} is damaged`);
+        if (found === undefined) throw new Error(`the block at byte ${offset} is corrupt`);
         offset = found.end;
         if (found.block.span === undefined) this.#stateBytes = Math.max(this.#stateBytes, offset);
         yield found.block;
@@ -141,7 +141,10 @@ export class SegmentFile {
   }
 }
 
-/** For reading forwards: most blocks are small. Nothing beyond the durable end is kept, for that may be written over. */
+/**
+ * Adds read-ahead, since most blocks are small. Bytes past the durable end are not cached, because they may be
+ * overwritten.
+ */
 function readingAhead(file: Readable, durableBytes: () => number): Readable {
   let start = 0;
   let bytes: Uint8Array = new Uint8Array(0);
@@ -156,7 +159,7 @@ function readingAhead(file: Readable, durableBytes: () => number): Readable {
   };
 }
 
-/** 0 outside the file. */
+/** Returns 0 for an offset outside the file. */
 async function lengthAt(file: Readable, offset: number): Promise<number> {
   if (offset < 0) return 0;
   const bytes = await file.read({ offset, length: LENGTH_BYTES });

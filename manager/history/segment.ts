@@ -1,5 +1,5 @@
-// One segment: a whole state and the entries after it. Its beginning is in its file and the rest waits in memory; readers get both,
-// so that they neither wait for a write nor need a disk that takes one.
+// A history segment: a complete state and the entries after it. The older part is on disk and the rest is buffered in
+// memory. Readers see both, so they neither wait for writes nor need a writable disk.
 
 import { diskErrorCode } from "../../proto/base/disk.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
@@ -12,24 +12,24 @@ import { type Folder, type FoundFile, createFile } from "./folder.ts";
 import type { SegmentFile } from "./segment-file.ts";
 import type { Detail } from "./types.ts";
 
-/** What an object of a state that waits is counted as: it is shared with the store. */
+/** The estimated size of an object in a buffered state. It is small because the object is shared with the store. */
 const LISTED_BYTES = 64;
-/** Codes of failures that say something of the file; others, as too many open files, pass. */
+/** Error codes that mean the file is corrupt. Others, such as too many open files, are transient. */
 const DAMAGE = new Set(["", "EIO", "ENOENT"]);
 
 export interface SegmentOptions extends Folder {
-  /** The segment holds less than it did. */
+  /** Called when the segment loses data. */
   readonly onLoss: () => void;
 }
 
 export class Segment {
   readonly #options: SegmentOptions;
   #span: SegmentSpan;
-  /** Of the file, or of the state alone while there is none. */
+  /** The span of the file, or of the state alone if there is no file yet. */
   #written: SegmentSpan;
   #file: SegmentFile | undefined;
   #state: readonly KindAndObject[] | undefined;
-  /** Each with the span that ends with it. */
+  /** Buffered entries, each with the span that ends at it. */
   #waiting: { readonly entry: SegmentEntry; readonly span: SegmentSpan }[] = [];
   #entryBytes = 0;
   #condition: "whole" | "cut short" | "lost" = "whole";
@@ -49,7 +49,7 @@ export class Segment {
     return this.#span;
   }
 
-  /** Only a whole one takes entries. */
+  /** Only an intact segment accepts entries. */
   get condition(): "whole" | "cut short" | "lost" {
     return this.#condition;
   }
@@ -70,12 +70,14 @@ export class Segment {
     this.#entryBytes += entry.changes.length;
   }
 
-  /** The log's entries up to this one change nothing. */
+  /** Extends the span over log entries that change nothing. */
   extend(lastIndex: number): void {
     this.#span = { ...this.#span, lastIndex };
   }
 
-  /** Writes what waits at the call. One call at a time; after a failure the rest goes on waiting. */
+  /**
+   * Writes what is buffered at the time of the call. Calls must not overlap. After a failure the rest stays buffered.
+   */
   async write(): Promise<void> {
     if (this.#state !== undefined) {
       this.#file = await createFile(this.#options, this.#written, stateBlocks(this.#state, this.#written));
@@ -101,7 +103,7 @@ export class Segment {
     if (this.#file !== undefined) await this.#options.disk.remove(this.#file.path);
   }
 
-  /** In parts. They were all of it unless the segment is lost afterwards. */
+  /** Yields the state in parts. It is complete unless the segment's condition is "lost" afterwards. */
   async *state(detail: Detail): AsyncGenerator<readonly KindAndObject[], void> {
     if (this.#state !== undefined) {
       yield this.#state;
@@ -113,7 +115,7 @@ export class Segment {
     }
   }
 
-  /** The next entries after an index, in parts; not always all. Each part says up to which index nothing else changed. */
+  /** Yields some or all of the entries after an index, in parts. Each part has every change up to its `upTo`. */
   async *entries(
     after: number,
   ): AsyncGenerator<{ readonly entries: readonly SegmentEntry[]; readonly upTo: number }, void> {
@@ -128,7 +130,7 @@ export class Segment {
     }
   }
 
-  /** Those of the file. They end at damage, and so does the segment from then on. */
+  /** Yields the file's blocks. At a corrupt block it stops and truncates the segment there. */
   async *blocks(from: "state" | "entries" = "state"): AsyncGenerator<SegmentBlock, void> {
     if (this.#file === undefined) return;
     let good: SegmentSpan | undefined;
@@ -141,9 +143,9 @@ export class Segment {
     } catch (error) {
       const text = failureText(error);
       if (!DAMAGE.has(diskErrorCode(error)))
-        throw new SwarmError("Unavailable", `the history cannot be read: ${text}`, { cause: error });
+        throw new SwarmError("Unavailable", `failed to read history: ${text}`, { cause: error });
       if (this.#condition === "lost") return;
-      this.#options.logger.warn("a file of the history is damaged", { path: this.#file.path, error: text });
+      this.#options.logger.warn("a history file is corrupt", { path: this.#file.path, error: text });
       this.#cutTo(good);
     }
   }

@@ -1,5 +1,5 @@
-// The segments that a manager has: which of them answers for an index or a moment, what is missing between them, and which go.
-// They are ordered by the log's indexes, never by time, and may overlap, for each manager cuts its own.
+// A manager's set of segments: lookup by index or time, gaps, and expiry. Segments are ordered by log index, never by
+// time. They may overlap, because each manager chooses its own boundaries.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import type { IndexRange } from "../../proto/gen/history-segments.ts";
@@ -9,7 +9,7 @@ import type { Gap } from "./types.ts";
 
 export class Segments {
   readonly #keepBytes: number;
-  /** By their first index; lost ones until their files are removed. */
+  /** Sorted by first index. Lost segments stay until their files are removed. */
   #list: readonly Segment[] = [];
   #hasExpired = false;
 
@@ -37,14 +37,16 @@ export class Segments {
     this.#list = [...this.#list, segment].sort((a, b) => a.span.baseIndex - b.span.baseIndex);
   }
 
-  /** The newest with entries in the range. */
+  /** Returns the newest segment with entries in the range. */
   within({ after, upTo }: IndexRange): Segment | undefined {
     return this.#list.findLast(
       ({ condition, span }) => condition !== "lost" && Math.max(span.baseIndex, after) < Math.min(span.lastIndex, upTo),
     );
   }
 
-  /** The one that begins closest before the moment: a clock that was wrong for a while spoils no other time. */
+  /**
+   * Returns the segment that starts closest before `atMs`, so a temporarily wrong clock does not affect other times.
+   */
   before(atMs: UnixMs): Segment | undefined {
     let best: Segment | undefined;
     let reached = -1;
@@ -57,7 +59,7 @@ export class Segments {
     return best;
   }
 
-  /** Who led at an index where a segment begins, as far as those before it tell. */
+  /** Returns the leader at the index where a segment starts, as far as the earlier segments show. */
   leaderAt(index: number): string {
     const span = this.within({ after: index - 1, upTo: index })?.span;
     if (span === undefined || span.electedIndex > index) return "";
@@ -77,16 +79,18 @@ export class Segments {
     return gaps;
   }
 
-  /** What another manager may have and this one would keep, oldest first. */
+  /** Returns the ranges worth fetching from other managers, oldest first. */
   wanted(): readonly IndexRange[] {
     const upTo = this.#hasExpired ? 0 : (this.all[0]?.span.baseIndex ?? 0);
     return upTo === 0 ? this.gaps() : [{ after: 0, upTo }, ...this.gaps()];
   }
 
-  /** Removes the lost ones, then the oldest while they are too old or too many; never the one that is being recorded. */
+  /**
+   * Removes lost segments, then the oldest ones while over the age or size limit. Never removes the current segment.
+   */
   async expire(nowMs: UnixMs, isCurrent: (segment: Segment) => boolean): Promise<void> {
     for (const segment of this.#list) if (segment.condition === "lost") await this.remove(segment);
-    // Segments with a time that has not come are a wrong clock's: they go with the next one that is old.
+    // Segments with future timestamps come from a wrong clock. They are removed along with the next expired segment.
     let lastOld = -1;
     for (const [position, { span }] of this.#list.entries()) {
       const times = [span.fromMs, span.toMs].filter((ms) => ms <= nowMs);
@@ -101,7 +105,7 @@ export class Segments {
     }
   }
 
-  /** Removes the oldest before its time, so that it is wanted again. */
+  /** Removes the oldest segment early, in such a way that it is fetched again later. */
   giveUp(segment: Segment): Promise<void> {
     this.#hasExpired = false;
     return this.remove(segment);

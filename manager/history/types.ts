@@ -1,52 +1,55 @@
-// What a manager remembers of its cluster, as those see it who ask. Every manager answers from its own files, with or without a leader.
-// Objects are as they were, but for what `KINDS` calls secret, which is never kept.
+// The interface to a manager's history. Every manager answers from its own files, with or without a leader. Objects
+// appear as they were, except for the fields that `KINDS` marks secret, which are never stored.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import type { StoreCommit } from "../store/events.ts";
 import type { ReadTx } from "../store/tx.ts";
 
-/** A time of which the single changes are not known here. */
+/** A period whose individual changes this manager does not have. */
 export interface Gap {
   readonly fromMs: UnixMs;
   readonly toMs: UnixMs;
 }
 
 export interface Reach {
-  /** The earliest moment that can be answered. */
+  /** The earliest time that can be queried. */
   readonly fromMs: UnixMs;
   readonly gaps: readonly Gap[];
   readonly diskBytes: number;
 }
 
 export interface PastView extends ReadTx {
-  /** The node that was elected last; empty: not known. */
+  /** The most recently elected node, or empty if unknown. */
   readonly leaderId: string;
 }
 
 export interface PastCommit extends StoreCommit {
-  /** The state right after it; good until the next commit is asked for. */
+  /** The state right after the commit. Valid until the next commit is requested. */
   readonly view: ReadTx;
 }
 
-/** "brief" is much faster: tasks have only the fields of BriefTask, and those that had ended before may be left out. */
+/** "brief" is much faster: tasks have only the BriefTask fields, and tasks that had already ended may be omitted. */
 export type Detail = "whole" | "brief";
 
 export interface CommitRange {
   readonly detail?: Detail;
   readonly from: "now" | { readonly sinceMs: UnixMs } | { readonly afterIndex: number };
-  /** "now": ends with what is committed. A time that has not come is waited for. */
+  /** "now" stops at the last committed entry. With a future time, the reader waits for it. */
   readonly until: "now" | "never" | UnixMs;
-  /** A client sets the pace. Such readers never take the last places. */
+  /** Set if a client controls the pace. Such readers cannot take the reserved slots. */
   readonly mayStall?: boolean;
 }
 
 export interface History {
   reach(): Reach;
-  /** Infinity: the present. Throws FailedPrecondition, saying how far history reaches, for a moment before that or in a gap. */
+  /**
+   * Infinity means the present. Throws FailedPrecondition, naming the available range, for a time before the history
+   * starts or in a gap.
+   */
   stateAt(atMs: UnixMs, signal: AbortSignal, detail?: Detail): Promise<PastView>;
   /**
-   * In the log's order, each once, at the reader's pace: one that falls behind reads on from the files. What lies before the reach or in a
-   * gap is left out. Throws ResourceExhausted when too many read.
+   * Yields each commit once, in log order. A slow reader continues from the files. Commits before the history's start
+   * or in a gap are skipped. Throws ResourceExhausted if there are too many readers.
    */
   commits(range: CommitRange, signal: AbortSignal): AsyncIterable<PastCommit>;
 }

@@ -1,5 +1,5 @@
-// Everything that changes the history's files, one thing at a time: what was recorded, in batches; what was fetched; what expires.
-// While the disk takes nothing or is nearly full, entries wait in memory up to a bound, and then become a gap.
+// Serializes all changes to the history files: batched writes, fetched segments and expiry. While the disk is failing
+// or nearly full, entries are buffered in memory up to a limit and then dropped, leaving a gap.
 
 import type { Clock, UnixMs } from "../../proto/base/clock.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
@@ -13,9 +13,9 @@ import { RESERVE_BYTES, agingClock } from "./retention.ts";
 import { Segment, type SegmentOptions } from "./segment.ts";
 import type { Segments } from "./segments.ts";
 
-/** What a crash takes of a batch, the log still has. */
+/** A batch that is lost in a crash can be recovered from the log. */
 const BATCH_MS = 5_000;
-/** Above what the log replays at a start. */
+/** Larger than what the log replays at startup. */
 const WAITING_BYTES_MAX = 48 * 1_048_576;
 const NEVER = new AbortController().signal;
 
@@ -39,7 +39,7 @@ export class Writer {
     this.#agingNow = agingClock(options.clock, options.segments.all[0]?.span.toMs ?? Infinity);
   }
 
-  /** With a margin, or what was removed for room would be fetched and removed again and again. */
+  /** Requires a margin, or segments that were removed to free space would be fetched and removed repeatedly. */
   async hasRoomToAdopt(): Promise<boolean> {
     return (await this.#freeBytes()) >= 2 * RESERVE_BYTES;
   }
@@ -50,7 +50,7 @@ export class Writer {
     if (this.#batchBytes < BLOCK_BYTES) return;
     this.#batchBytes = 0;
     if (!this.#isFailing) this.#due.raise();
-    // Here and not after a write, which may hang; but not in the midst of the recorder's work.
+    // Enforce the limit here, since a write may hang, but only after the recorder has finished its work.
     queueMicrotask(() => this.#bound());
   }
 
@@ -63,7 +63,7 @@ export class Writer {
     }
   }
 
-  /** A failure is logged, and tried again with the next batch. */
+  /** A failure is logged and retried with the next batch. */
   flush(): Promise<void> {
     const { logger, segments } = this.#options;
     return this.#turn.run(async () => {
@@ -75,11 +75,11 @@ export class Writer {
         } finally {
           await this.#expire();
         }
-        if (this.#isFailing) logger.info("history is written again");
+        if (this.#isFailing) logger.info("history writes have resumed");
         this.#isFailing = false;
       } catch (error) {
         const text = failureText(error);
-        if (!this.#isFailing) logger.warn("history cannot be written, and waits in memory", { error: text });
+        if (!this.#isFailing) logger.warn("failed to write history; buffering it in memory", { error: text });
         this.#isFailing = true;
         this.#bound();
         this.#begun.raise();
@@ -87,7 +87,7 @@ export class Writer {
     }, NEVER);
   }
 
-  /** Keeps another manager's segment, in place of those that it contains. Throws what the disk throws. */
+  /** Stores another manager's segment in place of the segments that it contains. Throws disk errors. */
   adopt(span: SegmentSpan, blocks: readonly SegmentBlock[]): Promise<void> {
     const { isCurrent, segments } = this.#options;
     return this.#turn.run(async () => {
@@ -101,18 +101,18 @@ export class Writer {
     }, NEVER);
   }
 
-  /** The oldest files give way to the log. Throws when that is not enough. */
+  /** Removes the oldest files to leave space for the log. Throws if that is not enough. */
   async #makeRoom(): Promise<void> {
     const { isCurrent, logger, segments } = this.#options;
     let freeBytes = await this.#freeBytes();
     for (const segment of segments.all) {
       if (freeBytes >= RESERVE_BYTES || !segments.canGiveUp || isCurrent(segment) || segment.diskBytes === 0) break;
-      logger.warn("the disk is nearly full: the oldest history is removed", { freeBytes });
+      logger.warn("the disk is nearly full; removing the oldest history", { freeBytes });
       await segments.giveUp(segment);
       freeBytes += segment.diskBytes;
     }
     if (freeBytes < RESERVE_BYTES)
-      throw new SwarmError("ResourceExhausted", `less than ${RESERVE_BYTES >> 20} MiB of the disk are free`);
+      throw new SwarmError("ResourceExhausted", `less than ${RESERVE_BYTES >> 20} MiB of disk space is free`);
   }
 
   async #freeBytes(): Promise<number> {
@@ -130,7 +130,7 @@ export class Writer {
     const { logger, segments } = this.#options;
     const sizeBytes = segments.all.reduce((sum, { waitingBytes }) => sum + waitingBytes, 0);
     if (sizeBytes <= WAITING_BYTES_MAX) return;
-    logger.warn("history that could not be written is dropped, and leaves a gap", { sizeBytes });
+    logger.warn("dropped history that could not be written, leaving a gap", { sizeBytes });
     for (const segment of segments.all) segment.dropWaiting();
   }
 }

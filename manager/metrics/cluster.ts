@@ -1,4 +1,4 @@
-// Metrics of the cluster's services and nodes, counted from the store at each scrape.
+// Service and node metrics, computed from the store on each scrape.
 
 import type { Clock } from "../../proto/base/clock.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
@@ -10,7 +10,7 @@ import { TaskState, taskStateName } from "../../proto/model/task-state.ts";
 import { serviceWithCounts } from "../control/service-counts.ts";
 import type { ReadTx } from "../store/tx.ts";
 
-/** Services and tasks that are counted before others get the event loop. */
+/** Number of services and tasks to count before yielding to the event loop. */
 const OBJECTS_A_TURN = 5_000;
 
 export async function serviceFamilies(view: ReadTx, clock: Clock, signal: AbortSignal): Promise<MetricFamily[]> {
@@ -19,7 +19,7 @@ export async function serviceFamilies(view: ReadTx, clock: Clock, signal: AbortS
   const states: MetricPoint[] = [];
   let counted = 0;
   for (const service of view.services.all()) {
-    // Its name is free, and a new service may have it.
+    // A new service may already be using the name.
     if (service.pendingDelete) continue;
     const { spec } = service;
     const labels = { service: spec.name, stack: spec.labels[STACK_LABEL] ?? "", mode: modeOf(spec) };
@@ -36,13 +36,13 @@ export async function serviceFamilies(view: ReadTx, clock: Clock, signal: AbortS
     await clock.sleep(0, signal);
   }
   return [
-    gauge("tsswarm_service_desired_replicas", "Replicas that a service should have.", desired),
-    gauge("tsswarm_service_running_replicas", "Replicas that run, on nodes that are not down.", running),
-    gauge("tsswarm_service_tasks", "Tasks by state, with the ended ones that are kept.", states),
+    gauge("tsswarm_service_desired_replicas", "Desired number of replicas of a service.", desired),
+    gauge("tsswarm_service_running_replicas", "Running replicas on nodes that are not down.", running),
+    gauge("tsswarm_service_tasks", "Tasks by state, including retained finished tasks.", states),
   ];
 }
 
-/** Every combination, so that "none is down" is a 0 and not a gap. */
+/** Reports every label combination, so that "no node is down" is 0 instead of a missing series. */
 export function nodeFamily(view: ReadTx): MetricFamily {
   const groups = Map.groupBy(view.nodes.all(), (node) => `${node.role} ${node.status.state} ${node.spec.availability}`);
   const points: MetricPoint[] = [];
@@ -53,7 +53,7 @@ export function nodeFamily(view: ReadTx): MetricFamily {
           labels: { role: role.name, state: state.name, availability: availability.name },
           value: groups.get(`${role.value} ${state.value} ${availability.value}`)?.length ?? 0,
         });
-  return gauge("tsswarm_nodes", "Nodes of the cluster.", points);
+  return gauge("tsswarm_nodes", "Number of nodes in the cluster.", points);
 }
 
 function named(values: Readonly<Record<string, number>>): readonly { readonly name: string; readonly value: number }[] {

@@ -1,5 +1,5 @@
-// A manager's metrics, from its own memory: they are there without a quorum too. What is about the whole cluster comes from the leader
-// alone, so that a sum over all nodes counts it once.
+// A manager's metrics. They come from memory, so they are available without a quorum. Only the leader reports
+// cluster-wide metrics, so a sum over all nodes counts them once.
 
 import type { Clock } from "../../proto/base/clock.ts";
 import { type MetricFamily, gauge } from "../../proto/model/metrics.ts";
@@ -21,11 +21,14 @@ export async function managerMetrics(parts: Parts, signal: AbortSignal): Promise
   const { clock, leading, log, view } = parts;
   const { leader, role, term } = log.status();
   const own = [
-    gauge("tsswarm_raft_term", "The term of Raft, which rises with each election.", term),
-    gauge("tsswarm_raft_is_leader", "1 on the leader.", Number(role === "leader")),
+    gauge("tsswarm_raft_term", "Current Raft term, which increases with each election.", term),
+    gauge("tsswarm_raft_is_leader", "1 if this manager is the leader.", Number(role === "leader")),
     gauge("tsswarm_raft_has_leader", "1 while this manager knows of a leader.", Number(leader !== undefined)),
-    gauge("tsswarm_raft_applied_index", "The last entry of the log that is applied here.", log.appliedIndex),
-    log.commitTimes.histogram("tsswarm_raft_commit_duration_seconds", "From entering this leader's log to the commit."),
+    gauge("tsswarm_raft_applied_index", "Index of the last log entry that this manager has applied.", log.appliedIndex),
+    log.commitTimes.histogram(
+      "tsswarm_raft_commit_duration_seconds",
+      "Time from appending an entry on the leader to its commit.",
+    ),
   ];
   if (leading === undefined) return own;
   return [
@@ -42,5 +45,5 @@ function memberFamily(members: readonly ManagerMember[]): MetricFamily {
   const reachable = voters.filter(({ isReachable }) => isReachable).length;
   const counts = { reachable, unreachable: voters.length - reachable, learner: members.length - voters.length };
   const points = Object.entries(counts).map(([state, value]) => ({ labels: { state }, value }));
-  return gauge("tsswarm_raft_members", "Managers as the leader sees them.", points);
+  return gauge("tsswarm_raft_members", "Managers by state, as seen by the leader.", points);
 }

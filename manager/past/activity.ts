@@ -1,4 +1,5 @@
-// The sum of a run of commits: who edited which object and when, and how many tasks of each service came and failed.
+// Summarizes a range of commits: who edited each object and when, and how many tasks of each service were created and
+// failed.
 
 import type { ObjectEdit } from "../../proto/gen/past.ts";
 import { isFailed } from "../../proto/model/task-state.ts";
@@ -8,7 +9,7 @@ import type { StoreEvent } from "../store/events.ts";
 import type { Kind } from "../store/kinds.ts";
 import { changedLines, compared } from "./compared.ts";
 
-/** Of one object; older ones are counted. */
+/** Edits listed per object. Older ones are only counted. */
 const EDITS_MAX = 10;
 
 interface Edited {
@@ -34,7 +35,7 @@ export class Activity {
     }
   }
 
-  /** By id. */
+  /** Keyed by object id. */
   edited(kind: Kind): ReadonlyMap<string, Edited> {
     return this.#edited.get(kind) ?? new Map();
   }

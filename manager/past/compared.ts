@@ -1,4 +1,4 @@
-// What `diff` compares of each kind of object: what people set, and of a node also its state and version.
+// The fields that `diff` compares for each kind of object: user settings, plus a node's state and version.
 
 import { type Meta, NodeStatus_State } from "../../proto/gen/objects.ts";
 import { NodeRole, NodeSpec_Availability } from "../../proto/gen/specs.ts";
@@ -12,7 +12,7 @@ import type { Kind, Objects } from "../store/kinds.ts";
 import type { ReadTx } from "../store/tx.ts";
 
 export interface Compared {
-  /** As events call it. */
+  /** The type name used in events. */
   readonly type: string;
   readonly name: string;
   readonly fields: object;
@@ -27,7 +27,7 @@ const ROWS: { readonly [K in Kind]?: (object: Objects[K]) => Compared | undefine
       ...node.spec,
       role: wordOf(NodeRole, node.spec.role),
       availability: wordOf(NodeSpec_Availability, node.spec.availability),
-      // Not "unknown", which all nodes are for a moment after each election.
+      // "unknown" counts as up, because every node is briefly unknown after an election.
       state: node.status.state === NodeStatus_State.DOWN ? "down" : "up",
       addr: node.status.addr,
       engineVersion: node.description.engineVersion,
@@ -51,7 +51,7 @@ const ROWS: { readonly [K in Kind]?: (object: Objects[K]) => Compared | undefine
     pendingDelete ? undefined : { type: "service", name: spec.name, fields: spec },
 };
 
-/** All that shows of a new password, which history does not keep. */
+/** History does not store passwords, so this timestamp is the only sign of a new one. */
 function setAt({ updatedAtMs }: Meta): object {
   return { setAt: new Date(updatedAtMs).toISOString() };
 }
@@ -60,15 +60,15 @@ function ofFile(type: string, { current, spec }: WholeFile): Compared {
   return { type, name: spec.name, fields: { ...spec, version: current } };
 }
 
-/** In the order in which they are shown. */
+/** In display order. */
 export const COMPARED_KINDS = Object.keys(ROWS) as readonly Kind[];
 
-/** Undefined: to people there is no such object. */
+/** Returns undefined if the object is not visible to users. */
 export function compared<K extends Kind>(kind: K, object: Objects[K] | undefined): Compared | undefined {
   return object === undefined || isHidden({ kind, object }) ? undefined : ROWS[kind]?.(object);
 }
 
-/** A line for each field. Networks are called by the names that they have in `views`. */
+/** Returns one line per changed field. Network names are looked up in `views`. */
 export function changedLines(
   { before, after }: { readonly before: Compared | undefined; readonly after: Compared | undefined },
   views: readonly ReadTx[],

@@ -1,5 +1,5 @@
-// What differs between two moments. Fields are compared between the two states, so a gap between them hides no difference; who did it
-// and when comes from the commits.
+// Computes the differences between two points in time. Fields are compared between the two states, so a gap in the
+// history hides no difference. Authors and edit times come from the commits.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import type { ObjectDiff, TaskTurnover } from "../../proto/gen/past.ts";
@@ -17,7 +17,7 @@ interface Period {
   readonly activity: Activity;
 }
 
-/** By kind and name. Throws FailedPrecondition where history lacks either moment. */
+/** Sorted by kind and name. Throws FailedPrecondition if the history does not cover both times. */
 export async function differences(
   history: History,
   { sinceMs, untilMs }: { readonly sinceMs: UnixMs; readonly untilMs: UnixMs },

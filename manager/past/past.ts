@@ -1,4 +1,4 @@
-// Answers `--at` and `diff` from this manager's own history. It needs no leader; where there is one, it first catches up with it.
+// Serves `--at` and `diff` from this manager's own history. It needs no leader, but catches up first if there is one.
 
 import { withDeadline } from "../../proto/base/abort.ts";
 import type { Clock, UnixMs } from "../../proto/base/clock.ts";
@@ -25,7 +25,9 @@ const CATCH_UP_MS = 500;
 
 export function createPast(options: PastOptions): Past {
   const { clock, history } = options;
-  /** A command reads one moment several times. Held weakly: nobody says when it has ended. */
+  /**
+   * A command reads the same state several times. The cache is weak, because nothing signals the end of the command.
+   */
   let last: { readonly atMs: UnixMs; readonly view: WeakRef<PastView> } | undefined;
   const load = async (atMs: UnixMs, signal: AbortSignal): Promise<PastView> => {
     const view = await history.stateAt(atMs, signal);
@@ -47,7 +49,7 @@ export function createPast(options: PastOptions): Past {
       // The leader's clock may be ahead of this one.
       const period = { sinceMs: Math.max(sinceMs, history.reach().fromMs), untilMs: untilMs ?? Infinity };
       const found = await differences(history, period, signal);
-      // Reading may have come upon damage.
+      // Reading may have uncovered corruption, and with it new gaps.
       let source: PastSource | undefined = { ...before, reach: history.reach() };
       for await (const objects of unhurried(pagesOf(found, ObjectDiff), { clock, signal })) {
         yield { source, objects };

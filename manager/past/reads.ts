@@ -1,4 +1,4 @@
-// Control's reads over a state of the past: the same functions that answer for the present, given nothing of the present.
+// Runs the control API's read functions against a historical state, with no access to the current one.
 
 import type { Clock } from "../../proto/base/clock.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
@@ -20,7 +20,7 @@ import type { PastView } from "../history/types.ts";
 type Messages = Iterable<unknown> | Promise<Iterable<unknown>>;
 type Reads = { readonly [K in keyof ClusterControl]?: (request: Parameters<ClusterControl[K]>[0]) => Messages };
 
-/** Throws InvalidArgument for a method that history does not answer. */
+/** Throws InvalidArgument if history does not support the method. */
 export async function* readAt(
   { clock, view }: { readonly clock: Clock; readonly view: PastView },
   { atMs, method, request }: ReadPastRequest,
@@ -42,7 +42,8 @@ export async function* readAt(
     listFiles: (asked) => listFiles(view, asked),
     why: async (asked) => [await why(then, asked, context)],
   } satisfies Reads;
-  if (!Object.hasOwn(reads, method)) throw new SwarmError("InvalidArgument", `history does not answer "${method}"`);
+  if (!Object.hasOwn(reads, method))
+    throw new SwarmError("InvalidArgument", `history queries do not support "${method}"`);
   const name = method as keyof typeof reads;
   const { requestDeserialize, responseSerialize } = ControlService[name];
   const messages = await reads[name](requestDeserialize(Buffer.from(request)) as never);
@@ -50,7 +51,7 @@ export async function* readAt(
     yield { response: responseSerialize(message as never) };
 }
 
-/** Whom Raft reached is not in the log: a manager counts as reachable where its node was ready. */
+/** The log does not record Raft reachability, so a manager counts as reachable if its node was ready. */
 function membersOf(view: PastView): readonly MemberFacts[] {
   return view.nodes.all().flatMap(({ id, managerStatus, status }) =>
     managerStatus === undefined

@@ -1,16 +1,15 @@
-// The package's own assertion: what must hold whatever the outside says. A broken one is a mistake in this package
-// or in the code that drives it, never in what a peer sent; the process is expected to end and recover from its log.
+// Assertions for invariants that hold regardless of input. A violation is a bug in this package or its driver, never
+// the result of a peer's message. The process should exit and recover from its log.
 
 export class RaftInvariantError extends Error {
   override readonly name = "RaftInvariantError";
 }
 
-/** Throws RaftInvariantError with the message when the condition does not hold. */
 export function invariant(condition: boolean, message: string): asserts condition {
   if (!condition) throw new RaftInvariantError(message);
 }
 
-/** Marks what the type system has proven unreachable. */
+/** Marks code that the type checker has proven unreachable. */
 export function never(value: never): never {
   throw new RaftInvariantError(`unreachable value ${String(value)}`);
 }

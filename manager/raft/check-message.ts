@@ -1,24 +1,27 @@
-// What a peer's message must obey before its content is looked at. A message that fails here was not made by this
-// package's rules: a fault of the wire or of another version, never of Raft.
+// Validates a peer's message before it is processed. A message that fails was corrupted in transit or sent by an
+// incompatible version.
 
 import { type RaftId, isRaftId } from "./ids.ts";
 import type { Message, MessageType } from "./message.ts";
 
-/** What a node may get from itself: its own durable answers, and what it passed on and another member passed back. */
+/**
+ * Messages that a node can get from itself: its own durable responses, and requests that it forwarded and a peer
+ * forwarded back.
+ */
 const FROM_SELF: ReadonlySet<MessageType> = new Set(["appResp", "voteResp", "preVoteResp", "prop", "transferLeader"]);
 
-/** Why the message cannot be taken, in a sentence; null where it can. */
+/** Returns the reason why the message is invalid, or null if it is valid. */
 export function checkMessage(self: RaftId, m: Message): string | null {
-  if (!isRaftId(m.from)) return `${m.type} comes from ${m.from}, which is no raft id`;
+  if (!isRaftId(m.from)) return `${m.type} comes from invalid raft id ${m.from}`;
   if (m.to !== self) return `${m.type} is addressed to ${m.to}`;
   if (m.from === self && (m.reject || !FROM_SELF.has(m.type))) return `${m.type} claims to come from this node itself`;
   for (const value of [m.term, m.logTerm, m.index, m.commit, m.rejectHint]) {
-    if (!Number.isSafeInteger(value) || value < 0) return `${m.type} from ${m.from} carries the number ${value}`;
+    if (!Number.isSafeInteger(value) || value < 0) return `${m.type} from ${m.from} has invalid number ${value}`;
   }
   const hasNoTerm = m.type === "prop" || m.type === "readIndex";
   if (hasNoTerm !== (m.term === 0)) return `${m.type} from ${m.from} has term ${m.term}`;
   if (m.type === "app") return checkEntries(m);
-  if (m.type === "prop" && m.entries.length === 0) return `prop from ${m.from} holds no entry`;
+  if (m.type === "prop" && m.entries.length === 0) return `prop from ${m.from} has no entries`;
   if (m.type === "snap") return checkSnapshot(m);
   return null;
 }
@@ -36,7 +39,7 @@ function checkEntries(m: Message): string | null {
 
 function checkSnapshot(m: Message): string | null {
   const { snapshot } = m;
-  if (snapshot === null) return `snap from ${m.from} holds no snapshot`;
+  if (snapshot === null) return `snap from ${m.from} has no snapshot`;
   const { index, term, conf } = snapshot;
   if (!Number.isSafeInteger(index) || index < 1) return `snap from ${m.from} has index ${index}`;
   if (!(term >= 1 && term <= m.term)) return `snap from ${m.from} has term ${term}`;
@@ -46,9 +49,9 @@ function checkSnapshot(m: Message): string | null {
   if (wrongLearner !== undefined) return `snap from ${m.from} has ${wrongLearner} as voter and learner`;
   const wrongNext = conf.learnersNext.find((id) => !conf.votersOutgoing.includes(id) || conf.voters.includes(id));
   if (wrongNext !== undefined)
-    return `snap from ${m.from} has ${wrongNext} as learner to be, but not as outgoing voter`;
+    return `snap from ${m.from} has ${wrongNext} in learnersNext, but not as an outgoing voter`;
   const all = [...conf.voters, ...conf.learners, ...conf.votersOutgoing, ...conf.learnersNext];
-  if (!all.every(isRaftId)) return `snap from ${m.from} has a member that is no raft id`;
-  if (!isJoint && conf.autoLeave) return `snap from ${m.from} leaves a joint membership that it has not`;
+  if (!all.every(isRaftId)) return `snap from ${m.from} has a member with an invalid raft id`;
+  if (!isJoint && conf.autoLeave) return `snap from ${m.from} sets autoLeave without a joint configuration`;
   return null;
 }

@@ -1,9 +1,9 @@
-// How a membership change is written as an entry's data, in two forms: a single change (entry type 1) and a batch
-// with a transition (entry type 2). The plain "leave the joint configuration" is no bytes at all, so that it is
-// never refused for its size. Reading never throws: the bytes may come from a peer.
+// Encodes a configuration change as entry data, either as a single change (entry type 1) or as a batch with a
+// transition (entry type 2). Leaving the joint configuration is encoded as zero bytes, so it is never rejected for its
+// size. Decoding never throws, because the bytes may come from a peer.
 //
-// single: type (1 byte), node id (8, big-endian), context
-// batch:  transition (1), count (2), count times [type (1), node id (8)], context
+//   single: type (1 byte), node id (8, big-endian), context
+//   batch:  transition (1), count (2), count times [type (1), node id (8)], context
 
 import type { ConfChange, ConfChangeSingle, ConfChangeTransition, ConfChangeType } from "./conf-change.ts";
 import { invariant } from "./assert.ts";
@@ -14,7 +14,7 @@ const SINGLE_BYTES = 9;
 const BATCH_HEADER_BYTES = 3;
 const CHANGES_MAX = 0xffff;
 
-/** The entry type and data of a change. `single` asks for the one-change form, which has no transition. */
+/** Returns the entry type and data for a change. The "single" form holds one change and has no transition. */
 export function encodeConfChange(
   change: ConfChange,
   form: "single" | "batch",
@@ -43,7 +43,7 @@ export function encodeConfChange(
   return { type: 2, data };
 }
 
-/** The change in an entry's data, or null where the bytes are none. */
+/** Returns null if the data is not a valid change. */
 export function decodeConfChange(type: 1 | 2, data: Uint8Array): ConfChange | null {
   const view = new DataView(data.buffer, data.byteOffset, data.byteLength);
   if (type === 1) {

@@ -1,10 +1,9 @@
-// A change of the membership: what a leader proposes, and what every member applies once the entry is committed.
-// A change of one member is made in one step; a change of several, or one that asks for it, goes through a joint
-// configuration (Raft thesis 4.3).
+// Configuration changes, which the leader proposes and every member applies once committed. A single-member change
+// takes one step. Other changes, and those that request it, go through joint consensus (Raft thesis 4.3).
 
 import type { RaftId } from "./ids.ts";
 
-/** updateNode changes nothing in the core; applications carry their own news in the context. */
+/** updateNode has no effect in the core. Applications use it to carry their own data in the context. */
 export type ConfChangeType = "addNode" | "removeNode" | "updateNode" | "addLearnerNode";
 
 export interface ConfChangeSingle {
@@ -14,16 +13,16 @@ export interface ConfChangeSingle {
 }
 
 /**
- * auto: joint only when one step cannot do it, left automatically. implicit: joint, left automatically.
- * explicit: joint, left by proposing an empty change.
+ * "auto" uses joint consensus only if needed and leaves it automatically. "implicit" always uses it and leaves it
+ * automatically. "explicit" always uses it and leaves it when an empty change is proposed.
  */
 export type ConfChangeTransition = "auto" | "implicit" | "explicit";
 
-/** A change without members asks to leave the joint configuration. */
+/** A change without members leaves the joint configuration. */
 export interface ConfChange {
   readonly transition: ConfChangeTransition;
   readonly changes: readonly ConfChangeSingle[];
-  /** Bytes for the application; the core carries them. */
+  /** Application data, opaque to the core. */
   readonly context: Uint8Array;
 }
 

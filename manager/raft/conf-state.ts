@@ -1,17 +1,17 @@
-// A membership as it is stored: in the log's first state and inside snapshots. Plain sorted lists, no progress.
+// The stored form of a configuration, used in the log's initial state and in snapshots. It has no progress information.
 
 import type { RaftId } from "./ids.ts";
 
 /** Lists are sorted ascending. Invariant: votersOutgoing is empty unless the configuration is joint. */
 export interface ConfState {
-  /** The voters; in a joint configuration those of the incoming half. */
+  /** In a joint configuration, the incoming voters. */
   readonly voters: readonly RaftId[];
   readonly learners: readonly RaftId[];
-  /** The outgoing half's voters while the configuration is joint. */
+  /** In a joint configuration, the outgoing voters. */
   readonly votersOutgoing: readonly RaftId[];
-  /** Voters of the outgoing half that become learners once the joint configuration is left. */
+  /** Outgoing voters that become learners when the joint configuration is left. */
   readonly learnersNext: readonly RaftId[];
-  /** Whether the leader leaves the joint configuration by itself. */
+  /** Whether the leader leaves the joint configuration automatically. */
   readonly autoLeave: boolean;
 }
 
@@ -23,7 +23,7 @@ export const EMPTY_CONF_STATE: ConfState = {
   autoLeave: false,
 };
 
-/** Whether the id has a part in the membership (those of learnersNext are outgoing voters too). */
+/** Whether the id is a member. Ids in learnersNext are also outgoing voters. */
 export function confStateHas(conf: ConfState, id: RaftId): boolean {
   return conf.voters.includes(id) || conf.learners.includes(id) || conf.votersOutgoing.includes(id);
 }

@@ -1,4 +1,4 @@
-// What a node is told when it starts. Limits and ticks are checked here, once.
+// A Raft node's options, with their defaults and validation.
 
 import { invariant } from "./assert.ts";
 import { type Index, type RaftId, isRaftId } from "./ids.ts";
@@ -8,50 +8,59 @@ import type { TraceSink } from "./trace.ts";
 export interface RaftConfig {
   readonly id: RaftId;
   readonly storage: LogReader;
-  /** An integer drawn evenly from [0, below). Election timeouts come from it. */
+  /** Returns a uniformly random integer in [0, below). Used for election timeouts. */
   readonly random: (below: number) => number;
   /** Receives the core's decisions. */
   readonly trace: TraceSink;
-  /** Ticks without a word of the leader before an election; drawn anew from [n, 2n) each time (Raft 5.2). */
+  /**
+   * Ticks without a message from the leader before an election starts. Each timeout is randomized in [n, 2n) (Raft
+   * 5.2).
+   */
   readonly electionTicks: number;
-  /** Ticks between a leader's heartbeats; well below electionTicks. */
+  /** Ticks between the leader's heartbeats. Should be well below electionTicks. */
   readonly heartbeatTicks: number;
   /**
-   * The index up to which the application's state and the membership of initialState() stand, that of the snapshot they
-   * were read from: what is committed after it is handed over again. 0 where the log begins right after that snapshot.
+   * The index of the snapshot that the application's state and the configuration in initialState() were loaded from.
+   * Committed entries after it are delivered again. Use 0 if the log begins right after that snapshot.
    */
   readonly applied?: Index;
-  /** Storage works beside the network and answers by messages. False by default: the Ready/advance mode. */
+  /**
+   * If true, storage runs concurrently with the network and responds with messages. The default is the Ready/advance
+   * mode.
+   */
   readonly asyncStorageWrites?: boolean;
-  /** Largest run of entries in one append. In bytes; one entry is always sent. */
+  /** Limit on the entry bytes in one append. At least one entry is always sent. */
   readonly maxMessageBytes?: number;
-  /** Most committed entries handed over and not yet applied. In bytes; one entry is always handed over. */
+  /** Limit on committed bytes that are delivered but not yet applied. At least one entry is always delivered. */
   readonly maxApplyingBytes?: number;
-  /** Most bytes of proposals not yet committed; further ones are dropped. The first is always taken. */
+  /** Limit on uncommitted proposal bytes, beyond which proposals are dropped. The first is always accepted. */
   readonly maxUncommittedBytes?: number;
-  /** Most appends on their way to one peer. */
+  /** Limit on in-flight appends to one peer. */
   readonly maxInflightMessages?: number;
-  /** Most bytes of appends on their way to one peer; unlimited where it is 0. */
+  /** Limit on in-flight append bytes to one peer. 0 means unlimited. */
   readonly maxInflightBytes?: number;
-  /** Most reads waiting for a leader's first commit or for a round; further ones are refused. */
+  /** Limit on reads waiting for the leader's first commit or a heartbeat round. Further reads are rejected. */
   readonly maxPendingReads?: number;
-  /** A leader that does not hear a quorum steps down, and nobody votes while it hears its leader (thesis 6.2). */
+  /**
+   * The leader steps down if it does not hear from a quorum, and nodes do not vote while they hear from a leader
+   * (thesis 6.2).
+   */
   readonly checkQuorum?: boolean;
-  /** An election begins by asking who would vote, so that a returning node disturbs nobody (thesis 9.6). */
+  /** Elections start with a pre-vote, so that a rejoining node does not disrupt the cluster (thesis 9.6). */
   readonly preVote?: boolean;
-  /** Followers drop proposals instead of passing them on to the leader. */
+  /** Followers drop proposals instead of forwarding them to the leader. */
   readonly disableProposalForwarding?: boolean;
-  /** Takes membership changes into the log although one is not applied yet. For applications that check themselves. */
+  /** Accepts a configuration change while an earlier one is unapplied. For applications that check this themselves. */
   readonly disableConfChangeValidation?: boolean;
-  /** A leader that is removed or demoted becomes a follower at once. True by default, and best left so. */
+  /** A leader that is removed or demoted steps down immediately. The default, true, is recommended. */
   readonly stepDownOnRemoval?: boolean;
   /**
-   * A candidate leads only once its own vote is durable, whoever else votes for it. True by default, and best left so:
-   * a leader whose term is not stored may crash, win the same term again and put other entries where it had sent some.
-   * Asynchronous storage alone knows the difference.
+   * A candidate becomes leader only once its own vote is durable. The default, true, is recommended: a leader whose
+   * term is not stored could crash, win the same term again and replace entries that it had already sent. This matters
+   * only with asynchronous storage.
    */
   readonly ownVoteFirst?: boolean;
-  /** Refuses forgetLeader(): for applications that rely on their leader's lease. */
+  /** Rejects forgetLeader(). For applications that rely on leader leases. */
   readonly refuseForgetLeader?: boolean;
 }
 
@@ -59,7 +68,7 @@ export type ResolvedConfig = Required<RaftConfig>;
 
 const MAX_PENDING_READS = 4096;
 
-/** The config with its defaults. Asserts what makes no sense. */
+/** Applies the defaults and asserts that the values are valid. */
 export function resolveConfig(config: RaftConfig): ResolvedConfig {
   const maxMessageBytes = config.maxMessageBytes ?? Infinity;
   const maxInflightBytes = config.maxInflightBytes ?? 0;

@@ -1,17 +1,17 @@
-// One entry of the log, and how much of it counts against the limits.
+// Log entries and their size accounting.
 
 import type { Index, Term } from "./ids.ts";
 
-/** An application's proposal; the leader's first entry of a term is an empty one. */
+/** An application's proposal. The leader's first entry of a term is an empty one. */
 export const ENTRY_NORMAL = 0;
-/** One membership change (see conf-change-codec.ts). */
+/** A single configuration change (see conf-change-codec.ts). */
 export const ENTRY_CONF_CHANGE = 1;
-/** A batch of membership changes with a transition. */
+/** A batch of configuration changes with a transition. */
 export const ENTRY_CONF_CHANGE_BATCH = 2;
 
 export type EntryType = 0 | 1 | 2;
 
-/** Never changed once made; its bytes are shared by the log, the disk and every message that carries it. */
+/** Immutable, because the log, storage and messages share its bytes. */
 export interface Entry {
   readonly term: Term;
   readonly index: Index;
@@ -19,19 +19,18 @@ export interface Entry {
   readonly data: Uint8Array;
 }
 
-/** Names a place in a log: two logs that hold the same id agree on everything up to it (Raft 5.3). */
+/** Identifies an entry. Two logs that contain the same id are identical up to it (Raft 5.3). */
 export interface EntryId {
   readonly term: Term;
   readonly index: Index;
 }
 
-/** What an entry counts in messages and in applied batches: its protocol buffer, as in other programs, so that limits mean the same. In bytes. */
+/** Returns the entry's protobuf size in bytes, so that size limits mean the same as in other implementations. */
 export function entryBytes({ type, term, index, data }: Entry): number {
   const head = 3 + varintBytes(type) + varintBytes(term) + varintBytes(index);
   return data.length === 0 ? head : head + 1 + varintBytes(data.length) + data.length;
 }
 
-/** A byte for every seven bits. */
 function varintBytes(value: number): number {
   let bytes = 1;
   for (let rest = value; rest >= 128; rest /= 128) bytes += 1;
@@ -44,14 +43,14 @@ export function entriesBytes(entries: readonly Entry[]): number {
   return bytes;
 }
 
-/** The proposals' own bytes; what counts against the limits on uncommitted and inflight data. */
+/** Returns the total data size, which counts toward the limits on uncommitted and in-flight bytes. */
 export function payloadBytes(entries: readonly Entry[]): number {
   let bytes = 0;
   for (const entry of entries) bytes += entry.data.length;
   return bytes;
 }
 
-/** The longest prefix within the limit, but at least one entry where there is one. */
+/** Returns the longest prefix within the limit, but at least one entry if there are any. */
 export function limitEntries(entries: readonly Entry[], maxBytes: number): readonly Entry[] {
   let bytes = 0;
   for (let i = 0; i < entries.length; i++) {

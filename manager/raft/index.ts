@@ -1,4 +1,4 @@
-// The door of raft-ts: everything an application or its tests may use.
+// The public API of raft-ts.
 
 export type { ConfChange, ConfChangeSingle, ConfChangeTransition, ConfChangeType } from "./conf-change.ts";
 export { decodeConfChange, encodeConfChange } from "./conf-change-codec.ts";

@@ -1,10 +1,10 @@
-// The stored part of the log as the core reads it. The driver implements it over its log; the core never writes.
+// The core's read-only interface to stable storage. The driver implements it.
 
 import type { ConfState } from "./conf-state.ts";
 import type { Entry } from "./entry.ts";
 import type { Index, RaftId, Term } from "./ids.ts";
 
-/** What must be durable before any message that depends on it leaves the node. */
+/** State that must be durable before any message that depends on it is sent. */
 export interface HardState {
   readonly term: Term;
   readonly vote: RaftId;
@@ -17,29 +17,33 @@ export function sameHardState(a: HardState, b: HardState): boolean {
   return a.term === b.term && a.vote === b.vote && a.commit === b.commit;
 }
 
-/** A snapshot's place in the log and the membership at exactly that place. The core carries data, it never reads it. */
+/** A snapshot's index and term, and the configuration at exactly that index. */
 export interface SnapshotRef {
   readonly index: Index;
   readonly term: Term;
   readonly conf: ConfState;
-  /** The state itself or a handle to it, as the driver likes. */
+  /** The state itself or a handle to it. Opaque to the core. */
   readonly data: Uint8Array;
 }
 
 /**
- * Everything here is stable: already durable. Called synchronously and often, so it answers from memory.
- * Indices from firstIndex() to lastIndex() are held; the term of firstIndex() - 1 is known too.
+ * Everything returned here must be durable. The methods are called synchronously and often, so they should read from
+ * memory. Storage has the entries from firstIndex() to lastIndex(), and the term of firstIndex() - 1.
  */
 export interface LogReader {
   initialState(): { readonly hard: HardState; readonly conf: ConfState };
   firstIndex(): Index;
   lastIndex(): Index;
   term(index: Index): Term | "compacted" | "unavailable";
-  /** Entries in [lo, hi), cut to maxBytes (see entryBytes) but at least one. "compacted" when lo is below firstIndex(). */
+  /**
+   * Returns entries in [lo, hi), limited to maxBytes (see entryBytes) but at least one, or "compacted" if lo is below
+   * firstIndex().
+   */
   entries(lo: Index, hi: Index, maxBytes: number): readonly Entry[] | "compacted";
   /**
-   * The latest snapshot for a peer, with the membership as it was at its index: never a newer one (thesis 4.1 breaks
-   * with joint changes). "unavailable" when one must first be cut; the core asks again later.
+   * Returns the latest snapshot for a peer. Its configuration must be the one at its index, since a newer one is unsafe
+   * with joint consensus (thesis 4.1). Return "unavailable" if a snapshot must be taken first, and the core retries
+   * later.
    */
   snapshot(forPeer: RaftId): SnapshotRef | "unavailable";
 }

@@ -1,13 +1,12 @@
-// What members say to each other, and what the core says to its own storage in asynchronous mode.
-// One flat shape for every kind: it maps onto one record on the wire, and unset fields have one meaning (zero or
-// empty). A message is never changed once it is made.
+// Messages between members, and between the core and its storage in asynchronous mode. All types share one flat,
+// immutable shape that maps to one wire record. Unset fields are zero or empty.
 
 import type { Entry } from "./entry.ts";
 import type { Index, RaftId, Term } from "./ids.ts";
 import { isStorageThread } from "./ids.ts";
 import type { SnapshotRef } from "./log-reader.ts";
 
-/** Said by the node to itself; from the network only storage threads' answers are taken. */
+/** Messages that a node sends to itself. step() accepts them only from the storage threads. */
 export type LocalMessageType =
   | "hup"
   | "beat"
@@ -42,11 +41,16 @@ export interface Message {
   readonly type: MessageType;
   readonly to: RaftId;
   readonly from: RaftId;
-  /** 0 in what has no term: proposals, read requests and the node's own messages. */
+  /** 0 for proposals, read requests and local messages. */
   readonly term: Term;
-  /** app: the term of the entry before `entries`. Votes: of the candidate's last entry. Rejected appResp: of the hint. */
+  /**
+   * app: the term of the entry before `entries`. Votes: the candidate's last term. Rejected appResp: the hint's term.
+   */
   readonly logTerm: Term;
-  /** app: the index before `entries`. appResp: the last one in agreement, or the one rejected. Votes: the candidate's last. */
+  /**
+   * app: the index before `entries`. appResp: the last matching index, or the rejected one. Votes: the candidate's last
+   * index.
+   */
   readonly index: Index;
   readonly entries: readonly Entry[];
   readonly commit: Index;
@@ -54,11 +58,11 @@ export interface Message {
   readonly vote: RaftId;
   readonly snapshot: SnapshotRef | null;
   readonly reject: boolean;
-  /** Rejected appResp: where the follower believes the logs may agree. */
+  /** Rejected appResp: the last index at which the logs may match. */
   readonly rejectHint: Index;
-  /** Heartbeats and their answers: the read round. Read requests: the caller's bytes. Votes: "transfer" or nothing. */
+  /** Heartbeats and their responses: the read round. Read requests: the caller's bytes. Votes: "transfer" or empty. */
   readonly context: Uint8Array;
-  /** storageAppend and storageApply: what to send once the work is durable, in this order. */
+  /** storageAppend and storageApply: messages to deliver, in order, once the work is done. */
   readonly responses: readonly Message[];
 }
 
@@ -66,7 +70,7 @@ const NO_BYTES = new Uint8Array(0);
 const NO_ENTRIES: readonly Entry[] = [];
 const NO_MESSAGES: readonly Message[] = [];
 
-/** A message with every field that is not given at its zero value. */
+/** Creates a message, with zero values for the omitted fields. */
 export function message(fields: Partial<Message> & Pick<Message, "type">): Message {
   return {
     type: fields.type,
@@ -117,7 +121,7 @@ export function isResponse(type: MessageType): boolean {
   return RESPONSES.has(type);
 }
 
-/** Whether losing the message would break the node rather than the network: it never leaves the machine. */
+/** Whether the message stays within this node. Unlike network messages, these must never be lost. */
 export function isForSelf(m: Message): boolean {
   return m.from === m.to || isStorageThread(m.from) || isStorageThread(m.to);
 }

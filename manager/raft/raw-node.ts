@@ -1,5 +1,5 @@
-// One member of a Raft group as its driver sees it: messages and ticks in, a Ready out. Synchronous, without I/O and
-// without a clock. Nothing a peer can send makes it throw; what it throws for is misuse by the driver.
+// The driver's interface to one Raft node: messages and ticks go in, and a Ready comes out. It is synchronous and has
+// no I/O or clock. It throws only on misuse by the driver, never because of a peer's message.
 
 import { invariant } from "./assert.ts";
 import type { ConfChange } from "./conf-change.ts";
@@ -26,11 +26,11 @@ export class RawNode {
   readonly #async: boolean;
   #previousSoft: SoftState;
   #previousHard: HardState;
-  /** Synchronous mode: this node's own answers, to be stepped once the accepted Ready is done. */
+  /** Synchronous mode: responses to this node itself, which advance() steps. */
   #onAdvance: Message[] = [];
   #isAdvanceDue = false;
 
-  /** Starts a member from its storage. Asserts a config or a storage that makes no sense. */
+  /** Starts a node from its storage. Asserts that the config and the storage are valid. */
   constructor(config: RaftConfig) {
     const resolved = resolveConfig(config);
     const raft = new Raft(resolved);
@@ -42,8 +42,8 @@ export class RawNode {
       hard.commit <= raft.log.lastIndex(),
       `stored commit ${hard.commit} is beyond the last entry ${raft.log.lastIndex()}: the log lost its end`,
     );
-    // It may lie before the first entry, or before what is applied: a snapshot can be stored before the commit that
-    // allowed it.
+    // The stored commit index may be before the first or the applied entry, because a snapshot can be stored before the
+    // commit index that allowed it.
     raft.log.commitTo(Math.max(hard.commit, resolved.applied));
     raft.term = hard.term;
     raft.vote = hard.vote;
@@ -61,12 +61,12 @@ export class RawNode {
     this.#previousHard = raft.hardState;
   }
 
-  /** One unit of time has passed. */
+  /** Advances the logical clock by one tick. */
   tick(): void {
     tick(this.#raft);
   }
 
-  /** Takes a message from a peer, or from this node's own storage threads. */
+  /** Processes a message from a peer or from this node's storage threads. */
   step(m: Message): StepError | null {
     const fromThread = isStorageThread(m.from);
     if (isLocalMessage(m.type) && !fromThread) return { kind: "local" };
@@ -83,7 +83,7 @@ export class RawNode {
     return this.#stepLocal("hup");
   }
 
-  /** Proposes a batch; all of it enters the log together or is dropped. Followers pass it on to the leader. */
+  /** Proposes a batch, which is appended or dropped as a unit. Followers forward it to the leader. */
   propose(data: readonly Uint8Array[]): StepError | null {
     invariant(data.length > 0, "a proposal holds at least one entry");
     const entries = data.map((bytes) => ({ term: 0, index: 0, type: ENTRY_NORMAL, data: bytes }) satisfies Entry);
@@ -91,9 +91,8 @@ export class RawNode {
   }
 
   /**
-   * Proposes a change of the membership. A leader that refuses it appends an empty entry in its place and says why in
-   * a trace event; whether it took place is seen when it is applied. The single form is for one change without
-   * transition.
+   * Proposes a configuration change, which takes effect when it is applied. A leader that rejects it appends an empty
+   * entry instead and gives the reason in a trace event. The "single" form is for one change without a transition.
    */
   proposeConfChange(change: ConfChange, form: "single" | "batch" = "batch"): StepError | null {
     const entry: Entry = { term: 0, index: 0, ...encodeConfChange(change, form) };
@@ -101,44 +100,43 @@ export class RawNode {
   }
 
   /**
-   * Applies a committed change, as read by decodeConfChange from the entry of the index. Called once for each, in
-   * order, before the entries that hold it are reported as applied. Returns the membership at that index, to be stored
-   * with the next snapshot; null where a received snapshot has overtaken the entry, whose application is then to be
-   * skipped.
+   * Applies a committed change that decodeConfChange read from the entry at `index`. Call it once per change, in order,
+   * before reporting the entry as applied. Returns the configuration to store with the next snapshot, or null if a
+   * received snapshot supersedes the entry, which must then be skipped.
    */
   applyConfChange(change: ConfChange, index: Index): ConfState | null {
     return applyConfChange(this.#raft, change, index);
   }
 
-  /** Asks for an index from which reads are linearizable; the answer is a ReadState with the same context. */
+  /** Requests an index from which reads are linearizable. The result is a ReadState with the same context. */
   readIndex(context: Uint8Array): StepError | null {
     return step(this.#raft, message({ type: "readIndex", from: this.#raft.id, context }));
   }
 
-  /** Asks the leader, wherever it is, to hand over to the member. */
+  /** Asks the current leader to transfer leadership to the member. */
   transferLeader(to: RaftId): void {
     step(this.#raft, message({ type: "transferLeader", from: to }));
   }
 
-  /** Forgets the leader without leaving the term, so that this node grants pre-votes at once. */
+  /** Forgets the leader without changing the term, so that this node grants pre-votes immediately. */
   forgetLeader(): void {
     this.#stepLocal("forgetLeader");
   }
 
-  /** The last messages to the peer were not delivered. */
+  /** Reports that the last messages to the peer were not delivered. */
   reportUnreachable(id: RaftId): void {
     step(this.#raft, message({ type: "unreachable", from: id }));
   }
 
   /**
-   * A snapshot was stored by the peer, or it was lost on the way or with the peer's memory. Until a report or the
-   * peer's own acknowledgement nothing but heartbeats is sent to it, so a failure must be reported.
+   * Reports whether the peer stored a snapshot. Failures must be reported, because the peer gets only heartbeats until
+   * there is a report or it acknowledges the snapshot.
    */
   reportSnapshot(id: RaftId, ok: boolean): void {
     step(this.#raft, message({ type: "snapStatus", from: id, reject: !ok }));
   }
 
-  /** Fixes the present election timeout until the next one is drawn. In ticks. For tests and for priorities. */
+  /** Overrides the election timeout until it is next randomized. For tests and election priorities. */
   setElectionTimeout(ticks: number): void {
     this.#raft.electionTimeout = ticks;
   }
@@ -158,7 +156,7 @@ export class RawNode {
     );
   }
 
-  /** What is to be done next; it counts as accepted. In synchronous mode advance() must follow before the next. */
+  /** Returns the pending work and marks it as accepted. In synchronous mode, call advance() before the next ready(). */
   ready(): Ready {
     invariant(!this.#isAdvanceDue, "the last Ready awaits its advance()");
     const raft = this.#raft;
@@ -184,9 +182,9 @@ export class RawNode {
     return ready;
   }
 
-  /** Synchronous mode: the last Ready is stored, sent and applied. */
+  /** Synchronous mode: reports that the last Ready was stored, sent and applied. */
   advance(): void {
-    invariant(!this.#async, "asynchronous storage answers by messages, not by advance()");
+    invariant(!this.#async, "advance() must not be called with asynchronous storage");
     invariant(this.#isAdvanceDue, "advance() follows ready()");
     this.#isAdvanceDue = false;
     const answers = this.#onAdvance;
@@ -198,7 +196,7 @@ export class RawNode {
     return viewStatus(this.#raft);
   }
 
-  /** For those who ask at every turn. */
+  /** A cheaper status() for frequent callers. */
   basicStatus(): BasicStatus {
     return viewBasicStatus(this.#raft);
   }

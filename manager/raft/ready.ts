@@ -1,4 +1,4 @@
-// What the driver is to do next, cut at one moment: store, send, apply. And how calls are refused.
+// Ready, the batch of work for the driver to store, send and apply, and the errors that calls can return.
 
 import type { Entry } from "./entry.ts";
 import type { Index, RaftId } from "./ids.ts";
@@ -8,53 +8,56 @@ import type { ReadRefusal } from "./trace.ts";
 
 export type Role = "follower" | "preCandidate" | "candidate" | "leader";
 
-/** Not stored; for whoever shows or follows leadership. */
+/** Volatile state, for observing leadership. */
 export interface SoftState {
-  /** 0 where no leader is known. */
+  /** 0 if no leader is known. */
   readonly leader: RaftId;
   readonly role: Role;
 }
 
-/** The answer to one readIndex call, told apart by the context it was given. */
+/** The result of one readIndex call, identified by its context. */
 export type ReadState =
-  /** Once the index is applied, a read of the applied state is linearizable (thesis 6.4). */
+  /** Once the index is applied, reading the applied state is linearizable (thesis 6.4). */
   | { readonly kind: "ready"; readonly index: Index; readonly context: Uint8Array }
-  /** It will not be answered: ask again. */
+  /** The read was rejected and can be retried. */
   | { readonly kind: "refused"; readonly reason: ReadRefusal; readonly context: Uint8Array };
 
 /**
- * Synchronous mode: write the snapshot or the entries and the hard state (durably where mustSync), then send the
- * messages, apply the committed entries, and call advance(). Nothing else may be called between ready() and advance()
- * except step() and the like, whose results come with the next Ready.
+ * Synchronous mode: write the snapshot, entries and hard state (durably if mustSync), send the messages, apply the
+ * committed entries, then call advance(). Between ready() and advance(), only step() and similar calls are allowed, and
+ * their results appear in the next Ready.
  *
- * Asynchronous mode: messages to peers leave at once; those to APPEND_THREAD and APPLY_THREAD carry the work and,
- * as responses, what to step or send when it is done, in order. Works of one thread are done in order. Entries,
- * hardState, snapshot and committedEntries repeat what those messages carry. There is no advance().
+ * Asynchronous mode: send peer messages immediately. Messages to APPEND_THREAD and APPLY_THREAD carry the work and the
+ * responses to step or send, in order, when it is done. Each thread must process its messages in order. The entries,
+ * hardState, snapshot and committedEntries fields duplicate those messages, and advance() is not used.
  */
 export interface Ready {
-  /** Null where nothing changed. */
+  /** Null if unchanged. */
   readonly softState: SoftState | null;
-  /** Null where nothing changed. */
+  /** Null if unchanged. */
   readonly hardState: HardState | null;
   readonly readStates: readonly ReadState[];
-  /** To be appended to storage, replacing what stands at their indices and after; after the snapshot where there is one. */
+  /** Append these after storing the snapshot, if any. They replace existing entries from their first index on. */
   readonly entries: readonly Entry[];
-  /** To replace storage up to its index. */
+  /** Replaces storage up to its index. */
   readonly snapshot: SnapshotRef | null;
   readonly committedEntries: readonly Entry[];
   readonly messages: readonly Message[];
   /**
-   * Whether entries and hard state must be durable before messages leave: entries, a new term or a new vote. A snapshot
-   * must be in any case.
+   * Whether entries and hard state must be durable before messages are sent, which is so for new entries, a new term or
+   * a new vote. A snapshot must always be durable first.
    */
   readonly mustSync: boolean;
 }
 
 /**
- * proposal-dropped: nothing entered a log, it is safe to propose again. not-found: a response from a stranger, which a
- * removed member sends. local: a peer sent what only the node may tell itself. malformed: a peer's message that breaks
- * its own rules. diverged: a leader contradicts what is committed here, or counts on entries this node lost; the node
- * must not go on with this storage. read-refused: see the reason.
+ * - proposal-dropped: nothing was appended, so it is safe to propose again.
+ * - not-found: a response from a non-member, such as a removed one.
+ * - local: a peer sent a local message type.
+ * - malformed: a peer's message is invalid.
+ * - diverged: the leader conflicts with a committed entry or expects entries that this node lost. The node must not
+ *   continue with this storage.
+ * - read-refused: see the reason.
  */
 export type StepError =
   | { readonly kind: "proposal-dropped" }

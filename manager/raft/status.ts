@@ -1,44 +1,44 @@
-// Copies of the core's state for those who look on: operators, metrics, tests.
+// Read-only copies of the core's state, for operators, metrics and tests.
 
 import type { ConfState } from "./conf-state.ts";
 import type { Index, RaftId } from "./ids.ts";
 import type { HardState } from "./log-reader.ts";
 import type { Role } from "./ready.ts";
 
-/** How a leader sees one member. */
+/** The leader's view of one member. */
 export interface ProgressView {
   readonly state: "probe" | "replicate" | "snapshot";
   readonly match: Index;
   readonly next: Index;
-  /** Nothing but heartbeats is sent to it at present. */
+  /** Whether it currently gets only heartbeats. */
   readonly paused: boolean;
-  /** The index of the snapshot on its way; 0 where there is none. */
+  /** The index of the snapshot in flight, or 0. */
   readonly pendingSnapshot: Index;
-  /** Whether it was heard from since the last check of the quorum. */
+  /** Whether it has responded since the last quorum check. */
   readonly recentActive: boolean;
   readonly isLearner: boolean;
-  /** Messages with entries on their way. */
+  /** Number of in-flight messages with entries. */
   readonly inflightCount: number;
   readonly inflightFull: boolean;
 }
 
-/** What is known at once; reading it costs next to nothing. */
+/** The part of the status that is cheap to read. */
 export interface BasicStatus {
   readonly id: RaftId;
   readonly role: Role;
-  /** 0 where no leader is known. */
+  /** 0 if no leader is known. */
   readonly leader: RaftId;
   readonly hard: HardState;
   readonly applied: Index;
   readonly lastIndex: Index;
-  /** The node to which leadership is being handed; 0 where it is not. */
+  /** The target of the leadership transfer in progress, or 0. */
   readonly transferTo: RaftId;
 }
 
 export interface Status extends BasicStatus {
   readonly conf: ConfState;
-  /** Whether this node has a vote in the present membership. */
+  /** Whether this node is a voter in the current configuration. */
   readonly isVoter: boolean;
-  /** By member, itself included; empty unless this node leads. */
+  /** By member, including this node. Empty unless this node is the leader. */
   readonly progress: ReadonlyMap<RaftId, ProgressView>;
 }

@@ -1,6 +1,6 @@
-// What the core tells about its decisions, where it takes them. The core logs nothing: the driver makes log lines and
-// metrics of these, the simulator checks them, the conformance harness words them. Events are facts about the one
-// node whose sink receives them; they are handed over synchronously and must not call back into the node.
+// Trace events for the core's decisions. The core does not log: the driver turns these into log lines and metrics, the
+// simulator checks them, and the conformance harness formats them. Events describe only the local node. They are
+// delivered synchronously, and the sink must not call back into the node.
 
 import type { ConfChange } from "./conf-change.ts";
 import type { ConfState } from "./conf-state.ts";
@@ -65,7 +65,7 @@ export type VoteEvent =
       readonly candidate: RaftId;
       readonly candidateLast: EntryId;
       readonly last: EntryId;
-      /** For whom this node had voted in its term before. */
+      /** This node's earlier vote in its term. */
       readonly vote: RaftId;
       readonly term: Term;
     }
@@ -77,7 +77,7 @@ export type VoteEvent =
       readonly last: EntryId;
       readonly vote: RaftId;
       readonly term: Term;
-      /** Ticks until this node stops believing in its leader. */
+      /** Ticks until this node's leader times out. */
       readonly remainingTicks: number;
     }
   | {
@@ -95,7 +95,7 @@ export type VoteEvent =
       readonly term: Term;
     };
 
-/** Messages of other terms. */
+/** Messages from other terms. */
 export type TermEvent =
   | {
       readonly kind: "higherTermSeen" | "lowerTermIgnored";
@@ -128,7 +128,7 @@ export type ReplicationEvent =
       readonly kind: "appendRejected";
       readonly from: RaftId;
       readonly previous: EntryId;
-      /** The term of this node's own entry at that index; 0 where it has none. */
+      /** The term of this node's entry at that index, or 0 if it has none. */
       readonly existingTerm: Term;
     }
   | {
@@ -158,7 +158,7 @@ export type SnapshotEvent =
   | {
       readonly kind: "snapshotNotSent";
       readonly peer: RaftId;
-      /** lacks-peer: its membership does not hold the receiver; a fresh one must be cut. */
+      /** "lacks-peer": the snapshot's configuration does not include the receiver, so a new snapshot is needed. */
       readonly reason: "inactive" | "unavailable" | "lacks-peer";
     }
   | {

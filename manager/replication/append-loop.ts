@@ -1,5 +1,6 @@
-// The core's append thread: one write at a time goes to storage, and what comes up meanwhile gathers into the next. What depends
-// on a write leaves only when it is durable. A commit that moved and nothing else waits for the next write: losing it loses nothing.
+// The core's append thread. One write goes to storage at a time, and work that arrives meanwhile is batched into the
+// next. Responses are delivered only once their write is durable. A change of only the commit index waits for the next
+// write, because losing it is harmless.
 
 import type { Entry, HardState, Message, SnapshotRef } from "raft-ts";
 import { Backoff } from "../../proto/base/backoff.ts";
@@ -15,18 +16,18 @@ export interface AppendLoopOptions {
   readonly storage: Pick<LogStorage, "append" | "initialState">;
   readonly clock: Clock;
   readonly random: Random;
-  /** What a durable write lets go, in order. */
+  /** Delivers the responses of a durable write, in order. */
   readonly deliver: (responses: readonly Message[]) => void;
-  /** Puts a received snapshot, the hard state and the entries after it in place of the log. */
+  /** Replaces the log with a received snapshot, the hard state and the entries that follow. */
   readonly install: (work: {
     readonly snapshot: SnapshotRef;
     readonly hard: HardState | null;
     readonly entries: readonly Entry[];
   }) => Promise<void>;
-  /** The disk is full, and why; undefined: it is no more. */
+  /** Called with the reason when the disk is full, and with undefined when it has space again. */
   readonly onFull: (reason: string | undefined) => void;
   readonly onDurable: (tookMs: number) => void;
-  /** The storage failed for good. */
+  /** Called when storage has failed permanently. */
   readonly onFailure: (error: unknown) => void;
 }
 
@@ -41,9 +42,9 @@ export class AppendLoop {
   readonly #options: AppendLoopOptions;
   readonly #stop = new AbortController();
   #queue: Message[] = [];
-  /** As last written. */
+  /** The last hard state that was written. */
   #written: HardState;
-  /** A later commit than the written one, and nothing else new. */
+  /** An unwritten hard state that differs only in its commit index. */
   #lazy: HardState | null = null;
   #isFlushDue = false;
   #running: Promise<void> | undefined;
@@ -54,12 +55,12 @@ export class AppendLoop {
     this.#written = options.storage.initialState().hard;
   }
 
-  /** Since when the write under way is under way; undefined: there is none. */
+  /** When the current write started, or undefined if there is none. */
   get busySinceMs(): number | undefined {
     return this.#busySinceMs;
   }
 
-  /** Takes a storageAppend. */
+  /** Queues a storageAppend message. */
   push(work: Message): void {
     if (this.#stop.signal.aborted) return;
     if (this.#running === undefined && this.#isLazy(work)) {
@@ -71,14 +72,14 @@ export class AppendLoop {
     this.#start();
   }
 
-  /** Writes a commit that waits for a write, if there is none under way. */
+  /** Writes a deferred commit index, unless a write is in progress. */
   flush(): void {
     if (this.#lazy === null || this.#stop.signal.aborted) return;
     this.#isFlushDue = true;
     this.#start();
   }
 
-  /** Ends what is under way and writes the last commit. Idempotent. */
+  /** Finishes the current write and stores the last commit index. Idempotent. */
   async close(): Promise<void> {
     if (this.#stop.signal.aborted) return;
     this.#queue = [];
@@ -87,7 +88,7 @@ export class AppendLoop {
     await this.#running;
   }
 
-  /** Nothing more is written or delivered, not even what is under way. */
+  /** Stops all writes and deliveries, including those in progress. */
   abandon(): void {
     this.#queue = [];
     this.#lazy = null;
@@ -118,7 +119,7 @@ export class AppendLoop {
     this.#running = undefined;
   }
 
-  /** What gathered, as one write; a snapshot stands at the beginning of one. */
+  /** Merges queued work into one write. A snapshot always starts a new write. */
   #take(): Group | undefined {
     if (this.#queue.every((work) => this.#isLazy(work))) return this.#takeLazy();
     const [first, ...others] = this.#queue;
@@ -132,7 +133,7 @@ export class AppendLoop {
       if (work.snapshot !== null) break;
       hard = hardOf(work) ?? hard;
       const from = work.entries[0]?.index;
-      // A later write replaces what stands at its indices and after.
+      // A later write replaces entries from its first index on.
       while (from !== undefined && (entries.at(-1)?.index ?? 0) >= from) entries.pop();
       entries.push(...work.entries);
       responses.push(...work.responses);
@@ -142,7 +143,7 @@ export class AppendLoop {
     return { hard, entries, snapshot: first.snapshot, responses };
   }
 
-  /** Only commits have moved: they wait, but for when the last one is to be written. */
+  /** Handles work that only moves the commit index. It is deferred unless a flush is due. */
   #takeLazy(): Group | undefined {
     const waited = this.#queue.splice(0);
     for (const work of waited) this.#lazy = hardOf(work) ?? this.#lazy;
@@ -154,7 +155,10 @@ export class AppendLoop {
     return { hard, entries: [], snapshot: null, responses: [] };
   }
 
-  /** A snapshot first and what follows it after that: where the disk is full between the two, only the rest is tried again. */
+  /**
+   * Writes the snapshot first and the rest separately, so that only the rest is retried if the disk fills up in
+   * between.
+   */
   async #store({ hard, entries, snapshot }: Group): Promise<void> {
     const { install, storage } = this.#options;
     let rest = hard;
@@ -167,7 +171,7 @@ export class AppendLoop {
     if (rest !== null || entries.length > 0) await this.#untilTaken(() => storage.append({ hard: rest, entries }));
   }
 
-  /** Tries again and again where the disk is full. */
+  /** Retries with backoff while the disk is full. */
   async #untilTaken(write: () => Promise<LogAppendResult>): Promise<void> {
     const { clock, random, onFull } = this.#options;
     const backoff = new Backoff({ firstMs: FULL_RETRY_FIRST_MS, maxMs: FULL_RETRY_MAX_MS, random });
@@ -191,7 +195,7 @@ function hardOf(work: Message): HardState | null {
   return work.term === 0 ? null : { term: work.term, vote: work.vote, commit: work.commit };
 }
 
-/** No room for the record of a snapshot is like no room for any other; then nothing of it is in place. */
+/** Treats a full disk during a snapshot install like any other full disk. Nothing was installed in that case. */
 async function installed(done: Promise<void>): Promise<LogAppendResult> {
   try {
     await done;

@@ -1,27 +1,27 @@
-// The core's apply thread: committed entries, one after another, in slices short enough that the node goes on voting and
-// answering between them. What an entry means is the caller's.
+// The core's apply thread. It applies committed entries in order, in time slices short enough for the node to keep
+// voting and responding.
 
 import type { Entry, Message } from "raft-ts";
 import { defined } from "../../proto/base/assert.ts";
 import type { Clock } from "../../proto/base/clock.ts";
 
-/** Of the event loop's time in one go. */
+/** Event loop time per slice. */
 const SLICE_MS = 10;
-/** Entries between two looks at the clock. */
+/** Entries between clock checks. */
 const LOOK_EVERY = 32;
 
 export interface ApplyLoopOptions {
   readonly clock: Clock;
   readonly apply: (entry: Entry) => void;
   readonly deliver: (responses: readonly Message[]) => void;
-  /** Runs the rest of the work later, in a turn. */
+  /** Runs the remaining work later, in a turn of the driver loop. */
   readonly resume: (work: () => void) => void;
 }
 
 export class ApplyLoop {
   readonly #options: ApplyLoopOptions;
   readonly #queue: Message[] = [];
-  /** Of the first work's entries. */
+  /** Number of applied entries of the first queued message. */
   #done = 0;
   #isPaused = false;
   #cancel: (() => void) | undefined;
@@ -30,13 +30,13 @@ export class ApplyLoop {
     this.#options = options;
   }
 
-  /** Takes a storageApply. */
+  /** Queues a storageApply message. */
   push(work: Message): void {
     this.#queue.push(work);
     if (!this.#isPaused) this.#slice();
   }
 
-  /** Applies everything now, however long it takes: while the log is opened. */
+  /** Applies everything without yielding. Used while the log is being opened. */
   finish(): void {
     this.stop();
     while (this.#queue.length > 0) this.#slice(Infinity);

@@ -1,24 +1,24 @@
-// How long proposals wait for company, so that they enter the log together: one write, one frame to each peer and one answer for all
-// of them. What has arrived already is looked at first: several clients are answered at once, and so ask again at once. Then they wait
-// while the node's own disk is busy, since they could not become durable here anyway. A slow disk holds them up only shortly: the
-// others can commit without it.
+// Decides how long proposals wait to be batched, so that they share one write, one frame per peer and one response.
+// They first wait for input that has already arrived, because clients that were answered together send their next
+// requests together. They then wait while the local disk is busy, since they could not become durable anyway. That wait
+// is short, because the other managers can commit without a slow disk.
 
 import type { Clock } from "../../proto/base/clock.ts";
 
-/** Of a write, within which what comes up waits for its end. */
+/** Proposals wait for a write in progress until it is this old. */
 const GATHER_MS = 10;
 
 export interface GatheringOptions {
   readonly clock: Clock;
-  /** Since when a write is under way; undefined: none is. Its end brings a turn. */
+  /** When the current write started, or undefined if there is none. Its completion triggers a turn. */
   readonly busySinceMs: () => number | undefined;
-  /** A turn is wanted. */
+  /** Requests a turn of the driver loop. */
   readonly wake: () => void;
 }
 
 export class Gathering {
   readonly #options: GatheringOptions;
-  /** Whether what had arrived with the first of those that wait was looked at. */
+  /** Whether the input that arrived along with the first waiting proposal has been processed. */
   #isComplete = false;
   #cancelLook: (() => void) | undefined;
   #cancelWait: (() => void) | undefined;
@@ -27,7 +27,7 @@ export class Gathering {
     this.#options = options;
   }
 
-  /** Whether to wait for another turn, which then comes. */
+  /** Whether to wait for another turn. If so, that turn is scheduled. */
   shouldWait(): boolean {
     if (!this.#isComplete) {
       this.#completeLater();
@@ -52,14 +52,14 @@ export class Gathering {
     });
   }
 
-  /** Whether it is, and not for long; a turn comes when it has been. */
+  /** Whether a write started less than GATHER_MS ago. If so, schedules a turn for when that time is up. */
   #isDiskBusy(): boolean {
     const { clock, busySinceMs, wake } = this.#options;
     const sinceMs = busySinceMs();
     const leftMs = sinceMs === undefined ? 0 : sinceMs + GATHER_MS - clock.monotonicMs();
     if (leftMs <= 0) return false;
-    // One for many writes: a turn too many costs less than a timer each.
-    // Whole milliseconds: what is left of a fraction would come up again and again.
+    // One timer serves many writes, because an extra turn costs less than a timer per write. Round up, or a fractional
+    // remainder would fire repeatedly.
     this.#cancelWait ??= clock.after(Math.ceil(leftMs), () => {
       this.#cancelWait = undefined;
       wake();

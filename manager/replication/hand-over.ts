@@ -1,29 +1,32 @@
-// When a leader should not lead any longer: its event loop or its disk is too slow for the others' patience, or the disk is full.
-// It only judges; the driver hands over.
+// Decides when a leader should transfer leadership because its event loop or disk is too slow for the election timeout,
+// or its disk is full. The driver performs the transfer.
 
 import type { Clock } from "../../proto/base/clock.ts";
 import { ELECTION_MS } from "./ticker.ts";
 
 const LOOP_DELAY_MAX_MS = ELECTION_MS / 3;
-/** Ticks in a row with such a delay. */
+/** Number of consecutive ticks with such a delay. */
 const LOOP_DELAY_TICKS = 5;
 const APPEND_MAX_MS = ELECTION_MS;
 const APPEND_MEAN_MAX_MS = ELECTION_MS / 3;
-/** Weight of the newest append in the mean. */
+/** Weight of the latest append in the moving average. */
 const APPEND_WEIGHT = 0.2;
 const APPENDS_LEAST = 5;
-/** Between two tries; doubled each time, so that a group of slow machines does not pass leadership around. */
+/**
+ * Interval between attempts. It doubles each time, so that a group of slow hosts does not keep passing leadership
+ * around.
+ */
 const AGAIN_FIRST_MS = 10_000;
 const AGAIN_MAX_MS = 160_000;
-/** After so long without a reason the waits begin anew. */
+/** The backoff resets after this long without an attempt. */
 const CALM_MS = 300_000;
 
 export interface LeaderHealth {
-  /** Largest delay of the event loop since the last tick. */
+  /** The largest event loop delay since the last tick. */
   readonly loopDelayMs: number;
-  /** Since when a write is under way. */
+  /** When the current write started. */
   readonly appendSinceMs: number | undefined;
-  /** Why the disk takes nothing. */
+  /** The reason, if the disk is full. */
   readonly full: string | undefined;
 }
 
@@ -39,19 +42,22 @@ export class HandOver {
     this.#clock = clock;
   }
 
-  /** A write became durable. */
+  /** Records the duration of a completed write. */
   appended(tookMs: number): void {
     this.#appends += 1;
     this.#appendMeanMs += APPEND_WEIGHT * (tookMs - this.#appendMeanMs);
   }
 
-  /** Asked with every tick, leading or not. Why this node should hand leadership over now; undefined: it need not. */
+  /**
+   * Call on every tick, on followers too. Returns why this node should give up leadership, or undefined if it is
+   * healthy.
+   */
   check(health: LeaderHealth): string | undefined {
     this.#slowTicks = health.loopDelayMs > LOOP_DELAY_MAX_MS ? this.#slowTicks + 1 : 0;
     return this.#reason(health);
   }
 
-  /** Whether it is time to try, and notes that it is tried. */
+  /** Returns whether the backoff allows an attempt, and records the attempt if so. */
   mayTry(): boolean {
     const nowMs = this.#clock.monotonicMs();
     if (this.#triedMs !== undefined && nowMs - this.#triedMs < this.#againMs) return false;
@@ -62,9 +68,8 @@ export class HandOver {
   }
 
   #reason(health: LeaderHealth): string | undefined {
-    if (health.full !== undefined) return `its disk takes nothing: ${health.full}`;
-    if (this.#slowTicks >= LOOP_DELAY_TICKS)
-      return `its event loop is held up for ${Math.round(health.loopDelayMs)} ms`;
+    if (health.full !== undefined) return `its disk is full: ${health.full}`;
+    if (this.#slowTicks >= LOOP_DELAY_TICKS) return `its event loop is delayed by ${Math.round(health.loopDelayMs)} ms`;
     const { appendSinceMs } = health;
     if (appendSinceMs !== undefined && this.#clock.monotonicMs() - appendSinceMs > APPEND_MAX_MS)
       return `a write to its disk takes more than ${APPEND_MAX_MS} ms`;

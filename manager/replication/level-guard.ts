@@ -1,27 +1,27 @@
-// What a manager of an older release is not sent: entries and snapshots that it cannot read. It follows nobody then, instead of holding
-// another state than the rest, and does so until it is upgraded. Whoever leads is deaf to it as well: a leader that only such managers
-// heard would never commit anything, and never make way.
+// Withholds entries and snapshots from managers that are too old to read them. Until it is upgraded, such a manager has
+// no leader instead of a diverging state. The leader also ignores its responses, because a leader that only such
+// managers followed would never commit and never step down.
 
 import type { Message, RaftId, Term } from "raft-ts";
 import { LEVEL, type Program, VERSION, programOf, releaseOf } from "../../proto/model/levels.ts";
 import { levelOfStored } from "../../proto/model/stored-changes.ts";
 
-/** What only a leader says, and what is said to one. */
+/** Message types that only a leader sends, and those that are sent to a leader. */
 const OF_LEADERS: ReadonlySet<Message["type"]> = new Set<Message["type"]>(["app", "heartbeat", "snap", "timeoutNow"]);
 const TO_LEADERS: ReadonlySet<Message["type"]> = new Set<Message["type"]>(["appResp", "heartbeatResp", "readIndex"]);
 
 export class LevelGuard {
   readonly #saidBy: (id: RaftId) => Program | undefined;
-  /** Of the state that is applied here. */
+  /** The format level that the applied state needs. */
   #needed = 1;
-  /** By peer: the term in which it was first spared an entry that is not applied yet. */
+  /** By peer: the term in which a not yet applied entry was first withheld from it. */
   readonly #spared = new Map<RaftId, Term>();
 
   constructor(saidBy: (id: RaftId) => Program | undefined) {
     this.#saidBy = saidBy;
   }
 
-  /** These bytes are part of the state, or all of it. */
+  /** Records the format level of an applied entry or snapshot. */
   applied(stored: Uint8Array): void {
     this.#needed = Math.max(this.#needed, levelOfStored(stored));
   }
@@ -42,7 +42,7 @@ export class LevelGuard {
     return level >= LEVEL || !this.#isDeaf(message.from, { level, term: message.term });
   }
 
-  /** Why a manager that runs this cannot take part; undefined: it can. */
+  /** Returns why a manager of this version cannot participate, or undefined if it can. */
   refusal(said: Program | undefined): string | undefined {
     const { level, version } = programOf(said);
     if (level >= this.#needed) return undefined;
@@ -51,7 +51,7 @@ export class LevelGuard {
 
   #levelOf(id: RaftId): number {
     const said = this.#saidBy(id);
-    // Nothing reaches a peer that has said nothing yet.
+    // Nothing is sent to a peer before it has reported its version.
     return said === undefined ? LEVEL : programOf(said).level;
   }
 
@@ -60,10 +60,10 @@ export class LevelGuard {
   }
 }
 
-/** What a manager is told that cannot hold what is stored. */
+/** Builds the message for a manager that is too old for the stored state. */
 export function tooOld({ needsLevel, version }: { readonly needsLevel: number; readonly version: string }): string {
   return (
-    `this cluster has stored what only tsswarm ${releaseOf(needsLevel)} and later know, and this manager runs ${version}: ` +
+    `this cluster's state requires tsswarm ${releaseOf(needsLevel)} or later, but this manager runs ${version}: ` +
     `install ${VERSION} on it`
   );
 }

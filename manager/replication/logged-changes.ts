@@ -1,4 +1,4 @@
-// The changes that a log still holds from before its newest snapshot, which no replay brings again.
+// Reads changes that the log still holds from before its latest snapshot, which replay does not deliver again.
 
 import type { IndexRange } from "../../proto/gen/history-segments.ts";
 import { decodeStored } from "../../proto/model/stored-changes.ts";
@@ -7,7 +7,7 @@ import type { LogStorage } from "./replicated-log-storage.ts";
 
 export type LoggedEntries = Pick<LogStorage, "meta" | "lastIndex" | "entries">;
 
-/** The range must be committed. Undefined: the log no longer has all of it. */
+/** The range must be committed. Returns undefined if part of it was compacted. */
 export function loggedChanges(storage: LoggedEntries, { after, upTo }: IndexRange): readonly LoggedEntry[] | undefined {
   const entries = storage.entries(after + 1, upTo + 1, Infinity);
   if (typeof entries === "string") return undefined;

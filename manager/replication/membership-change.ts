@@ -1,5 +1,5 @@
-// Changes of the group, made by its leader one at a time: propose, then wait until the entry is applied or something else
-// stands in its place. Which change makes sense when is decided here; who asks for it, elsewhere.
+// Validates and performs membership changes on the leader, one at a time. Each is proposed and then awaited until its
+// entry is applied or replaced.
 
 import {
   type ConfChange,
@@ -25,7 +25,7 @@ const CHANGE_TIMEOUT_MS = 10_000;
 export interface ChangeRequest {
   readonly type: ConfChangeType;
   readonly raftId: RaftId;
-  /** The member as it is to be known, encoded; empty: nothing is said of it. */
+  /** The encoded member, or empty if the change carries none. */
   readonly context: Uint8Array;
 }
 
@@ -35,9 +35,9 @@ export interface MembershipChangesOptions {
   readonly nowMs: () => number;
   readonly membership: () => Membership;
   readonly views: () => readonly MemberView[];
-  /** Throws when this node does not lead. */
+  /** Throws if this node is not the leader. */
   readonly assertLeader: () => void;
-  /** Where the entry stands in the log, or why it is in none. */
+  /** Returns the index and term of the appended entry, or the error. */
   readonly propose: (change: ChangeRequest) => { readonly index: Index; readonly term: Term } | StepError;
 }
 
@@ -49,7 +49,7 @@ interface Pending {
 
 export class MembershipChanges {
   readonly #options: MembershipChangesOptions;
-  /** One after another: the log takes one change at a time. */
+  /** Serializes changes, because Raft allows only one at a time. */
   #last: Promise<void> = Promise.resolve();
   #pending: Pending | undefined;
 
@@ -62,7 +62,7 @@ export class MembershipChanges {
       const membership = this.#options.membership();
       const present = membership.members.find((each) => each.nodeId === member.nodeId);
       if (present !== undefined)
-        throw new SwarmError("AlreadyExists", `node ${member.nodeId} is a manager of this cluster already`);
+        throw new SwarmError("AlreadyExists", `node ${member.nodeId} is already a manager of this cluster`);
       const added: Member = { ...member, raftId: newRaftId(this.#options.random, membership) };
       await this.#change({ type: "addLearnerNode", member: added }, signal);
       return added;
@@ -75,9 +75,12 @@ export class MembershipChanges {
       if (!view.isLearner) return;
       if (!view.isCaughtUp)
         throw new SwarmError("FailedPrecondition", `manager ${view.addr} has not caught up yet; try again later`);
-      // It would count at once, and from one manager to two nothing could be decided any more.
+      // It would count toward the quorum immediately, and going from one manager to two would lose the quorum.
       if (!view.reachable)
-        throw new SwarmError("FailedPrecondition", `manager ${view.addr} cannot be reached; start or heal it first`);
+        throw new SwarmError(
+          "FailedPrecondition",
+          `manager ${view.addr} cannot be reached; start or reconnect it first`,
+        );
       await this.#change({ type: "addNode", member: memberOf(view) }, signal);
     });
   }
@@ -97,7 +100,7 @@ export class MembershipChanges {
     });
   }
 
-  /** An entry of the log was applied. */
+  /** Called for every applied entry. */
   applied(entry: Entry): void {
     const pending = this.#pending;
     if (pending?.outcome !== "pending" || entry.index < pending.index) return;
@@ -106,7 +109,6 @@ export class MembershipChanges {
     else pending.outcome = "lost";
   }
 
-  /** This node leads no longer. */
   leadershipLost(): void {
     if (this.#pending?.outcome === "pending") this.#pending.outcome = "lost";
   }
@@ -133,12 +135,15 @@ export class MembershipChanges {
   #checkQuorumWithout(gone: MemberView): void {
     const rest = this.#options.views().filter((view) => !view.isLearner && view.raftId !== gone.raftId);
     if (rest.length === 0)
-      throw new SwarmError("FailedPrecondition", `manager ${gone.addr} is the last one: the cluster would be lost`);
+      throw new SwarmError(
+        "FailedPrecondition",
+        `manager ${gone.addr} is the last one: removing it would destroy the cluster`,
+      );
     if (hasQuorum(rest)) return;
     const down = rest.filter((view) => !view.reachable);
     throw new SwarmError(
       "FailedPrecondition",
-      `without manager ${gone.addr} the others have no majority, because ${listOf(down)} cannot be reached; start or heal them first`,
+      `without manager ${gone.addr} the others have no majority, because ${listOf(down)} cannot be reached; start or reconnect them first`,
     );
   }
 
@@ -150,7 +155,7 @@ export class MembershipChanges {
     const context = type === "removeNode" ? new Uint8Array(0) : RaftMember.encode(member).finish();
     const placed = this.#options.propose({ type, raftId: member.raftId, context });
     if ("kind" in placed)
-      throw new SwarmError("Unavailable", "the leader takes no changes at the moment; try again later");
+      throw new SwarmError("Unavailable", "the leader is not accepting changes right now; try again later");
     const pending: Pending = { ...placed, outcome: "pending" };
     this.#pending = pending;
     const outcome = await this.#options.waits.until(
@@ -159,14 +164,14 @@ export class MembershipChanges {
     );
     if (outcome === "lost") throw unknownFate(member);
     if (outcome === "refused")
-      throw new SwarmError("Unavailable", "another change of the managers is under way; try again in a moment");
+      throw new SwarmError("Unavailable", "another membership change is in progress; try again shortly");
   }
 }
 
 function unknownFate({ addr }: Member): SwarmError {
   return new SwarmError(
     "Unavailable",
-    `it is not known whether the change of manager ${addr} was made: the leader lost the majority meanwhile; look before trying again`,
+    `the change of manager ${addr} may or may not have been made: the leader lost its quorum; check before retrying`,
   );
 }
 
@@ -174,14 +179,14 @@ function memberOf({ raftId, nodeId, addr }: MemberView): Member {
   return { raftId, nodeId, addr };
 }
 
-/** What a membership entry asks for, and whom its context names. Throws FailedPrecondition for what no version known here wrote. */
+/** Decodes a configuration change and the member in its context. Throws FailedPrecondition for an unknown encoding. */
 export function readConfEntry(entry: Entry): {
   readonly change: ConfChange;
   readonly member: Member | undefined;
 } {
   assert(entry.type !== 0, "a membership entry is read");
   const change = decodeConfChange(entry.type, entry.data);
-  if (change === null) throw unreadable(entry, "it is no membership change");
+  if (change === null) throw unreadable(entry, "invalid membership change");
   if (change.context.length === 0) return { change, member: undefined };
   try {
     const { raftId, nodeId, addr } = RaftMember.decode(change.context);
@@ -191,10 +196,10 @@ export function readConfEntry(entry: Entry): {
   }
 }
 
-/** A committed entry that this version cannot read. */
+/** Builds the error for a committed entry that this version cannot read. */
 export function unreadable(entry: Entry, detail: string): SwarmError {
   return new SwarmError(
     "FailedPrecondition",
-    `entry ${entry.index} of the managers' log cannot be read: ${detail}; it may be of a newer version`,
+    `entry ${entry.index} of the Raft log cannot be read: ${detail}; it may be from a newer version`,
   );
 }

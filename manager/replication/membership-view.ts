@@ -1,21 +1,21 @@
-// How the group looks from this node, in values to show and in sentences. Pure.
+// This node's view of the Raft group's members, for display and error messages. Pure.
 
 import type { Index, RaftId, Status } from "raft-ts";
 import type { Program } from "../../proto/model/levels.ts";
 import type { Member, Membership } from "./membership.ts";
 
-/** A learner that lacks no more entries than that can vote without holding the others up. */
+/** A learner that is at most this many entries behind can vote without delaying the others. */
 const CAUGHT_UP_ENTRIES = 256;
 
 export interface MemberView extends Member {
   readonly isLearner: boolean;
   readonly isLeader: boolean;
   readonly isSelf: boolean;
-  /** Heard from lately. */
+  /** Whether it has been heard from recently. */
   readonly reachable: boolean;
-  /** As the leader knows it; elsewhere true for voters. */
+  /** Accurate only on the leader. Elsewhere it is true for voters. */
   readonly isCaughtUp: boolean;
-  /** What it said last of its program; undefined: nothing since this process began. */
+  /** The version that it last reported, or undefined if it has not reported to this process. */
   readonly program: Program | undefined;
 }
 
@@ -50,16 +50,16 @@ function isCaughtUp(match: Index, last: Index): boolean {
   return last - match <= CAUGHT_UP_ENTRIES && match > 0;
 }
 
-/** Why the group cannot decide anything, and what to do: "the cluster has no leader: 1 of 3 managers is reachable ...". */
+/** Explains why there is no quorum and how to recover. */
 export function noQuorumSentence(views: readonly MemberView[]): string {
   const voters = views.filter((view) => !view.isLearner);
   const up = voters.filter((view) => view.reachable);
   const down = voters.filter((view) => !view.reachable);
   const begin = `the cluster has no leader: ${up.length} of ${voters.length} managers ${up.length === 1 ? "is" : "are"} reachable`;
-  if (down.length === 0) return `${begin}; they are electing one: try again`;
+  if (down.length === 0) return `${begin}; an election is in progress, try again`;
   return (
-    `${begin} (${listOf(up)}; not ${listOf(down)}); start or heal the others, ` +
-    `or \`tsswarm swarm init --force-new-cluster\` on ${views.find((view) => view.isSelf)?.addr ?? "this manager"} if they are lost for good`
+    `${begin} (${listOf(up)}; not ${listOf(down)}); start or reconnect the others, ` +
+    `or run \`tsswarm swarm init --force-new-cluster\` on ${views.find((view) => view.isSelf)?.addr ?? "this manager"} if they are permanently lost`
   );
 }
 
@@ -68,12 +68,12 @@ export function listOf(members: readonly Member[]): string {
   return members.map((member) => member.addr).join(", ");
 }
 
-/** Whether those voters would be a majority of themselves and the unreachable ones. */
+/** Whether a majority of these voters is reachable. */
 export function hasQuorum(voters: readonly MemberView[]): boolean {
   return voters.filter((view) => view.reachable).length > voters.length / 2;
 }
 
-/** Who is to lead next: the reachable voter that holds the most. */
+/** Picks the next leader: the most up-to-date reachable voter. */
 export function successorOf(state: GroupState): RaftId | undefined {
   const able = viewMembers(state).filter((view) => !view.isSelf && !view.isLearner && view.reachable);
   const matchOf = (id: RaftId): Index => state.status.progress.get(id)?.match ?? 0;

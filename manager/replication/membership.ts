@@ -1,5 +1,5 @@
-// Who is in the group of managers, as of one index of the log: Raft's own membership, and where each member is. It travels in the
-// context of membership entries and in snapshots, and never as a newer one than the index it stands beside.
+// The Raft group's membership at one log index: the Raft configuration plus each member's node id and address. It is
+// carried in the context of configuration entries and in snapshots, always as of their own index.
 
 import { type ConfState, EMPTY_CONF_STATE, type RaftId } from "raft-ts";
 import { type RaftMember, RaftMembershipState } from "../../proto/gen/raft.ts";
@@ -13,9 +13,9 @@ export interface Member {
 
 export interface Membership {
   readonly conf: ConfState;
-  /** Those of `conf`, by id. */
+  /** The members of `conf`, sorted by id. */
   readonly members: readonly Member[];
-  /** Ids of members that were removed, oldest first; the newest 1,000. */
+  /** The ids of the last 1,000 removed members, oldest first. */
   readonly removed: readonly RaftId[];
 }
 
@@ -23,7 +23,10 @@ export const NO_MEMBERSHIP: Membership = { conf: EMPTY_CONF_STATE, members: [], 
 
 const REMOVED_MAX = 1_000;
 
-/** The membership after a change was applied: `conf` as the core answered, `change` what the entry's context said (if anything). */
+/**
+ * Returns the membership after a change. `conf` comes from the core, and `member` from the entry's context, if it has
+ * one.
+ */
 export function nextMembership(
   before: Membership,
   change: { readonly conf: ConfState; readonly member: Member | undefined },

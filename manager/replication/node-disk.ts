@@ -1,4 +1,5 @@
-// The machine's disk behind proto/base/disk.ts. Nothing here retries: what a failure means is for the log to say.
+// Implements proto/base/disk.ts on the real file system. Nothing is retried, because the log decides how to handle
+// failures.
 
 import { constants } from "node:fs";
 import { type FileHandle, mkdir, open, readdir, rename, rm, statfs } from "node:fs/promises";
@@ -11,7 +12,7 @@ export const nodeDisk: Disk = {
   makeDir: async (path) => {
     const first = await mkdir(path, { recursive: true, mode: 0o700 });
     if (first === undefined) return;
-    // A new folder is durable when the folder that names it is; `first` is the topmost of the new ones.
+    // A new directory is durable once its parent is synced. `first` is the topmost new directory.
     for (let made = path; ; made = dirname(made)) {
       await syncDir(dirname(made));
       if (made === first || made === dirname(made)) return;
@@ -38,7 +39,7 @@ async function syncDir(path: string): Promise<void> {
 }
 
 function nodeFile(handle: FileHandle): DiskFile {
-  /** The same file, opened so that a write is its own sync: one call of the system in place of two. */
+  /** The same file opened with O_DSYNC, so that a durable write takes one system call instead of two. */
   let durable: FileHandle | undefined;
   return {
     size: async () => (await handle.stat()).size,
@@ -54,7 +55,7 @@ function nodeFile(handle: FileHandle): DiskFile {
     },
     write: (bytes, offset) => writeAll(handle, bytes, offset),
     writeDurably: async (bytes, offset) => {
-      // By its descriptor: it may have been renamed.
+      // Reopen by descriptor, because the file may have been renamed.
       durable ??= await open(`/proc/self/fd/${handle.fd}`, constants.O_WRONLY | constants.O_DSYNC);
       await writeAll(durable, bytes, offset);
     },

@@ -1,9 +1,9 @@
-// What the payloads of Raft's records hold, before they are sealed: a segment's head (who this log belongs to and where the
-// segment begins), entries with the hard state, and a snapshot that was installed. Pure. Numbers are big-endian.
+// Encodes the plaintext payloads of WAL records: segment heads, entries with the hard state, and installed snapshots.
+// Pure. Numbers are big-endian.
 
 import type { Entry, EntryType, HardState, Index, RaftId, Term } from "raft-ts";
 
-/** What never changes in a log; in the first record of each of its files. */
+/** A log's immutable identity, stored in the first record of each segment. */
 export interface StorageMeta {
   readonly raftId: RaftId;
   readonly nodeId: string;
@@ -15,24 +15,24 @@ export interface Place {
   readonly term: Term;
 }
 
-/** All that the segments before this one say and that may be needed once they are gone. */
+/** The state from earlier segments that may still be needed after they are deleted. */
 export interface SegmentHead {
   readonly meta: StorageMeta;
   readonly hard: HardState;
-  /** Of the last entry before. */
+  /** The last entry before this segment. */
   readonly base: Place;
 }
 
-/** Entries follow each other and replace what stands at their indices and after. */
+/** The entries are consecutive and replace existing ones from their first index on. */
 export interface Batch {
-  /** Null: as it was. */
+  /** Null if unchanged. */
   readonly hard: HardState | null;
   readonly entries: readonly Entry[];
 }
 
 const HEAD_FIXED_BYTES = 7 * 8;
 const HARD_BYTES = 3 * 8;
-/** A flag, the hard state, the first index, the count. */
+/** A flag, the hard state, the first index and the count. */
 const BATCH_FIXED_BYTES = 1 + HARD_BYTES + 8 + 4;
 const ENTRY_FIXED_BYTES = 8 + 1 + 4;
 const PLACE_BYTES = 2 * 8;
@@ -46,7 +46,7 @@ export function encodeHead({ meta, hard, base }: SegmentHead): Uint8Array {
   return Buffer.concat([fixed, ...names]);
 }
 
-/** Undefined when it is none. */
+/** Returns undefined if the payload is invalid. */
 export function decodeHead(payload: Uint8Array): SegmentHead | undefined {
   const bytes = view(payload);
   if (bytes.length < HEAD_FIXED_BYTES) return undefined;
@@ -60,7 +60,7 @@ export function decodeHead(payload: Uint8Array): SegmentHead | undefined {
   return { meta: { raftId, nodeId, clusterId }, hard: { term, vote, commit }, base: { index, term: baseTerm } };
 }
 
-/** Bytes that one entry takes in a batch. */
+/** Returns the size of one entry in a batch. */
 export function entryPayloadBytes(entry: Entry): number {
   return ENTRY_FIXED_BYTES + entry.data.length;
 }
@@ -83,7 +83,7 @@ export function encodeBatch({ hard, entries }: Batch): Uint8Array {
   return bytes;
 }
 
-/** The entries' data are views of `payload`. Undefined when it is no batch. */
+/** The entries' data are views into `payload`. Returns undefined if the payload is invalid. */
 export function decodeBatch(payload: Uint8Array): Batch | undefined {
   const bytes = view(payload);
   if (bytes.length < BATCH_FIXED_BYTES) return undefined;
@@ -103,7 +103,7 @@ export function encodeInstalled({ place, batch }: { readonly place: Place; reado
   return Buffer.concat([bytes, encodeBatch(batch)]);
 }
 
-/** Undefined when it is none. */
+/** Returns undefined if the payload is invalid. */
 export function decodeInstalled(payload: Uint8Array): { readonly place: Place; readonly batch: Batch } | undefined {
   const bytes = view(payload);
   if (bytes.length < PLACE_BYTES) return undefined;
@@ -141,7 +141,7 @@ function writeNumber(bytes: Buffer, { number, at }: { readonly number: number; r
   bytes.writeUInt32BE(number >>> 0, at + 4);
 }
 
-/** Undefined when one of them is no safe integer. */
+/** Returns undefined if any of them is not a safe integer. */
 function readNumbers(
   bytes: Buffer,
   { count, at }: { readonly count: number; readonly at: number },

@@ -1,6 +1,6 @@
-// Proposals between the store and the log. What gathered enters the log as one batch; in the log each is known by
-// index and term, and is told its fate in that order. The contract is store/proposer.ts: one that is lost takes with it
-// whatever was proposed over the state it would have led to.
+// Tracks proposals from the store until they commit. Queued proposals are appended as one batch, identified by index
+// and term, and resolved in log order. As store/proposer.ts requires, losing one also fails every proposal that was
+// built on it.
 
 import type { Entry, Index, Term } from "raft-ts";
 import { assert } from "../../proto/base/assert.ts";
@@ -11,12 +11,12 @@ import { Durations } from "../../proto/model/metrics.ts";
 import { encodeStored } from "../../proto/model/stored-changes.ts";
 import type { OnCommit, ProposalResult } from "../store/proposer.ts";
 
-/** Proposals that wait or are on their way; more are dropped. */
+/** Limit on queued and in-flight proposals. Further ones are dropped. */
 const WAITING_MAX = 10_000;
 const WAITING_BYTES_MAX = 64 * 1_048_576;
-/** A change that is not committed by then is given up as ambiguous. */
+/** A change that is not committed in this time is reported as ambiguous. */
 export const COMMIT_TIMEOUT_MS = 10_000;
-/** Turns within which whoever awaits a settled proposal, through a promise or two of its own, has gone on. */
+/** Number of microtask turns within which a proposer sees its result, allowing for a few promises in between. */
 const SETTLING_HOPS = 8;
 
 interface Waiting {
@@ -37,13 +37,13 @@ export type Submitted =
 
 export interface ProposalsOptions {
   readonly clock: Clock;
-  /** Why nothing can be proposed now, in a sentence; undefined: it can. */
+  /** Returns why proposals cannot be accepted now, or undefined if they can. */
   readonly refusal: () => string | undefined;
-  /** Puts a batch into the log: all of it or nothing. */
+  /** Appends a batch to the log atomically. */
   readonly submit: (batch: readonly Uint8Array[]) => Submitted;
-  /** Whether what waits goes on waiting for more; a turn comes later then. */
+  /** Whether to keep batching. If so, a later turn is scheduled. */
   readonly shouldWait: () => boolean;
-  /** A turn is wanted. */
+  /** Requests a turn of the driver loop. */
   readonly wake: () => void;
 }
 
@@ -51,13 +51,15 @@ export class Proposals {
   readonly commitTimes: Durations = new Durations();
   readonly #options: ProposalsOptions;
   #queue: Waiting[] = [];
-  /** In the log, by index, oldest first. */
+  /** Appended proposals, in index order. */
   #flights: Flight[] = [];
-  /** Of both. */
+  /** Total size of queued and in-flight proposals. */
   #bytes = 0;
-  /** Given up while this node goes on leading: until all of these are applied nothing may be built beside them. */
+  /**
+   * The last proposal that was abandoned while this node is still leader. No new ones are accepted until it is applied.
+   */
   #unknown: { readonly index: Index; readonly term: Term } | undefined;
-  /** Why proposals are dropped for a few turns of the microtask queue. */
+  /** While set, proposals are dropped for this reason. It lasts a few microtask turns. */
   #falling: string | undefined;
   #fallingHops = 0;
   #isHopping = false;
@@ -81,7 +83,7 @@ export class Proposals {
     });
   }
 
-  /** Puts what waits into the log, or lets it gather. */
+  /** Appends the queued proposals, unless they should wait for more. */
   flush(): void {
     if (this.#queue.length === 0 || this.#options.shouldWait()) return;
     const reason = this.#options.refusal();
@@ -102,13 +104,13 @@ export class Proposals {
   }
 
   /**
-   * A committed entry with changes, in the order of the log. True: it was proposed here and its proposer was told. False: it
-   * is someone else's or was given up, and is to be applied as such; nothing is in flight then.
+   * Called for each committed entry with changes, in log order. Returns true if it was proposed here and its proposer
+   * was notified. Otherwise the caller must apply it, and nothing remains in flight.
    */
   committed(entry: Entry): boolean {
     const head = this.#flights[0];
     if (head?.index !== entry.index || head.term !== entry.term) {
-      this.giveUp("another manager's change took its place in the log");
+      this.giveUp("another manager's change replaced it in the log");
       return false;
     }
     this.#flights.shift();
@@ -119,7 +121,7 @@ export class Proposals {
     return true;
   }
 
-  /** What is in the log may or may not become durable; what never entered it is dropped. */
+  /** Reports appended proposals as ambiguous and queued ones as dropped. */
   giveUp(reason: string): void {
     const flights = this.#flights;
     const queue = this.#queue;
@@ -134,32 +136,32 @@ export class Proposals {
     for (const each of queue) each.resolve(dropped);
   }
 
-  /** Gives everything up when the oldest waits too long. */
+  /** Abandons all proposals if the oldest has timed out. */
   expire(nowMs: number): void {
     const head = this.#flights[0];
     if (head === undefined || nowMs - head.sinceMs < COMMIT_TIMEOUT_MS) return;
     this.giveUp(`no majority of the managers stored it within ${COMMIT_TIMEOUT_MS / 1_000} s`);
   }
 
-  /** How far the log is applied, and the term in which this node leads. */
+  /** Reports the applied index and the current term. */
   advance(at: { readonly applied: Index; readonly term: Term }): void {
     const unknown = this.#unknown;
     if (unknown !== undefined && (unknown.term !== at.term || at.applied >= unknown.index)) this.#unknown = undefined;
   }
 
-  /** Why a proposal of so many bytes cannot be taken now. */
+  /** Returns why a proposal of this size cannot be accepted now. */
   #refusal(bytes: number): string | undefined {
     const refusal = this.#options.refusal();
     if (refusal !== undefined) return refusal;
     if (this.#falling !== undefined) return this.#falling;
     if (this.#unknown !== undefined)
-      return "it is not known yet what became of earlier changes; try again when the managers have a majority";
+      return "the outcome of earlier changes is still unknown; try again when the managers have a quorum";
     const waiting = this.#queue.length + this.#flights.length;
     if (waiting >= WAITING_MAX || this.#bytes >= WAITING_BYTES_MAX)
-      return `the managers do not keep up: ${waiting} changes wait for their log; try again later`;
+      return `the managers are overloaded: ${waiting} changes are waiting for the log; try again later`;
     const most = DEFAULTS.transactionBytesMax;
     if (bytes > most)
-      return `a change of ${bytes} bytes is too large for one transaction, which holds ${most}; split it`;
+      return `a change of ${bytes} bytes is too large for one transaction (the limit is ${most}); split it`;
     return undefined;
   }
 
@@ -169,8 +171,8 @@ export class Proposals {
   }
 
   /**
-   * The answer to a proposal that is dropped. Until its proposer can have seen it, everything proposed is dropped too: it may
-   * have been made over the state that the dropped one would have led to.
+   * Returns the result for a dropped proposal. Until its proposer has seen that result, new proposals are dropped too,
+   * because they may be built on it.
    */
   #dropped(reason: string): ProposalResult {
     this.#falling = reason;
@@ -179,7 +181,7 @@ export class Proposals {
     return { kind: "dropped", reason };
   }
 
-  /** Counts turns of the microtask queue: a settled promise reaches those who await it within a few. */
+  /** Counts down the microtask turns during which proposals are dropped. */
   #hop(): void {
     this.#isHopping = this.#fallingHops > 0;
     if (!this.#isHopping) {

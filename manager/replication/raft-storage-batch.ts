@@ -1,11 +1,11 @@
-// Cuts work into what fits a record each. Pure. After any prefix of the parts the log is one that Raft may go on with: the term
-// and the vote come first, and nothing counts as committed before all is there: parts may be written a second time.
+// Splits a write into parts that each fit in a record. Pure. Any prefix of the parts leaves a valid log, and parts can
+// safely be rewritten, because the term and vote go in the first part and the commit index advances only in the last.
 
 import type { Entry, HardState, Index } from "raft-ts";
 import { assert } from "../../proto/base/assert.ts";
 import { entryPayloadBytes } from "./payload.ts";
 
-/** Of a record's payload beside its entries. */
+/** Payload bytes per record, excluding entries. */
 const OVERHEAD_BYTES = 128;
 
 interface Work {
@@ -15,11 +15,11 @@ interface Work {
 
 export interface SplitOptions {
   readonly payloadBytesMax: number;
-  /** The commit before this work. */
+  /** The commit index before this write. */
   readonly commit: Index;
 }
 
-/** Nothing where there is nothing to write. */
+/** Returns an empty list if there is nothing to write. */
 export function splitWork(work: Work, { payloadBytesMax, commit }: SplitOptions): readonly Work[] {
   const groups = groupEntries(work.entries, payloadBytesMax - OVERHEAD_BYTES);
   const { hard } = work;

@@ -1,5 +1,5 @@
-// What a log says when it is read back: the hard state and the entries, rebuilt record by record in memory. It refuses what
-// no correct log says.
+// Rebuilds the hard state and entries in memory from WAL records, rejecting any sequence that a correct log cannot
+// contain.
 
 import { type Entry, type HardState, type Index, EMPTY_CONF_STATE, EMPTY_HARD_STATE, MemoryStorage } from "raft-ts";
 import {
@@ -19,22 +19,22 @@ const NO_DATA = new Uint8Array(0);
 export class LogReplay {
   memory: MemoryStorage = new MemoryStorage();
   hard: HardState = EMPTY_HARD_STATE;
-  /** Invariant: there once a head was taken. */
+  /** Set once a segment head has been read. */
   meta: StorageMeta | undefined;
   /**
-   * Of the last entry. Less than the memory's only between records that replaced entries which are in a snapshot by now: where
-   * old segments are gone, what is left may begin by replacing some of what they held.
+   * The index of the last entry. It is below the memory's last index only while replaying records that replaced entries
+   * which are now in a snapshot. That happens when the oldest remaining segment overwrites part of a deleted one.
    */
   #last: Index = 0;
-  /** Whether the memory's base is the first head's. */
+  /** Whether the memory's base still comes from the first segment head. */
   #isBaseOfHead = true;
 
   onHead(payload: Uint8Array): Taken {
     const head = decodeHead(payload);
-    if (head === undefined) return { kind: "refused", detail: "holds no head" };
+    if (head === undefined) return { kind: "refused", detail: "is not a valid segment head" };
     if (this.meta === undefined) this.#begin(head);
-    else if (!this.#agrees(head)) return { kind: "refused", detail: "does not say what the files before it say" };
-    // A snapshot may have shown more to be committed than the records before say.
+    else if (!this.#agrees(head)) return { kind: "refused", detail: "is inconsistent with the earlier segments" };
+    // A snapshot may have advanced the commit index beyond what the earlier records show.
     this.hard = head.hard;
     return { kind: "taken", top: 0 };
   }
@@ -43,21 +43,24 @@ export class LogReplay {
     switch (type) {
       case RecordType.ENTRIES: {
         const batch = decodeBatch(payload);
-        return batch === undefined ? { kind: "refused", detail: "holds no entries" } : this.#take(batch);
+        return batch === undefined ? { kind: "refused", detail: "is not a valid batch of entries" } : this.#take(batch);
       }
       case RecordType.SNAPSHOT_INSTALLED: {
         const installed = decodeInstalled(payload);
-        if (installed === undefined) return { kind: "refused", detail: "holds no place of a snapshot" };
+        if (installed === undefined) return { kind: "refused", detail: "is not a valid snapshot marker" };
         const { place, batch } = installed;
         if (place.index < this.memory.firstIndex())
-          return { kind: "refused", detail: `puts a snapshot of entry ${place.index} into the log's past` };
+          return {
+            kind: "refused",
+            detail: `installs a snapshot of entry ${place.index}, which is before the start of the log`,
+          };
         this.#isBaseOfHead = false;
         this.#restart(place);
         const taken = this.#take(batch);
         return taken.kind === "taken" ? { kind: "taken", top: Math.max(taken.top, place.index) } : taken;
       }
       default:
-        return { kind: "refused", detail: `is of type ${type}, which this version does not know` };
+        return { kind: "refused", detail: `has type ${type}, which this version does not know` };
     }
   }
 
@@ -89,10 +92,10 @@ export class LogReplay {
     );
   }
 
-  /** What is wrong with the log as a whole, if anything. */
+  /** Describes an inconsistency in the log as a whole, if there is one. */
   problem(): string | undefined {
     const base = this.memory.firstIndex() - 1;
-    return this.#last < base ? `it ends at entry ${this.#last}, and it held entry ${base} before` : undefined;
+    return this.#last < base ? `it ends at entry ${this.#last}, but it previously held entry ${base}` : undefined;
   }
 
   #take({ hard, entries }: Batch): Taken {
@@ -103,18 +106,18 @@ export class LogReplay {
     if (this.hard.commit > last)
       return {
         kind: "refused",
-        detail: `says that entry ${this.hard.commit} is committed, and the log ends at ${last}`,
+        detail: `says that entry ${this.hard.commit} is committed, but the log ends at ${last}`,
       };
     return { kind: "taken", top: entries.at(-1)?.index ?? 0 };
   }
 
-  /** Answers what is wrong with them, if anything. */
+  /** Returns a description of the problem if the entries are invalid. */
   #append(entries: readonly Entry[]): string | undefined {
     const [first] = entries;
     const last = entries.at(-1);
     if (first === undefined || last === undefined) return undefined;
     const base = this.memory.firstIndex() - 1;
-    if (first.index > this.#last + 1) return `holds entry ${first.index}, and entry ${this.#last + 1} is missing`;
+    if (first.index > this.#last + 1) return `holds entry ${first.index}, but entry ${this.#last + 1} is missing`;
     if (first.index <= base && this.#isBaseOfHead) {
       const atBase = entries[base - first.index];
       this.#restart({ index: base, term: atBase?.term ?? 0 });
@@ -128,24 +131,24 @@ export class LogReplay {
   }
 }
 
-/** What is wrong with entries that are to be appended, if anything. */
+/** Describes why the entries cannot be appended, or returns undefined if they can. */
 export function entriesProblem(memory: MemoryStorage, entries: readonly Entry[]): string | undefined {
   const [first] = entries;
   if (first === undefined) return undefined;
   if (first.index > memory.lastIndex() + 1)
-    return `holds entry ${first.index}, and entry ${memory.lastIndex() + 1} is missing`;
+    return `holds entry ${first.index}, but entry ${memory.lastIndex() + 1} is missing`;
   if (first.index < memory.firstIndex()) return `replaces entry ${first.index}, which is in a snapshot`;
   let before = memory.term(first.index - 1);
   for (const [offset, { index, term }] of entries.entries()) {
-    if (index !== first.index + offset) return `holds entry ${index} at the place of ${first.index + offset}`;
+    if (index !== first.index + offset) return `holds entry ${index} where entry ${first.index + offset} is expected`;
     if (typeof before !== "number" || term < before)
-      return `holds entry ${index} of term ${term} after one of ${before}`;
+      return `holds entry ${index} of term ${term} after one of term ${before}`;
     before = term;
   }
   return undefined;
 }
 
-/** What is wrong with a hard state that follows another, if anything. */
+/** Describes why `hard` cannot follow `before`, or returns undefined if it can. */
 export function hardProblem(before: HardState, hard: HardState | null): string | undefined {
   if (hard === null) return undefined;
   if (hard.term < before.term) return `goes back from term ${before.term} to ${hard.term}`;

@@ -1,6 +1,5 @@
-// Raft's storage: the log and hard state on the disk (wal.ts) with a copy in memory that the core reads, and the snapshots
-// beside them. It knows nothing of peers, ticks or what entries mean. One append or install at a time; snapshots are written
-// and received meanwhile.
+// Raft's storage: the log and hard state on disk (wal.ts), an in-memory copy that the core reads, and the snapshots.
+// Appends and installs must not overlap, but snapshots can be written and received concurrently.
 
 import {
   type Entry,
@@ -33,28 +32,28 @@ export type { StorageMeta } from "./payload.ts";
 export type { SnapshotMeta } from "./snapshot-file.ts";
 export type { AppendResult } from "./wal.ts";
 
-/** Entries that are kept behind the newest for followers that lag a little. */
+/** Trailing entries that are retained for followers that lag slightly. */
 const KEPT_ENTRIES = 500;
 const NO_DATA = new Uint8Array(0);
 
 export interface RaftStorageOptions {
   readonly disk: Disk;
-  /** Folder of the manager's state: `wal/`, `snap/` and `keys.json` are in it. */
+  /** The manager's state directory, which contains `wal/`, `snap/` and `keys.json`. */
   readonly dir: string;
   readonly logger: Logger;
-  /** For keys: must be the system's in production. */
+  /** Generates keys, so it must be cryptographically secure in production. */
   readonly random: Random;
-  /** Absent: 16 MiB. */
+  /** Defaults to 16 MiB. */
   readonly segmentBytes?: number;
-  /** Entries that stay in the log behind the newest one, whatever snapshots hold. Absent: 500. */
+  /** Trailing entries that are retained even if a snapshot covers them. Defaults to 500. */
   readonly keptEntries?: number;
 }
 
-/** What the core asks to be stored at once. */
+/** One write requested by the core. */
 export interface StorageWork {
-  /** Null: unchanged. */
+  /** Null if unchanged. */
   readonly hard: HardState | null;
-  /** They replace what stands at their indices and after. */
+  /** These replace existing entries from their first index on. */
   readonly entries: readonly Entry[];
 }
 
@@ -62,7 +61,7 @@ export interface FirstState {
   readonly meta: StorageMeta;
   readonly hard: HardState;
   readonly entries: readonly Entry[];
-  /** The state that the entries follow. Absent: they begin at 1. */
+  /** The state that the entries follow. If unset, they start at index 1. */
   readonly snapshot?: { readonly meta: SnapshotMeta; readonly pieces: Iterable<Uint8Array> };
 }
 
@@ -79,9 +78,9 @@ export class RaftStorage implements LogReader {
   #wal: Wal | undefined;
   #hard: HardState;
   #newest: SnapshotMeta | undefined;
-  /** The newest as it was read at opening, until somebody takes it. */
+  /** The snapshot that was read at startup, cached until its first use. */
   #loaded: LoadedSnapshot | undefined;
-  /** Own snapshots and what follows from them, one after the other. Never rejects. */
+  /** Serializes local snapshots and the compaction that follows them. Never rejects. */
   #saving: Promise<unknown> = Promise.resolve();
 
   private constructor(options: RaftStorageOptions, { folder, replay }: Parts) {
@@ -93,8 +92,8 @@ export class RaftStorage implements LogReader {
   }
 
   /**
-   * Reads the log and the newest snapshot. Undefined: there is no log in the folder. Throws FailedPrecondition for damage
-   * (nothing is changed then), Unavailable when the log cannot be written, or the signal's reason.
+   * Reads the log and the latest snapshot. Returns undefined if the directory has no log. Throws FailedPrecondition,
+   * without changing anything, if the log is corrupt, and Unavailable if it is not writable.
    */
   static async open(options: RaftStorageOptions, signal: AbortSignal): Promise<RaftStorage | undefined> {
     return naming(options, () => RaftStorage.#open(options, signal));
@@ -129,7 +128,7 @@ export class RaftStorage implements LogReader {
     return opened;
   }
 
-  /** Begins a log. A crash leaves none or all of it. Throws AlreadyExists when there is one, Unavailable when it cannot be written. */
+  /** Creates a log atomically. Throws AlreadyExists if there is one, and Unavailable if it cannot be written. */
   static async create(options: RaftStorageOptions, first: FirstState, signal: AbortSignal): Promise<RaftStorage> {
     return naming(options, () => RaftStorage.#create(options, first, signal));
   }
@@ -140,12 +139,12 @@ export class RaftStorage implements LogReader {
     const folder = snapshotFolder(options, keys);
     const walOptions = walOptionsOf(options, keys);
     if (await Wal.exists(walOptions))
-      throw new SwarmError("AlreadyExists", `there is a manager's log in ${walOptions.dir} already`);
+      throw new SwarmError("AlreadyExists", `a manager's log already exists in ${walOptions.dir}`);
     await refuseOrphans(folder, walOptions.dir);
     await folder.settle();
     await folder.tidy();
     const { snapshot, meta } = first;
-    // Received ones count only once a log names them: a crash before that leaves nothing.
+    // A received snapshot counts only once a log refers to it, so a crash before that leaves no state behind.
     if (snapshot !== undefined)
       await folder.write(snapshot.meta, { pieces: snapshot.pieces, isReceived: true, signal });
     const base = { index: snapshot?.meta.index ?? 0, term: snapshot?.meta.term ?? 0 };
@@ -155,15 +154,15 @@ export class RaftStorage implements LogReader {
     const works = splitWork({ hard, entries: first.entries }, { payloadBytesMax, commit: base.index });
     const firstIndex = base.index + 1;
     await Wal.create(walOptions, { head: { firstIndex, payload: head }, writes: works.map(entriesWrite) });
-    return defined(await RaftStorage.open(options, signal), "the log that was just made");
+    return defined(await RaftStorage.open(options, signal), "the newly created log");
   }
 
-  /** As of the newest snapshot. */
+  /** The membership in the latest snapshot. */
   get membership(): Membership {
     return this.#newest?.membership ?? NO_MEMBERSHIP;
   }
 
-  /** Of the newest snapshot; 0: there is none. */
+  /** The index of the latest snapshot, or 0 if there is none. */
   get snapshotIndex(): Index {
     return this.#newest?.index ?? 0;
   }
@@ -188,13 +187,13 @@ export class RaftStorage implements LogReader {
     return this.#memory.entries(lo, hi, maxBytes);
   }
 
-  /** "unavailable" also for a peer that has no part in the newest one's membership: a fresh one must be cut for it. */
+  /** Also returns "unavailable" if the peer is not in the latest snapshot's membership, so that a new one is taken. */
   snapshot(forPeer: RaftId): SnapshotRef | "unavailable" {
     if (this.#newest === undefined || !confStateHas(this.#newest.membership.conf, forPeer)) return "unavailable";
     return snapshotRef(this.#newest);
   }
 
-  /** The newest snapshot; undefined when there is none. */
+  /** Loads the latest snapshot, if there is one. */
   async loadSnapshot(): Promise<LoadedSnapshot | undefined> {
     const loaded = this.#loaded;
     this.#loaded = undefined;
@@ -204,8 +203,8 @@ export class RaftStorage implements LogReader {
   }
 
   /**
-   * Makes work durable: one record and one sync (several where it is larger than a record may be). "full": there is no room,
-   * and the same work may be given again. Throws Unavailable when it is not known what was written; nothing can be then.
+   * Writes durably with one record and one sync, or several if the work is too large for a record. After "full", the
+   * same work can be retried. Throws Unavailable if the outcome is unknown, after which no more writes are possible.
    */
   async append(work: StorageWork): Promise<AppendResult> {
     this.#check(work);
@@ -219,9 +218,8 @@ export class RaftStorage implements LogReader {
   }
 
   /**
-   * Writes a snapshot of the own state at an index that is in the log, takes older ones but one away, and the log that only
-   * they need. Settles without a trace when a newer one was installed meanwhile. On failure all is as it was; it throws what
-   * the disk throws.
+   * Writes a local snapshot at an index in the log, then removes all but one older snapshot and compacts the log. Does
+   * nothing if a newer snapshot was installed meanwhile. On a disk error it throws and changes nothing.
    */
   saveSnapshot(meta: SnapshotMeta, pieces: Iterable<Uint8Array>): Promise<void> {
     const saved = this.#saving.then(() => this.#save(meta, pieces));
@@ -229,7 +227,7 @@ export class RaftStorage implements LogReader {
     return saved;
   }
 
-  /** The state of a stored snapshot, in pieces of at most 256 KiB. Throws NotFound when it is not there any more. */
+  /** Yields a stored snapshot in chunks of at most 256 KiB. Throws NotFound if it has been removed. */
   async *readSnapshot(index: Index): AsyncGenerator<Uint8Array, void, undefined> {
     const file = this.#folder.findUsable(index);
     if (file === undefined) throw notThere(index);
@@ -237,8 +235,8 @@ export class RaftStorage implements LogReader {
   }
 
   /**
-   * Stores a snapshot from a peer, durable but without effect until installSnapshot(). Throws the signal's reason, what
-   * the chunks throw, and what the disk throws; nothing is left then. The chunks must end soon after the signal is aborted.
+   * Durably stores a peer's snapshot, which has no effect until installSnapshot(). On an abort, stream error or disk
+   * error, it throws and leaves nothing behind. `chunks` must end soon after the signal aborts.
    */
   async receiveSnapshot(meta: SnapshotMeta, chunks: AsyncIterable<Uint8Array>, signal: AbortSignal): Promise<void> {
     signal.throwIfAborted();
@@ -246,9 +244,9 @@ export class RaftStorage implements LogReader {
   }
 
   /**
-   * The received snapshot takes the place of the whole log, and the entries follow it. Answers its state. Throws
-   * ResourceExhausted when there is no room (nothing is changed, it may be tried again), Unavailable as append() does,
-   * NotFound when no such snapshot was received, FailedPrecondition when it is damaged.
+   * Replaces the entire log with the received snapshot and the entries that follow it, and returns the snapshot's
+   * state. Throws ResourceExhausted if the disk is full (safe to retry), Unavailable as append() does, NotFound if no
+   * such snapshot was received, and FailedPrecondition if it is corrupt.
    */
   async installSnapshot(work: StorageWork & { readonly meta: SnapshotMeta }): Promise<{ readonly bytes: Uint8Array }> {
     const place = { index: work.meta.index, term: work.meta.term };
@@ -280,7 +278,7 @@ export class RaftStorage implements LogReader {
     return { bytes };
   }
 
-  /** Waits for an own snapshot under way and closes the files. No append may be under way. */
+  /** Waits for any local snapshot in progress and closes the files. No append may be in progress. */
   async close(): Promise<void> {
     await this.#saving;
     await this.#log.close();
@@ -304,7 +302,7 @@ export class RaftStorage implements LogReader {
 
   #check({ hard, entries }: StorageWork): void {
     const problem = entriesProblem(this.#memory, entries) ?? hardProblem(this.#hard, hard);
-    assert(problem === undefined, `what is appended ${problem}`);
+    assert(problem === undefined, `the append ${problem}`);
     const last = entries.at(-1)?.index ?? this.#memory.lastIndex();
     assert((hard ?? this.#hard).commit <= last, `entry ${(hard ?? this.#hard).commit} is committed and not in the log`);
   }
@@ -323,7 +321,7 @@ export class RaftStorage implements LogReader {
     await this.#folder.tidy();
   }
 
-  /** Drops what the older of two snapshots holds, but not the newest entries. */
+  /** Drops the entries that the older of the two snapshots covers, except for the trailing ones. */
   async #compact(): Promise<void> {
     const [older, newest] = this.#folder.usable;
     if (older === undefined || newest === undefined) return;
@@ -332,7 +330,10 @@ export class RaftStorage implements LogReader {
     await this.#wal?.dropThrough(through);
   }
 
-  /** Finds the newest good snapshot that fits the log. Throws FailedPrecondition where the log needs one and there is none. */
+  /**
+   * Loads the latest intact snapshot that matches the log. Throws FailedPrecondition if the log needs one and there is
+   * none.
+   */
   async #loadNewest(walDir: string): Promise<void> {
     const base = this.#memory.firstIndex() - 1;
     const last = this.#memory.lastIndex();
@@ -341,7 +342,7 @@ export class RaftStorage implements LogReader {
     const fitting = files.filter((file) => this.#memory.term(file.index) === file.term);
     const newest = await this.#folder.loadNewest(fitting);
     if (newest === undefined && base > 0) {
-      const detail = `the log holds entries ${base + 1} to ${last}, and there is no good snapshot of entry ${base} or a later one`;
+      const detail = `the log holds entries ${base + 1} to ${last}, but there is no intact snapshot of entry ${base} or later`;
       throw damaged({ path: this.#folder.path, detail });
     }
     if (newest === undefined) return;
@@ -350,13 +351,13 @@ export class RaftStorage implements LogReader {
     this.#newest = loaded.meta;
     this.#loaded = loaded;
     this.#memory.setSnapshot(snapshotRef(loaded.meta));
-    // What is in a snapshot is committed, also where the hard state was not written since.
+    // Everything in a snapshot is committed, even if the hard state was not written afterwards.
     this.#hard = { ...this.#hard, commit: Math.max(this.#hard.commit, file.index) };
     await this.#compact();
   }
 }
 
-/** What the disk throws while a log is opened is told with the folder and what to do. */
+/** Adds the directory and recovery advice to disk errors that occur while opening a log. */
 async function naming<T>({ dir }: RaftStorageOptions, action: () => Promise<T>): Promise<T> {
   try {
     return await action();
@@ -374,11 +375,14 @@ function walOptionsOf({ disk, dir, logger, segmentBytes }: RaftStorageOptions, k
   return { disk, dir: `${dir}/wal`, logger, segmentBytes: segmentBytes ?? SEGMENT_BYTES, keys };
 }
 
-/** An own snapshot without a log shows that the log was lost. */
+/** A local snapshot without a log means that the log was lost. */
 async function refuseOrphans(folder: SnapshotFolder, walDir: string): Promise<void> {
   const own = (await folder.list()).find((file) => !file.isReceived);
   if (own === undefined) return;
-  throw damaged({ path: walDir, detail: `it is gone, but there is a snapshot of entry ${own.index} at ${own.path}` });
+  throw damaged({
+    path: walDir,
+    detail: `it is missing, but there is a snapshot of entry ${own.index} at ${own.path}`,
+  });
 }
 
 function checkOwn(
@@ -386,7 +390,7 @@ function checkOwn(
   { memory, walDir }: { readonly memory: MemoryStorage; readonly walDir: string },
 ): void {
   const term = memory.term(file.index);
-  // Older than the log: left from before a snapshot was installed.
+  // A snapshot that is older than the log is left over from before an install.
   if (term === file.term || term === "compacted") return;
   const has =
     term === "unavailable" ? `it ends at entry ${memory.lastIndex()}` : `entry ${file.index} is of term ${term}`;
@@ -405,5 +409,5 @@ function snapshotRef({ index, term, membership }: SnapshotMeta): SnapshotRef {
 }
 
 function notThere(index: Index): SwarmError {
-  return new SwarmError("NotFound", `the snapshot of entry ${index} is not stored here (any more)`);
+  return new SwarmError("NotFound", `the snapshot of entry ${index} is not stored on this manager`);
 }

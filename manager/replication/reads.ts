@@ -1,16 +1,16 @@
-// Read barriers: what a reader must wait for, so that it sees everything that was committed before it asked (thesis 6.4). The
-// barriers of one turn share one round. There are no leases: a paused process would serve stale data.
+// Read barriers, which wait until everything that was committed before the read is applied (thesis 6.4). Barriers from
+// one turn share one round. Leases are not used, because a paused process would serve stale data.
 
 import type { Index, ReadState, StepError } from "raft-ts";
 import type { Clock } from "../../proto/base/clock.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
 import type { Random } from "../../proto/base/random.ts";
 
-/** Longest wait for a majority's word. */
+/** Timeout for a majority to confirm a read. */
 export const READ_TIMEOUT_MS = 5_000;
-/** A request that was passed to the leader may be lost on the way: it is asked again. */
+/** Retry interval, because a request that was forwarded to the leader may be lost. */
 const ASK_AGAIN_MS = 500;
-/** Barriers that wait; more are refused. */
+/** Limit on waiting barriers. Further ones are rejected. */
 const WAITING_MAX = 10_000;
 
 interface Barrier {
@@ -30,18 +30,18 @@ export interface ReadsOptions {
   readonly clock: Clock;
   readonly random: Random;
   readonly ask: (context: Uint8Array) => StepError | null;
-  /** Why no majority answers, in a sentence. */
+  /** Explains why no majority is responding. */
   readonly why: () => string;
-  /** A turn is wanted. */
+  /** Requests a turn of the driver loop. */
   readonly wake: () => void;
 }
 
 export class Reads {
   readonly #options: ReadsOptions;
   #gathering: Barrier[] = [];
-  /** By context, in the order in which they were asked. */
+  /** By context, in request order. */
   readonly #rounds = new Map<string, Round>();
-  /** Answered, waiting for the index to be applied. */
+  /** Confirmed reads that are waiting for their index to be applied. */
   #confirmed: { readonly index: Index; readonly barriers: readonly Barrier[] }[] = [];
   #count = 0;
   #failure: Error | undefined;
@@ -55,7 +55,7 @@ export class Reads {
     if (signal.aborted) return Promise.reject(signal.reason as Error);
     if (this.#count >= WAITING_MAX)
       return Promise.reject(
-        new SwarmError("ResourceExhausted", "too many reads wait for this manager; try again later"),
+        new SwarmError("ResourceExhausted", "too many reads are waiting on this manager; try again later"),
       );
     return new Promise((resolve, reject) => {
       const end = (action: () => void) => (): void => {
@@ -79,10 +79,10 @@ export class Reads {
     });
   }
 
-  /** Opens one round for what gathered. */
+  /** Starts one round for the queued barriers. */
   flush(): void {
     if (this.#gathering.length === 0) return;
-    // Random, so that an answer to this node's former life is not taken for one to this.
+    // The context is random, so that a response meant for this node before a restart cannot match.
     const round: Round = { context: this.#options.random.bytes(16), barriers: this.#gathering, askedMs: 0 };
     this.#gathering = [];
     this.#rounds.set(keyOf(round.context), round);
@@ -98,7 +98,7 @@ export class Reads {
     else this.#refuse(round);
   }
 
-  /** Lets those go whose index is applied. */
+  /** Releases the barriers whose index is applied. */
   advance(applied: Index): void {
     if (this.#confirmed.length === 0) return;
     const ready = this.#confirmed.filter((each) => each.index <= applied);
@@ -119,7 +119,7 @@ export class Reads {
     this.#confirmed = this.#confirmed.filter((each) => each.barriers.some((barrier) => !barrier.isOver));
   }
 
-  /** Everybody who waits, and whoever comes, is told so. */
+  /** Rejects all current and future barriers. */
   fail(error: Error): void {
     this.#failure ??= error;
     const waiting = [

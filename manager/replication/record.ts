@@ -1,59 +1,59 @@
-// One record of the log as bytes. Pure: it knows nothing of files. Numbers are big-endian. A record holds the checksum of the
-// one before it, so that each can be checked alone and the chain shows that none is missing.
+// The encoding of one WAL record. Pure. Numbers are big-endian. Each record includes the checksum of the previous one,
+// so it can be verified alone and the chain proves that none is missing.
 //
-//   0 length of the payload (u32)   4 CRC-32 of the rest (u32)   8 CRC-32 of the record before (u32)
-//  12 type (u8), three zeros       16 key id (u32), 0: not sealed   20 zero (u32)
-//  24 sequence (u64)               32 last sequence known to be synced (u64)   40 payload, padded with zeros to 8
+//   0 payload length (u32)        4 CRC-32 of the rest (u32)          8 CRC-32 of the previous record (u32)
+//  12 type (u8), three zeros     16 key id (u32), 0 if unencrypted   20 zero (u32)
+//  24 sequence (u64)             32 last synced sequence (u64)       40 payload, zero-padded to 8 bytes
 
 import { crc32 } from "node:zlib";
 
 export const RECORD_HEADER_BYTES = 40;
 
-/** Types of records. Others are for later versions: a reader refuses what it does not know. */
+/** Other values are reserved for later versions. Readers reject unknown types. */
 export const RecordType = {
-  /** First of every segment: which segment it is and where its entries begin. */
+  /** The first record of every segment, with its number and first index. */
   SEGMENT: 1,
   /** The entries of one group commit. */
   ENTRIES: 2,
-  /** The log goes on after a snapshot that was received; what was recorded before is void. */
+  /** The log continues after a received snapshot, and all earlier records are obsolete. */
   SNAPSHOT_INSTALLED: 3,
 } as const;
 
 export interface WalRecord {
   readonly type: number;
-  /** Key that the payload is sealed with. 0: none. */
+  /** The key that encrypts the payload, or 0 for none. */
   readonly keyId: number;
-  /** 1 for the first record of a log, then one more for each, across segments. */
+  /** Starts at 1 and increases by one per record, across segments. */
   readonly sequence: number;
-  /** Every record up to this one was durable when this one was written. */
+  /** All records up to this sequence were durable when this record was written. */
   readonly syncedSequence: number;
-  /** Checksum of the record before; 0 for the first of a log. */
+  /** The previous record's checksum, or 0 for the first record of a log. */
   readonly previousCrc: number;
   readonly payload: Uint8Array;
 }
 
 export interface FoundRecord extends WalRecord {
   readonly crc: number;
-  /** Bytes with header and padding. */
+  /** Size including header and padding. */
   readonly bytes: number;
-  /** As it was when the payload was sealed: without the checksum. */
+  /** The header as it was authenticated during encryption, with the checksum zeroed. */
   readonly header: Uint8Array;
 }
 
 export type Decoded =
   | { readonly kind: "record"; readonly record: FoundRecord }
-  /** No more room for a header, or only zeros where the header would be. */
+  /** There is no room for a header, or the header is all zeros. */
   | { readonly kind: "end" }
   | { readonly kind: "bad"; readonly reason: string };
 
-/** Bytes that a record with so long a payload takes. */
+/** Returns the size of a record with a payload of this length. */
 export function recordBytes(payloadBytes: number): number {
   return RECORD_HEADER_BYTES + Math.ceil(payloadBytes / 8) * 8;
 }
 
-/** Makes the sealed form of a payload; `header` is the record's, to be authenticated with it. */
+/** Encrypts a payload and authenticates the record's header with it. */
 export interface Sealing {
-  /** Bytes by which the sealed form is longer. */
+  /** The bytes that encryption adds. */
   readonly extraBytes: number;
   seal(parts: { readonly payload: Uint8Array; readonly header: Uint8Array; readonly sequence: number }): Uint8Array;
 }
@@ -78,21 +78,21 @@ export function encodeRecord(
   return { bytes, crc };
 }
 
-/** What stands at `offset`. The payload is a view of `bytes`. */
+/** Decodes the record at `offset`. The payload is a view into `bytes`. */
 export function decodeRecord(bytes: Buffer, offset: number): Decoded {
   if (bytes.length - offset < RECORD_HEADER_BYTES) return { kind: "end" };
   const header = bytes.subarray(offset, offset + RECORD_HEADER_BYTES);
   if (header.every((byte) => byte === 0)) return { kind: "end" };
   const length = header.readUInt32BE(0);
   const size = recordBytes(length);
-  if (size > bytes.length - offset) return { kind: "bad", reason: "its length reaches beyond the segment" };
+  if (size > bytes.length - offset) return { kind: "bad", reason: "its length extends beyond the segment" };
   const crc = header.readUInt32BE(4);
   if (checksum(bytes.subarray(offset, offset + size)) !== crc)
     return { kind: "bad", reason: "its checksum does not match" };
   const sequence = Number(header.readBigUInt64BE(24));
   const syncedSequence = Number(header.readBigUInt64BE(32));
   if (!Number.isSafeInteger(sequence) || syncedSequence >= sequence)
-    return { kind: "bad", reason: "its sequence makes no sense" };
+    return { kind: "bad", reason: "its sequence number is invalid" };
   const record: FoundRecord = {
     type: header.readUInt8(12),
     keyId: header.readUInt32BE(16),
@@ -107,13 +107,13 @@ export function decodeRecord(bytes: Buffer, offset: number): Decoded {
   return { kind: "record", record };
 }
 
-/** Offset of the first whole record at or after `offset` whose sequence is at least `sequence`; undefined when there is none. */
+/** Returns the offset of the first intact record at or after `offset` with at least this sequence, or undefined. */
 export function findRecord(
   bytes: Buffer,
   from: { readonly offset: number; readonly sequence: number },
 ): number | undefined {
   for (let at = Math.ceil(from.offset / 8) * 8; at + RECORD_HEADER_BYTES <= bytes.length; at += 8) {
-    // Cheap looks first: a type is never zero, and a segment holds fewer records than a u32 counts.
+    // Do the cheap checks first: a type is never zero, and a segment has fewer than 2^32 records.
     if (bytes[at + 12] === 0 || bytes.readUInt32BE(at + 24) > 0x1f_ffff) continue;
     const sequence = Number(bytes.readBigUInt64BE(at + 24));
     if (sequence < from.sequence || sequence > from.sequence + 0xffff_ffff) continue;
@@ -122,7 +122,7 @@ export function findRecord(
   return undefined;
 }
 
-/** Of everything but the checksum's own four bytes. */
+/** Covers everything except the checksum field itself. */
 function checksum(record: Uint8Array): number {
   return crc32(record.subarray(8), crc32(record.subarray(0, 4)));
 }

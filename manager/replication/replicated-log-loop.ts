@@ -1,6 +1,6 @@
-// The loop around one raft-ts core: everything that happens (messages, time, durable writes) is given to the core at once; what
-// the core wants done is taken out in turns, one turn for all that came up together. It knows of proposals, reads and
-// membership changes only the hooks.
+// The driver loop around a raft-ts core. Messages, ticks and completed writes are fed to the core immediately. Its
+// output is processed in turns, one turn for all events that arrived together. Proposals, reads and membership changes
+// plug in through hooks.
 
 import {
   APPEND_THREAD,
@@ -35,28 +35,28 @@ import { traceLogger } from "./replicated-log-trace.ts";
 import { ELECTION_TICKS, HEARTBEAT_TICKS, Ticker } from "./ticker.ts";
 import type { Transport } from "./transport.ts";
 
-/** Largest run of entries in one message; one entry is always sent. */
+/** Limit on the entry bytes in one message. At least one entry is always sent. */
 const MESSAGE_BYTES_MAX = 512 * 1024;
 const APPLYING_BYTES_MAX = 4 * 1_048_576;
 const INFLIGHT_BYTES_MAX = 32 * 1_048_576;
 
-/** What stands around the loop. All are called within a turn or a step; what they throw ends the loop. */
+/** Hooks are called within a turn or a step. An exception from a hook stops the loop. */
 export interface LoopHooks {
-  /** A turn begins: what gathered for the core is given to it. */
+  /** Called at the start of a turn to submit queued work to the core. */
   readonly beforeTurn: () => void;
   readonly afterTurn: (status: BasicStatus) => void;
   readonly onRead: (state: ReadState) => void;
-  /** A committed entry with changes, in the order of the log. */
+  /** Called for each committed entry with changes, in log order. */
   readonly onChanges: (entry: Entry) => void;
-  /** Any entry, after what it means was done. */
+  /** Called after any entry has been applied. */
   readonly onApplied: (entry: Entry) => void;
-  /** A received snapshot takes the place of the state. */
+  /** Called when a received snapshot replaces the state. */
   readonly onSnapshot: (snapshot: { readonly index: Index; readonly bytes: Uint8Array }) => void;
   readonly onTick: (lateMs: number) => void;
   readonly onDurable: (tookMs: number) => void;
-  /** The disk is full, and why; undefined: it is no more. */
+  /** Called with the reason when the disk is full, and with undefined when it has space again. */
   readonly onFull: (reason: string | undefined) => void;
-  /** The loop goes on no longer. */
+  /** Called when the loop stops. */
   readonly onEnd: (error: SwarmError) => void;
 }
 
@@ -150,7 +150,7 @@ export class ReplicatedLogLoop {
       receiveSnapshot: async (snapshot, signal) => {
         if (!this.isRunning) throw new SwarmError("Unavailable", "the manager is not running");
         if (!this.#hears(snapshot.message.from))
-          throw new SwarmError("Unavailable", "another manager leads: no snapshot is taken from this one");
+          throw new SwarmError("Unavailable", "snapshot rejected: another manager is the leader");
         await this.#snapshots.receive(snapshot, signal);
       },
       unreachable: (id) => this.guard(() => this.node.reportUnreachable(id)),
@@ -172,7 +172,7 @@ export class ReplicatedLogLoop {
     return this.#membership;
   }
 
-  /** The newest applied entry. */
+  /** The last applied entry. */
   get applied(): { readonly index: Index; readonly term: Term } {
     return this.#applied;
   }
@@ -185,16 +185,16 @@ export class ReplicatedLogLoop {
     return this.#transport.programOf(id);
   }
 
-  /** Since when a write is under way. */
+  /** When the current write started. */
   get appendSinceMs(): number | undefined {
     return this.#append.busySinceMs;
   }
 
-  /** Applies what is known to be committed before the loop runs. */
+  /** Applies the entries that are known to be committed. Call it before running the loop. */
   replay(): void {
     while (this.node.hasReady()) {
       for (const message of this.node.ready().messages) {
-        assert(message.to === APPLY_THREAD, "a log that is opened has nothing to store or to say");
+        assert(message.to === APPLY_THREAD, "a log has nothing to store or send during replay");
         this.#apply.push(message);
         this.#apply.finish();
       }
@@ -202,13 +202,13 @@ export class ReplicatedLogLoop {
     this.#phase = "opened";
   }
 
-  /** Settles when the signal aborts or the loop is closed; rejects with what ended it otherwise. */
+  /** Resolves when the signal aborts or the loop is closed. Rejects if the loop fails. */
   async run(signal: AbortSignal): Promise<void> {
     assert(this.#phase === "opened", "the log runs once");
     this.#phase = "running";
     this.#ticker.start();
     const { voters } = this.#membership.conf;
-    // Nobody else could: waiting for a timeout would gain nothing.
+    // The only voter gains nothing by waiting for an election timeout.
     if (voters.length === 1 && voters[0] === this.#options.storage.meta.raftId)
       this.guard(() => void this.node.campaign());
     await Promise.race([aborted(signal), aborted(this.#ended.signal)]);
@@ -221,7 +221,7 @@ export class ReplicatedLogLoop {
     return this.#closing;
   }
 
-  /** Whatever happens goes through here: then the core is asked what to do. An exception ends the loop. */
+  /** Runs an action against the core and schedules a turn. An exception stops the loop. */
   guard(action: () => void): void {
     if (!this.isRunning) return;
     try {
@@ -232,14 +232,14 @@ export class ReplicatedLogLoop {
     this.wake();
   }
 
-  /** A turn is wanted: it takes along what else happens in this turn of the event loop. */
+  /** Schedules a turn, which also handles other events from the same event loop iteration. */
   wake(): void {
     if (this.#isTurnDue || !this.isRunning) return;
     this.#isTurnDue = true;
     void Promise.resolve().then(() => this.#turn());
   }
 
-  /** Snapshots on their way to peers need not arrive: this node leads no longer. */
+  /** Cancels outgoing snapshots after this node has lost leadership. */
   cancelSending(): void {
     this.#snapshots.cancelSending();
   }
@@ -287,8 +287,9 @@ export class ReplicatedLogLoop {
   }
 
   /**
-   * A certificate says what a node was when it was made. So while somebody leads, members alone are heard, and that leader: this log may be
-   * older than it. A silent leader counts as none, for a learner stands in no election and would never forget it.
+   * Whether to accept messages from this id. A certificate only shows a node's role when it was issued, so while there
+   * is a leader, only members and that leader (which this log may not list yet) are accepted. An unresponsive leader
+   * does not count, because a learner never campaigns and so would never forget it.
    */
   #hears(id: RaftId): boolean {
     if (this.peers.isMember(id)) return true;
@@ -300,7 +301,7 @@ export class ReplicatedLogLoop {
     if (error?.kind === "diverged") {
       throw new SwarmError(
         "FailedPrecondition",
-        `this manager's log contradicts that of the others: ${error.detail}; remove this manager from the cluster (\`tsswarm swarm leave --force\`) and join it again`,
+        `this manager's log conflicts with the other managers' logs: ${error.detail}; remove this manager from the cluster (\`tsswarm swarm leave --force\`) and join it again`,
       );
     }
     if (error?.kind === "malformed")
@@ -317,7 +318,7 @@ export class ReplicatedLogLoop {
     return this.#hasAcceptedSnapshot;
   }
 
-  /** Durable work lets go what waited for it: the core's own answers, and those to peers. */
+  /** Delivers the responses that waited for durable work, to the core and to peers. */
   #deliver(responses: readonly Message[]): void {
     const { raftId } = this.#options.storage.meta;
     for (const message of responses) if (message.to === raftId) this.#check(this.node.step(message), message);
@@ -337,7 +338,7 @@ export class ReplicatedLogLoop {
   }
 
   #applyEntry(entry: Entry): void {
-    // A received snapshot has overtaken it.
+    // A received snapshot has superseded this entry.
     if (entry.index <= this.#applied.index) return;
     assert(entry.index === this.#applied.index + 1, "the log is applied in order, without a gap");
     this.#applied = { index: entry.index, term: entry.term };
@@ -404,7 +405,7 @@ export class ReplicatedLogLoop {
   }
 }
 
-/** What peers may say; the rest is the node's own, or comes by another way. */
+/** Message types that are accepted from peers. The others are local or arrive by another path. */
 const TAKEN: ReadonlySet<Message["type"]> = new Set<Message["type"]>([
   "app",
   "appResp",

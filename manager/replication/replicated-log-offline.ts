@@ -1,4 +1,5 @@
-// The log of a new cluster, and the log of a lost one made into that of a new one. Both work on a log that nobody runs.
+// Offline operations on a log that is not running: bootstrapping a new cluster and forcing a new cluster from an old
+// log.
 
 import { ENTRY_CONF_CHANGE, type Entry, type HardState, type Index, RawNode, encodeConfChange } from "raft-ts";
 import { assert } from "../../proto/base/assert.ts";
@@ -9,7 +10,7 @@ import { readConfEntry } from "./membership-change.ts";
 import type { LogMeta, LogStorage } from "./replicated-log-storage.ts";
 import { ELECTION_TICKS, HEARTBEAT_TICKS } from "./ticker.ts";
 
-/** What the storage of a new cluster's first manager begins with: one committed entry that makes it the only voter. */
+/** Returns the initial log of a new cluster: one committed entry that makes its first manager the only voter. */
 export function bootstrapLog(first: { readonly self: Member; readonly clusterId: string }): {
   readonly meta: LogMeta;
   readonly hard: HardState;
@@ -24,9 +25,8 @@ export function bootstrapLog(first: { readonly self: Member; readonly clusterId:
 }
 
 /**
- * Makes this node the only manager: every entry of its log counts as committed, and all other members are removed after them.
- * The log must not be in use; it can be opened afterwards. Throws FailedPrecondition when this node has no membership at all,
- * Unavailable when the disk does not take it.
+ * Makes this node the only manager by committing its entire log and then removing all other members. The log must not
+ * be in use. Throws FailedPrecondition if the log has no membership, and Unavailable if the write fails.
  */
 export async function forceNewCluster(
   storage: LogStorage,
@@ -38,7 +38,7 @@ export async function forceNewCluster(
   if (membership.members.length === 0) {
     throw new SwarmError(
       "FailedPrecondition",
-      "this manager's log holds no cluster: it joined and received nothing yet; restore a backup or use another manager",
+      "this manager's log holds no cluster: it joined but has not received any state; restore a backup or use another manager",
     );
   }
   const { hard } = storage.initialState();
@@ -51,7 +51,7 @@ export async function forceNewCluster(
   }
   const result = await storage.append({ hard: { term, vote: raftId, commit: index }, entries });
   if (result.kind === "full")
-    throw new SwarmError("Unavailable", `the disk is full: ${result.reason}; make room first`);
+    throw new SwarmError("Unavailable", `the disk is full: ${result.reason}; free some space first`);
 }
 
 function confEntry(
@@ -64,7 +64,7 @@ function confEntry(
   return { ...at, type: ENTRY_CONF_CHANGE, data: encodeConfChange(change, "single").data };
 }
 
-/** The membership once every entry of the log is applied. */
+/** Returns the membership after applying every entry in the log. */
 function membershipAtEnd(storage: LogStorage, snapshotIndex: Index): Membership {
   const { hard, conf } = storage.initialState();
   let membership = storage.membership;

@@ -1,4 +1,4 @@
-// What the replicated log is handed, and what it shows of itself.
+// The replicated log's options and status types.
 
 import type { Term, TraceEvent } from "raft-ts";
 import type { Clock } from "../../proto/base/clock.ts";
@@ -10,31 +10,36 @@ import type { LogStorage } from "./replicated-log-storage.ts";
 import type { Transport, TransportReceiver } from "./transport.ts";
 
 export interface ReplicatedLogOptions {
-  /** Open; the log closes it. */
+  /** Must be open. The log closes it. */
   readonly storage: LogStorage;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
-  /** Filled while the log is opened, and with what others propose. */
+  /** Receives the replayed log and the entries that other managers propose. */
   readonly target: ReplayTarget;
-  /** The whole state as ReplayTarget.restore takes it. The call itself must fix what state it is; the pieces may be made later. */
+  /**
+   * Returns the state in the form that ReplayTarget.restore reads. The call must capture the state, but the chunks may
+   * be produced lazily.
+   */
   readonly snapshot: () => Iterable<Uint8Array>;
   /** Entries between snapshots. 10,000 in production. */
   readonly snapshotEvery: number;
-  /** Called once, with where its messages go. Who makes it ends it. */
+  /** Called once with the receiver of incoming messages. The caller must close the transport. */
   readonly transport: (receiver: TransportReceiver) => Transport;
-  /** Managers to speak to although the log does not name them yet: those a new member was told of when it joined. */
+  /** Managers to contact even though the log does not list them yet. A new member gets these when it joins. */
   readonly seeds?: readonly Member[];
-  /** Largest delay of the event loop since the last call. In ms; absent: as late as the ticks come. */
+  /** Returns the largest event loop delay since the last call. Defaults to how late the ticks are. */
   readonly loopDelayMs?: () => number;
-  /** The core's decisions, for those who look on. */
+  /** Receives the core's trace events. */
   readonly trace?: (event: TraceEvent) => void;
 }
 
 export interface LeadershipState {
-  /** leader: an entry of its own term is applied, so that it knows all that was committed before. Until then: candidate. */
+  /**
+   * A node counts as a candidate until an entry of its own term is applied, so a leader always has all earlier commits.
+   */
   readonly role: "leader" | "follower" | "candidate";
   readonly term: Term;
-  /** As far as it is known. */
+  /** Undefined if unknown. */
   readonly leader: Member | undefined;
 }

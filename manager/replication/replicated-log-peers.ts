@@ -1,5 +1,5 @@
-// Whom this node speaks to: the members that its log names, and those it was told of otherwise while its log is behind. And
-// when each was last heard from.
+// Tracks this node's peers and when each was last heard from. Peers are the members in its log, plus members that it
+// learned of in other ways while its log is behind.
 
 import type { RaftId } from "raft-ts";
 import type { Clock } from "../../proto/base/clock.ts";
@@ -7,12 +7,15 @@ import { type Member, type Membership, NO_MEMBERSHIP } from "./membership.ts";
 import { ELECTION_MS, TICK_MS } from "./ticker.ts";
 import type { Transport } from "./transport.ts";
 
-/** A leader asks its followers at each tick. Who is silent for so long does not answer: a new leader never counts the one whose silence elected it. */
+/**
+ * A follower that has not responded to heartbeats for this long is unreachable. It is below the election timeout, so a
+ * new leader never counts the failed leader as reachable.
+ */
 const ANSWERS_MS = ELECTION_MS - 2 * TICK_MS;
-/** Others hear of each other once a second, as long as they are connected. */
+/** Between followers, connected peers exchange a frame once a second. */
 const CONNECTED_MS = 3_000;
 
-/** Members that the log does not name, and that are kept nevertheless; the oldest give way. */
+/** Limit on peers that the log does not list. The oldest are evicted. */
 const STRANGERS_MAX = 16;
 
 export class Peers {
@@ -24,7 +27,7 @@ export class Peers {
   #known = new Map<RaftId, Member>();
   #strangers: readonly Member[];
   readonly #heardMs = new Map<RaftId, number>();
-  /** Counts changes of the membership. */
+  /** Incremented on each membership change. */
   version = 0;
 
   constructor(options: {
@@ -46,7 +49,7 @@ export class Peers {
     this.#connect();
   }
 
-  /** A peer says who it is and where, over a connection that proves it. */
+  /** Records a peer's identity and address, received over an authenticated connection. */
   introduced(member: Member): void {
     const { raftId } = member;
     if (this.#membership.members.some((each) => each.raftId === raftId)) return;
@@ -74,7 +77,9 @@ export class Peers {
     if (this.#known.has(id)) this.#heardMs.set(id, this.#clock.monotonicMs());
   }
 
-  /** `byAnswers`: its messages alone count, because they are due; otherwise a living connection does. */
+  /**
+   * With `byAnswers`, only Raft messages count, since responses are expected. Otherwise a live connection is enough.
+   */
   isReachable(id: RaftId, options: { readonly byAnswers: boolean }): boolean {
     const heardMs = options.byAnswers ? this.#heardMs.get(id) : this.#transport.lastHeardMs(id);
     const silentMs = this.#clock.monotonicMs() - (heardMs ?? -Infinity);

@@ -1,5 +1,5 @@
-// Snapshots as the driver moves them: cut of the applied state now and then and for a peer that needs a fresh one, sent to peers,
-// taken from a leader. A snapshot always goes with the membership of its own index.
+// The driver's snapshot handling: takes snapshots periodically and when a peer needs a new one, sends them to peers,
+// and receives them from the leader. A snapshot always carries the membership at its own index.
 
 import type { Entry, HardState, Index, Message, RaftId, SnapshotRef } from "raft-ts";
 import { AssertionError, assert } from "../../proto/base/assert.ts";
@@ -11,11 +11,14 @@ import type { Logger } from "../../proto/base/log.ts";
 import type { LogSnapshotMeta, LogStorage } from "./replicated-log-storage.ts";
 import type { IncomingSnapshot, Transport } from "./transport.ts";
 
-/** Of entries between snapshots, however few they are: the log is held in memory since the one before the newest. */
+/**
+ * Entry bytes that trigger a snapshot regardless of the entry count, because the log since the previous snapshot is
+ * held in memory.
+ */
 const EVERY_BYTES = 32 * 1_048_576;
-/** After one that could not be written, a peer's wish for one waits so long. */
+/** After a failed snapshot write, snapshots for peers are delayed this long. */
 const AGAIN_MS = 5_000;
-/** A peer that could not take one is sent it again after this long: its disk may be full, and each one costs both ends. */
+/** Delay before resending a snapshot. The peer's disk may be full, and each attempt is expensive for both sides. */
 const SEND_AGAIN_MS = 500;
 
 export interface SnapshotsOptions {
@@ -24,28 +27,31 @@ export interface SnapshotsOptions {
   readonly logger: Logger;
   /** Entries between snapshots. */
   readonly every: number;
-  /** The newest stored one when the log was opened. */
+  /** The latest stored snapshot when the log was opened. */
   readonly newest: LogSnapshotMeta | undefined;
   readonly transport: () => Transport;
-  /** The applied state, as a snapshot of it is named, and its content; the call fixes what state it is. */
+  /** Returns the metadata and content of a snapshot of the applied state, captured at the time of the call. */
   readonly applied: () => { readonly meta: LogSnapshotMeta; readonly pieces: () => Iterable<Uint8Array> };
-  /** A peer has it, or not. */
+  /** Reports whether a peer stored a snapshot. */
   readonly report: (peer: RaftId, ok: boolean) => void;
-  /** Gives a received one to the core. True: it asked to have it put in place; false: it had as much already. */
+  /**
+   * Passes a received snapshot to the core. Returns true if the core will install it, or false if its log already
+   * covers it.
+   */
   readonly step: (message: Message) => boolean;
-  /** Takes an installed one as the state. */
+  /** Loads an installed snapshot as the state. */
   readonly restored: (meta: LogSnapshotMeta, bytes: Uint8Array) => void;
   readonly onFailure: (error: unknown) => void;
-  /** Ends everything. */
+  /** Aborts all snapshot work. */
   readonly signal: AbortSignal;
 }
 
 export class Snapshots {
   readonly #options: SnapshotsOptions;
-  /** The newest two of this node, by which a message finds its membership. */
+  /** The latest two local snapshots, used to look up the membership for an outgoing message. */
   #known: readonly LogSnapshotMeta[];
   #triedIndex: Index;
-  /** Of entries applied since. */
+  /** Bytes applied since the last snapshot attempt. */
   #bytes = 0;
   #isWanted = false;
   #notBeforeMs = -Infinity;
@@ -59,17 +65,17 @@ export class Snapshots {
     this.#triedIndex = options.newest?.index ?? 0;
   }
 
-  /** A peer needs one that the storage does not have: the core asks again once there is one. */
+  /** Requests a new snapshot for a peer. The core retries once there is one. */
   want(): void {
     this.#isWanted = true;
   }
 
-  /** An entry with so many bytes was applied. */
+  /** Counts the bytes of an applied entry. */
   countBytes(bytes: number): void {
     this.#bytes += bytes;
   }
 
-  /** Asked after each turn. */
+  /** Takes a snapshot if one is due. Called after each turn. */
   maybeCut(appliedIndex: Index): void {
     const newest = this.#known.at(-1)?.index ?? 0;
     if (appliedIndex <= newest) this.#isWanted = false;
@@ -85,7 +91,7 @@ export class Snapshots {
     });
   }
 
-  /** Sends the one that the core's message names. */
+  /** Sends the snapshot that the core's message refers to. */
   send(message: Message): void {
     const { storage, transport, report, signal } = this.#options;
     const peer = message.to;
@@ -94,7 +100,7 @@ export class Snapshots {
       report(peer, false);
       return;
     }
-    this.#sending.get(peer)?.abort(new Error("a newer snapshot is sent"));
+    this.#sending.get(peer)?.abort(new Error("a newer snapshot is being sent"));
     const abort = childOf(signal);
     this.#sending.set(peer, abort);
     this.#options.logger.info("sending a snapshot", { index: meta.index, peer });
@@ -103,14 +109,14 @@ export class Snapshots {
       .sendSnapshot(outgoing, abort.signal)
       .then((ok) => {
         abort.release();
-        // One that was replaced by a newer one says nothing about that one.
+        // The result of a superseded transfer says nothing about the newer one.
         if (this.#sending.get(peer) !== abort) return;
         if (ok) {
           this.#sending.delete(peer);
           report(peer, true);
           return;
         }
-        this.#options.logger.warn("a snapshot did not arrive", { index: meta.index, peer });
+        this.#options.logger.warn("failed to send a snapshot", { index: meta.index, peer });
         const cancel = this.#options.clock.after(SEND_AGAIN_MS, () => {
           if (this.#sending.get(peer) !== abort) return;
           this.#sending.delete(peer);
@@ -120,19 +126,19 @@ export class Snapshots {
       });
   }
 
-  /** Leadership is over: what is on its way need not arrive. */
+  /** Cancels outgoing snapshots after this node has lost leadership. */
   cancelSending(): void {
-    for (const abort of this.#sending.values()) abort.abort(new Error("this manager leads no longer"));
+    for (const abort of this.#sending.values()) abort.abort(new Error("this manager is no longer the leader"));
     this.#sending.clear();
   }
 
-  /** Takes one from a peer; settles when it is in place, or when the core had as much. */
+  /** Receives a snapshot from a peer. Resolves when it is installed, or when the core does not need it. */
   async receive(incoming: IncomingSnapshot, signal: AbortSignal): Promise<void> {
     const { storage, logger, step } = this.#options;
     const { message, membership, chunks } = incoming;
     const ref = message.snapshot;
     if (message.type !== "snap" || ref === null)
-      throw new SwarmError("InvalidArgument", "a snapshot comes with a message that names it");
+      throw new SwarmError("InvalidArgument", "a snapshot must come with a snap message");
     if (this.#incoming !== undefined)
       throw new SwarmError("Unavailable", "another snapshot is being received; try again later");
     const meta: LogSnapshotMeta = { index: ref.index, term: ref.term, membership };
@@ -145,21 +151,21 @@ export class Snapshots {
         if (isSwarmError(error) || diskErrorCode(error) === "") throw error;
         throw new SwarmError(
           "Unavailable",
-          `the snapshot cannot be stored: ${errorText(error)}; make room on the disk`,
+          `the snapshot cannot be stored: ${errorText(error)}; free some disk space`,
           {
             cause: error,
           },
         );
       });
       signal.throwIfAborted();
-      // The membership is what the core is to believe, whatever the message says of it.
+      // The membership overrides any configuration in the message.
       if (step({ ...message, snapshot: { ...ref, conf: membership.conf } })) await installed.promise;
     } finally {
       this.#incoming = undefined;
     }
   }
 
-  /** The append loop's part: puts the received one in place. */
+  /** Installs the received snapshot. Called by the append loop. */
   async install(work: {
     readonly snapshot: SnapshotRef;
     readonly hard: HardState | null;
@@ -174,17 +180,17 @@ export class Snapshots {
     this.#triedIndex = incoming.meta.index;
     this.#bytes = 0;
     restored(incoming.meta, bytes);
-    logger.info("a snapshot is in place", { index: incoming.meta.index });
+    logger.info("installed a snapshot", { index: incoming.meta.index });
     incoming.installed.resolve();
   }
 
-  /** Nothing more comes of what waits. */
+  /** Cancels outgoing snapshots and fails a pending install. */
   fail(error: unknown): void {
     this.cancelSending();
     this.#incoming?.installed.reject(error);
   }
 
-  /** Settles when none is being written. */
+  /** Resolves when no snapshot is being written. */
   async idle(): Promise<void> {
     await this.#saving;
   }
@@ -196,7 +202,7 @@ export class Snapshots {
       this.#known = [...this.#known, meta].slice(-2);
     } catch (error) {
       if (error instanceof AssertionError) onFailure(error);
-      // The log goes on and holds everything; the next try comes after as many entries again.
+      // The log still has every entry, so continue. The next attempt comes after another snapshot interval.
       this.#notBeforeMs = clock.monotonicMs() + AGAIN_MS;
       logger.error("cannot write a snapshot", { index: meta.index, error: errorText(error) });
     }

@@ -1,38 +1,41 @@
-// What the driver asks of the log's storage. RaftStorage keeps it on disk; tests hand in one in memory. The reading half is the
-// core's: what it answers is durable already.
+// The driver's interface to log storage. RaftStorage implements it on disk, and tests use an in-memory version. The
+// core uses the LogReader part, which returns only durable data.
 
 import type { Entry, HardState, Index, LogReader, RaftId, Term } from "raft-ts";
 import type { Membership } from "./membership.ts";
 
-/** Fixed when the log is made. */
+/** Set when the log is created. */
 export interface LogMeta {
   readonly raftId: RaftId;
   readonly nodeId: string;
   readonly clusterId: string;
 }
 
-/** Names a snapshot, with the membership as it was at its index. */
+/** Identifies a snapshot and gives the membership at its index. */
 export interface LogSnapshotMeta {
   readonly index: Index;
   readonly term: Term;
   readonly membership: Membership;
 }
 
-/** full: nothing was written, and it may be tried again. */
+/** After "full", nothing was written and the append can be retried. */
 export type LogAppendResult = { readonly kind: "durable" } | { readonly kind: "full"; readonly reason: string };
 
 export interface LogStorage extends LogReader {
   readonly meta: LogMeta;
-  /** Of the newest snapshot. */
+  /** The membership in the latest snapshot. */
   readonly membership: Membership;
   loadSnapshot(): Promise<{ readonly meta: LogSnapshotMeta; readonly bytes: Uint8Array } | undefined>;
-  /** One record and one sync; null: unchanged. Entries replace what stands at their indices and after. Throws Unavailable: fatal. */
+  /**
+   * Writes one record with one sync. A null `hard` is unchanged. Entries replace existing ones from their first index
+   * on. Throws Unavailable, which is fatal.
+   */
   append(work: { readonly hard: HardState | null; readonly entries: readonly Entry[] }): Promise<LogAppendResult>;
   saveSnapshot(meta: LogSnapshotMeta, pieces: Iterable<Uint8Array>): Promise<void>;
   readSnapshot(index: Index): AsyncIterable<Uint8Array>;
-  /** Keeps a peer's snapshot durably, not yet in place of anything. */
+  /** Durably stores a peer's snapshot without installing it. */
   receiveSnapshot(meta: LogSnapshotMeta, chunks: AsyncIterable<Uint8Array>, signal: AbortSignal): Promise<void>;
-  /** Puts the received snapshot in place of the log. */
+  /** Replaces the log with the received snapshot. */
   installSnapshot(work: {
     readonly meta: LogSnapshotMeta;
     readonly hard: HardState | null;

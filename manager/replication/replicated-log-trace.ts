@@ -1,4 +1,4 @@
-// What of the core's decisions an operator wants to read, as log lines.
+// Logs the core's trace events that matter to operators.
 
 import type { TraceEvent } from "raft-ts";
 import type { Logger } from "../../proto/base/log.ts";
@@ -13,19 +13,19 @@ export function traceLogger(logger: Logger): (event: TraceEvent) => void {
         logger.info("following", { term: event.term, leader: event.leader });
         return;
       case "quorumInactive":
-        logger.warn("no majority of the managers answers: this one stops leading", { term: event.term });
+        logger.warn("lost contact with a majority of the managers; stepping down", { term: event.term });
         return;
       case "electionStarted":
-        logger.debug("asking for votes", { term: event.term });
+        logger.debug("requesting votes", { term: event.term });
         return;
       case "confChangeIgnored":
-        logger.warn("a membership change was refused", { reason: event.reason });
+        logger.warn("a membership change was rejected", { reason: event.reason });
         return;
       case "transferStarted":
-        logger.info("handing leadership over", { to: event.to, term: event.term });
+        logger.info("transferring leadership", { to: event.to, term: event.term });
         return;
       case "logDiverged":
-        logger.error("the log contradicts the leader's", { index: event.index, commit: event.commit });
+        logger.error("the log conflicts with the leader's", { index: event.index, commit: event.commit });
         return;
       default:
         return;

@@ -1,10 +1,10 @@
-// Waiting for what only the driver's turns bring about: each waiter has a probe that is asked after every turn, and an end.
+// Waits, with a deadline, for conditions that the driver loop polls after every turn.
 
-/** Asked after each turn; undefined: not yet. What it throws is what the waiter is told. */
+/** Called after each turn. Returns undefined to keep waiting. An exception rejects the waiter. */
 export type Probe<T> = () => T | undefined;
 
 interface Waiter {
-  /** True when it is settled and may go. */
+  /** Returns true once the waiter is settled. */
   readonly poll: (nowMs: number) => boolean;
   readonly fail: (error: Error) => void;
 }
@@ -13,7 +13,10 @@ export class Waits {
   #waiters: readonly Waiter[] = [];
   #failure: Error | undefined;
 
-  /** Settles with the probe's first answer; rejects with what it throws, with `late()` after the deadline, or with the signal's reason. */
+  /**
+   * Resolves with the probe's first result. Rejects with the probe's error, with `late()` after the deadline, or with
+   * the signal's reason.
+   */
   until<T>(
     probe: Probe<T>,
     end: { readonly deadlineMs: number; readonly late: () => Error; readonly signal: AbortSignal },
@@ -62,7 +65,7 @@ export class Waits {
     this.#waiters = this.#waiters.filter((waiter) => !settled.has(waiter));
   }
 
-  /** Everybody who waits, and whoever comes, is told so. */
+  /** Rejects all current and future waiters. */
   fail(error: Error): void {
     this.#failure ??= error;
     const waiters = this.#waiters;

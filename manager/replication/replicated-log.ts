@@ -1,5 +1,5 @@
-// The replicated log of a group of managers, behind the store's Proposer. It joins what turns around one loop: proposals, read
-// barriers, changes of the membership, and who leads.
+// The managers' replicated log, which implements the store's Proposer. It connects proposals, read barriers, membership
+// changes and leadership to one driver loop.
 
 import type { BasicStatus, Entry, Index, RaftId, Status, StepError, Term } from "raft-ts";
 import { assert } from "../../proto/base/assert.ts";
@@ -34,11 +34,11 @@ export class ReplicatedLog implements Proposer {
   readonly #waits: Waits = new Waits();
   readonly #handOver: HandOver;
   readonly #listeners = new Set<() => void>();
-  /** The term in which this node leads, from the election on; undefined: it does not. */
+  /** The term in which this node won the election, or undefined if it is not the leader. */
   #leadTerm: Term | undefined;
   #diskFull: string | undefined;
   #ending: SwarmError | undefined;
-  /** What listeners were last told of. */
+  /** The state that listeners were last notified of. */
   #told: readonly unknown[] = [];
 
   private constructor(
@@ -93,7 +93,7 @@ export class ReplicatedLog implements Proposer {
     });
   }
 
-  /** Restores the newest snapshot into the target and applies what is known to be committed after it. Throws as the storage does. */
+  /** Restores the latest snapshot into the target and applies the committed entries after it. Throws storage errors. */
   static async open(options: ReplicatedLogOptions, signal: AbortSignal): Promise<ReplicatedLog> {
     const { storage, target, logger } = options;
     const snapshot = await storage.loadSnapshot();
@@ -105,23 +105,23 @@ export class ReplicatedLog implements Proposer {
     return log;
   }
 
-  /** Takes part in the group until the signal aborts or the log is closed. Rejects when this node must not go on. */
+  /** Participates in the group until the signal aborts or the log is closed. Rejects if this node must stop. */
   run(signal: AbortSignal): Promise<void> {
     return this.#loop.run(signal);
   }
 
-  /** What is on its way becomes ambiguous; what is being written is finished; the storage is closed. Idempotent. */
+  /** Reports in-flight proposals as ambiguous, finishes the current write and closes the storage. Idempotent. */
   close(): Promise<void> {
     return this.#loop.close();
   }
 
-  /** Of a node that is no member yet, or no more, the address is empty. */
+  /** The address is empty if this node is not a member yet, or no longer is. */
   get self(): Member {
     const { raftId, nodeId } = this.#options.storage.meta;
     return this.#loop.peers.find(raftId) ?? { raftId, nodeId, addr: "" };
   }
 
-  /** This node was taken out of the group: it will never be told anything again under this raft id. */
+  /** Whether this node was removed from the group. It will never receive anything again under this raft id. */
   get isRemoved(): boolean {
     return this.#loop.isRemoved;
   }
@@ -146,9 +146,12 @@ export class ReplicatedLog implements Proposer {
     return viewMembers(this.#groupState(this.#loop.node.status()));
   }
 
-  /** Calls the listener after leadership, the membership or this node's removal changed. It must be quick and must not throw. */
+  /**
+   * Calls the listener after leadership, membership or `isRemoved` changes. The listener must be fast and must not
+   * throw.
+   */
   subscribe(listener: () => void): () => void {
-    // A wrapper of its own, so that the same function may subscribe twice.
+    // Wrap the listener, so that the same function can subscribe twice.
     const entry = (): void => listener();
     this.#listeners.add(entry);
     return () => {
@@ -161,37 +164,40 @@ export class ReplicatedLog implements Proposer {
   }
 
   /**
-   * Settles when what was committed anywhere before the call is applied here. Throws Unavailable when no majority of the
-   * managers says so within 5 s, or the signal's reason.
+   * Resolves when everything committed before the call is applied locally. Throws Unavailable if no majority confirms
+   * within 5 s, or the signal's reason.
    */
   readBarrier(signal: AbortSignal): Promise<void> {
     if (this.isRemoved) return Promise.reject(new SwarmError("Unavailable", REMOVED));
     return this.#reads.barrier(signal);
   }
 
-  /** Leader only. AlreadyExists for a node that is a member; Unavailable when its fate is not known. */
+  /** Leader only. Throws AlreadyExists if the node is a member, and Unavailable if the outcome is unknown. */
   addLearner(member: Omit<Member, "raftId">, signal: AbortSignal): Promise<Member> {
     return this.#changes.addLearner(member, signal);
   }
 
-  /** Leader only. Makes a learner a voter; FailedPrecondition while it has not caught up or cannot be reached. Idempotent. */
+  /** Leader only. Makes a learner a voter. Throws FailedPrecondition if it is behind or unreachable. Idempotent. */
   promote(raftId: RaftId, signal: AbortSignal): Promise<void> {
     return this.#changes.promote(raftId, signal);
   }
 
-  /** Leader only. FailedPrecondition when the others would have no majority of reachable ones; NotFound for no member. */
+  /**
+   * Leader only. Throws FailedPrecondition if the remaining voters would have no reachable majority, and NotFound for a
+   * non-member.
+   */
   removeMember(raftId: RaftId, signal: AbortSignal): Promise<void> {
     return this.#changes.removeMember(raftId, signal);
   }
 
-  /** Leader only. Says where a member is now. */
+  /** Leader only. */
   updateAddress(member: Member, signal: AbortSignal): Promise<void> {
     return this.#changes.updateAddress(member, signal);
   }
 
   /**
-   * Leader only. Settles when another one leads; undefined: the reachable voter that holds the most. Throws Unavailable when it
-   * did not take over, FailedPrecondition when there is none.
+   * Leader only. Resolves when another member is the leader. `to` defaults to the most up-to-date reachable voter.
+   * Throws Unavailable if the target does not take over, and FailedPrecondition if there is no candidate.
    */
   async transferLeadership(to: RaftId | undefined, signal: AbortSignal): Promise<void> {
     this.#assertLeader();
@@ -201,7 +207,7 @@ export class ReplicatedLog implements Proposer {
     if (successor === undefined) {
       throw new SwarmError(
         "FailedPrecondition",
-        "no other manager that could lead can be reached; start or heal one first",
+        "no other manager that could become leader is reachable; start or reconnect one first",
       );
     }
     if (successor === self) return;
@@ -211,7 +217,7 @@ export class ReplicatedLog implements Proposer {
     const { term } = node.basicStatus().hard;
     this.#loop.guard(() => node.transferLeader(successor));
     const late = (): Error =>
-      new SwarmError("Unavailable", `manager ${target.addr} did not take over; this one goes on leading`);
+      new SwarmError("Unavailable", `manager ${target.addr} did not take over; this manager remains the leader`);
     await this.#waits.until(
       () => {
         const { hard, leader } = node.basicStatus();
@@ -236,7 +242,7 @@ export class ReplicatedLog implements Proposer {
     const wasLeader = this.#leadTerm !== undefined;
     this.#leadTerm = leadTerm;
     if (!wasLeader) return;
-    this.#proposals.giveUp("this manager stopped leading before a majority had stored it");
+    this.#proposals.giveUp("this manager lost leadership before a majority had stored it");
     this.#changes.leadershipLost();
     this.#loop.cancelSending();
   }
@@ -256,7 +262,7 @@ export class ReplicatedLog implements Proposer {
     this.#judgeHealth(this.#options.loopDelayMs?.() ?? lateMs);
   }
 
-  /** A leader that is too slow for the others lets another one lead. */
+  /** Transfers leadership if this leader is too slow. */
   #judgeHealth(loopDelayMs: number): void {
     const { appendSinceMs, node } = this.#loop;
     const reason = this.#handOver.check({ loopDelayMs, appendSinceMs, full: this.#diskFull });
@@ -264,7 +270,7 @@ export class ReplicatedLog implements Proposer {
     const status = node.status();
     const successor = this.#leads(status) ? successorOf(this.#groupState(status)) : undefined;
     if (successor === undefined || !this.#handOver.mayTry()) return;
-    this.#options.logger.warn("this manager should not lead", { reason });
+    this.#options.logger.warn("this manager is unhealthy; transferring leadership", { reason });
     node.transferLeader(successor);
   }
 
@@ -273,7 +279,7 @@ export class ReplicatedLog implements Proposer {
     const before = node.basicStatus();
     if (node.propose(batch) !== null) {
       const reason =
-        before.transferTo === 0 ? this.#unavailable() : "leadership is being handed over; try again in a moment";
+        before.transferTo === 0 ? this.#unavailable() : "leadership is being transferred; try again shortly";
       return { kind: "dropped", reason };
     }
     const after = node.basicStatus();
@@ -292,8 +298,8 @@ export class ReplicatedLog implements Proposer {
 
   #onFull(reason: string | undefined): void {
     this.#diskFull = reason;
-    if (reason === undefined) this.#options.logger.info("the disk takes writes again");
-    else this.#options.logger.error("the disk takes nothing", { reason });
+    if (reason === undefined) this.#options.logger.info("the disk is writable again");
+    else this.#options.logger.error("the disk is full", { reason });
   }
 
   #onEnd(error: SwarmError): void {
@@ -317,21 +323,21 @@ export class ReplicatedLog implements Proposer {
     return { self: raftId, status, membership, isReachable: (id) => peers.isReachable(id, { byAnswers }), programOf };
   }
 
-  /** Why no proposal can be taken; undefined: it can. */
+  /** Returns why proposals cannot be accepted, or undefined if they can. */
   #refusal(): string | undefined {
     if (this.#ending !== undefined) return this.#ending.message;
     if (!this.#loop.isRunning) return "the manager is not running yet";
     if (this.isRemoved) return REMOVED;
-    if (this.#diskFull !== undefined) return `the manager's disk takes nothing: ${this.#diskFull}`;
+    if (this.#diskFull !== undefined) return `the manager's disk is full: ${this.#diskFull}`;
     return this.#leads(this.#loop.node.basicStatus()) ? undefined : this.#unavailable();
   }
 
-  /** Why nothing can be decided here. */
+  /** Explains why this manager cannot commit. */
   #unavailable(): string {
     const { role, leader } = this.status();
     if (this.isRemoved) return REMOVED;
     if (role !== "leader" && leader !== undefined)
-      return `this manager does not lead the cluster, ${leader.addr} does; ask that one`;
+      return `this manager is not the leader; send the request to ${leader.addr}`;
     return noQuorumSentence(this.members());
   }
 

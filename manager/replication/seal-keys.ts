@@ -1,7 +1,6 @@
-// The keys that a manager's log and snapshots are sealed with, in one file of mode 0600 beside them. Each opening of the log
-// that writes makes a key of its own, durable before its first use: a torn record is overwritten by another of the same
-// sequence, and a restored backup repeats sequences, so one key for ever would use nonces twice. Keys that nothing is sealed
-// with any more are dropped.
+// The keys that encrypt a manager's log and snapshots, stored beside them in one file with mode 0600. Each time the log
+// is opened for writing, a new key is made durable before use. A single key would reuse nonces, because torn records
+// are overwritten with the same sequence and a restored backup repeats sequences. Unused keys are dropped.
 
 import type { Disk } from "../../proto/base/disk.ts";
 import { diskErrorCode } from "../../proto/base/disk.ts";
@@ -9,22 +8,22 @@ import type { Random } from "../../proto/base/random.ts";
 import { KEY_BYTES, NONCE_PREFIX_BYTES, type SealKey, secretKey } from "./seal.ts";
 import { damaged } from "./wal-errors.ts";
 
-/** Far above what is ever in use; a file with more is not ours. */
+/** Far more than are ever in use. A file with more keys is invalid. */
 const KEYS_MAX = 65_536;
 const FILE_BYTES_MAX = 16_777_216;
 
 export interface KeyRingOptions {
   readonly disk: Disk;
-  /** Folder of the manager's state. */
+  /** The manager's state directory. */
   readonly dir: string;
   readonly random: Random;
 }
 
 export class KeyRing {
   readonly #options: KeyRingOptions;
-  /** Invariant: what the file holds, or undefined where there is none. */
+  /** Invariant: matches the file, or is undefined if there is no file. */
   #keys: readonly SealKey[] | undefined;
-  /** This opening's own key. */
+  /** The key that was created since the log was opened. */
   #current: Promise<SealKey> | undefined;
   readonly #used: Set<number> = new Set<number>();
 
@@ -33,17 +32,17 @@ export class KeyRing {
     this.#keys = keys;
   }
 
-  /** Throws FailedPrecondition when the file is there and cannot be read. */
+  /** Throws FailedPrecondition if the file exists but cannot be parsed. */
   static async open(options: KeyRingOptions): Promise<KeyRing> {
     const path = keysPath(options.dir);
     const text = await readText(options.disk, path);
     if (text === undefined) return new KeyRing(options, undefined);
     const keys = decodeKeys(text);
-    if (keys === undefined) throw damaged({ path, detail: "it does not hold the keys that the log is sealed with" });
+    if (keys === undefined) throw damaged({ path, detail: "it does not hold the log's encryption keys" });
     return new KeyRing(options, keys);
   }
 
-  /** The key of something that was read, which is kept from now on. Throws FailedPrecondition when it is not there. */
+  /** Looks up a key and marks it as in use. Throws FailedPrecondition if it is missing. */
   find(id: number, sealed: { readonly path: string }): SealKey {
     const key = this.#keys?.find((each) => each.id === id);
     if (key !== undefined) {
@@ -51,11 +50,14 @@ export class KeyRing {
       return key;
     }
     const keys = keysPath(this.#options.dir);
-    const why = this.#keys === undefined ? `and ${keys} is missing` : `which ${keys} does not hold`;
-    throw damaged({ path: sealed.path, detail: `it is sealed with key ${id}, ${why}` });
+    const why = this.#keys === undefined ? `but ${keys} is missing` : `which ${keys} does not hold`;
+    throw damaged({ path: sealed.path, detail: `it is encrypted with key ${id}, ${why}` });
   }
 
-  /** The key to seal with, durable. Call it only once all that is kept was read. On failure nothing is changed. */
+  /**
+   * Returns the durable key for new data. Call it only after all retained data was read, because it drops unused keys.
+   * A failure changes nothing.
+   */
   current(): Promise<SealKey> {
     this.#current ??= this.#make().catch((error: unknown) => {
       this.#current = undefined;

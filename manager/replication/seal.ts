@@ -1,6 +1,6 @@
-// AES-256-GCM over the payloads of log records and the chunks of snapshots. Pure but for the cipher: it knows no files and
-// no keys but the one it is given. A nonce is never used twice with one key: a record's is made of its sequence, and every
-// opening of a log seals with a key of its own (seal-keys.ts); a snapshot is sealed with a key derived for its file alone.
+// AES-256-GCM encryption of log records and snapshot chunks. A nonce is never reused with a key: a record's nonce is
+// derived from its sequence, each opening of the log uses a new key (seal-keys.ts), and each snapshot file has its own
+// derived key.
 
 import { type KeyObject, createCipheriv, createDecipheriv, createSecretKey, hkdfSync } from "node:crypto";
 import type { FoundRecord, Sealing } from "./record.ts";
@@ -8,12 +8,12 @@ import type { FoundRecord, Sealing } from "./record.ts";
 export const SEAL_TAG_BYTES = 16;
 export const KEY_BYTES = 32;
 export const NONCE_PREFIX_BYTES = 4;
-/** Of the random bytes that a snapshot's own key is derived with. */
+/** Size of the random salt from which a file's key is derived. */
 export const SALT_BYTES = 16;
 const CIPHER = "aes-256-gcm";
 
 export interface SealKey {
-  /** From 1; 0 in a record means that it is not sealed. */
+  /** Starts at 1. In a record, 0 means unencrypted. */
   readonly id: number;
   readonly key: KeyObject;
   readonly noncePrefix: Uint8Array;
@@ -22,7 +22,7 @@ export interface SealKey {
 interface Sealed {
   readonly bytes: Uint8Array;
   readonly header: Uint8Array;
-  /** Never twice with one key. */
+  /** Must never repeat for one key. */
   readonly sequence: number;
 }
 
@@ -34,7 +34,7 @@ export function recordSealing(key: SealKey): Sealing {
   };
 }
 
-/** The payload as it was before it was sealed; undefined when the key is another one or anything was changed. */
+/** Decrypts a record's payload. Returns undefined if the key is wrong or the record was modified. */
 export function unsealRecord(key: SealKey, record: FoundRecord): Uint8Array | undefined {
   return unseal(key, { bytes: record.payload, header: record.header, sequence: record.sequence });
 }
@@ -60,12 +60,12 @@ export function unseal(key: SealKey, { bytes, header, sequence }: Sealed): Uint8
   return plain;
 }
 
-/** Made once for each key: a cipher over plain bytes costs five times as much to begin. */
+/** Call it once per key, because creating a cipher from raw bytes costs five times as much. */
 export function secretKey(bytes: Uint8Array): KeyObject {
   return createSecretKey(bytes);
 }
 
-/** The key of one file, which nothing else is sealed with. */
+/** Derives a key that is used for one file only. */
 export function fileKey(key: SealKey, salt: Uint8Array): SealKey {
   return { ...key, key: secretKey(new Uint8Array(hkdfSync("sha256", key.key, salt, "tsswarm snapshot", KEY_BYTES))) };
 }

@@ -1,17 +1,18 @@
-// The log's files: their names, and spares, which are zeroed and synced before they are needed: overwriting is two to three
-// times cheaper to sync than growing a file. A spare has no place in the log until it is renamed.
+// WAL segment files: their names, and preallocated spares. Spares are zeroed and synced in advance, because syncing an
+// overwrite is two to three times cheaper than syncing a growing file. A spare is not part of the log until it is
+// renamed.
 
 import type { Disk, DiskFile } from "../../proto/base/disk.ts";
 
-/** Which file of a log it is. */
+/** Identifies a segment within its log. */
 export interface SegmentPlace {
-  /** 1 for the first segment of a log, then one more for each. */
+  /** Starts at 1 and increases by one per segment. */
   readonly segment: number;
-  /** Index that the next new entry had when the segment was begun. */
+  /** The index of the next new entry when the segment was started. */
   readonly firstIndex: number;
 }
 
-/** "TSWL", then the version of the form of the log. */
+/** "TSWL", followed by the log's format version. */
 const MAGIC = 0x5453574c;
 const VERSION = 2;
 const PLACE_BYTES = 24;
@@ -29,7 +30,7 @@ const NAME = /^wal-([0-9a-f]{14})-([0-9a-f]{14})\.log$/;
 const SPARE = /^spare-\d+\.tmp$/;
 const ZEROS_BYTES = 1_048_576;
 
-/** The payload of a segment's first record: its place, and a head that means something to others. */
+/** Encodes a segment's first record: its position, followed by an opaque head. */
 export function encodeSegment({
   place,
   head,
@@ -45,7 +46,7 @@ export function encodeSegment({
   return Buffer.concat([bytes, head]);
 }
 
-/** Undefined when it is none, or of another version. */
+/** Returns undefined if the payload is invalid or has another version. */
 export function decodeSegment(
   payload: Uint8Array,
 ): { readonly place: SegmentPlace; readonly head: Uint8Array } | undefined {
@@ -60,7 +61,7 @@ export function segmentPath(dir: string, place: SegmentPlace): string {
   return `${dir}/wal-${hex(place.segment)}-${hex(place.firstIndex)}.log`;
 }
 
-/** The log's files in their order, and what else of ours lies beside them. */
+/** Sorts file names into segments, in order, and spares. */
 export function readNames(
   dir: string,
   names: readonly string[],
@@ -81,7 +82,7 @@ export function readNames(
   return { segments, spares: names.filter((name) => SPARE.test(name)).map((name) => `${dir}/${name}`) };
 }
 
-/** A new file of zeros, durable. On failure nothing is left of it where the disk allows. */
+/** Creates a durable, zero-filled file. On failure it tries to remove the file. */
 export async function prepareSpare(
   disk: Disk,
   { dir, number, bytes }: { readonly dir: string; readonly number: number; readonly bytes: number },
@@ -101,7 +102,7 @@ export async function prepareSpare(
   }
 }
 
-/** Takes a spare away. A file that cannot be removed is left: opening the log tries again. */
+/** Removes a spare. If that fails, opening the log tries again. */
 export async function discardSpare(disk: Disk, spare: Spare): Promise<void> {
   await Promise.allSettled([spare.file.close()]);
   await Promise.allSettled([disk.remove(spare.path)]);

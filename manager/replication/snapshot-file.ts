@@ -1,9 +1,9 @@
-// One snapshot as a file: the place in the log and the membership there, then the state in sealed, checksummed chunks. It is
-// read and written chunk by chunk, so that a large state needs little memory on its way, and knows nothing of what it holds.
+// The snapshot file format: the log position and membership, then the state in encrypted, checksummed chunks. Files are
+// read and written chunk by chunk, so a large state needs little memory.
 //
-// A file: "TSWS", version, key id, zero (u32 each), index, term (u64 each), 16 random bytes that the file's own key is
-// derived with; then chunks of length, CRC-32 chained over all before it (u32 each) and sealed bytes. The first chunk holds
-// the membership, an empty one ends the file. Numbers are big-endian.
+// Layout: "TSWS", version, key id, zero (u32 each), index, term (u64 each), and a 16-byte salt for the file's key. Then
+// come the chunks, each with its length, a chained CRC-32 (u32 each) and the encrypted bytes. The first chunk holds the
+// membership, and an empty chunk ends the file. Numbers are big-endian.
 
 import { crc32 } from "node:zlib";
 import type { Index, Term } from "raft-ts";
@@ -17,18 +17,18 @@ import type { KeyRing } from "./seal-keys.ts";
 import { damaged } from "./wal-errors.ts";
 
 export interface SnapshotMeta {
-  /** Of the last entry whose effect is in it. */
+  /** The last entry that the snapshot includes. */
   readonly index: Index;
   readonly term: Term;
-  /** As it was at `index`. */
+  /** The membership at `index`. */
   readonly membership: Membership;
 }
 
-/** The state that one snapshot may hold. */
+/** Limit on the size of the state. */
 export const SNAPSHOT_BYTES_MAX = 1_073_741_824;
-/** Of state in a chunk, at most; writing each lets the loop turn. */
+/** State bytes per chunk. The event loop runs between chunks. */
 const CHUNK_BYTES = 262_144;
-/** The membership's chunk is larger only when something is wrong. */
+/** Only a corrupt chunk can be larger, even the membership's. */
 const SEALED_BYTES_MAX = 1_048_576;
 const MAGIC = 0x54535753;
 const VERSION = 2;
@@ -36,7 +36,7 @@ const SALT_OFFSET = 32;
 const HEADER_BYTES = SALT_OFFSET + SALT_BYTES;
 const CHUNK_HEADER_BYTES = 8;
 
-/** Writes and syncs it at `path`, which must not exist. Throws ResourceExhausted for a state that is too large. */
+/** Writes and syncs a snapshot at `path`, which must not exist. Throws ResourceExhausted if the state is too large. */
 export async function writeSnapshot(
   {
     disk,
@@ -86,7 +86,7 @@ export async function writeSnapshot(
   }
 }
 
-/** Reads one that is whole, chunk by chunk. Every failing of the file itself is thrown as FailedPrecondition. */
+/** Reads a snapshot chunk by chunk. Any corruption is thrown as FailedPrecondition. */
 export class SnapshotReader {
   readonly meta: SnapshotMeta;
   readonly #chunks: ChunkReader;
@@ -106,7 +106,7 @@ export class SnapshotReader {
     try {
       const header = Buffer.from(await file.read({ offset: 0, length: HEADER_BYTES }));
       const read = decodeHeader(header);
-      if (read === undefined) throw damaged({ path, detail: "it does not begin as a snapshot of this version does" });
+      if (read === undefined) throw damaged({ path, detail: "it does not have a snapshot header of this version" });
       const key = keys.find(read.keyId, { path });
       const chunks = new ChunkReader(file, { path, header, key });
       const membership = decodeMembership(await chunks.next(), path);
@@ -117,7 +117,7 @@ export class SnapshotReader {
     }
   }
 
-  /** The state, in pieces of at most 256 KiB. Closes the file at the end, also when it is left early. */
+  /** Yields the state in chunks of at most 256 KiB. Closes the file at the end, also if the caller stops early. */
   async *pieces(): AsyncGenerator<Uint8Array, void, undefined> {
     try {
       for (;;) {
@@ -184,17 +184,17 @@ class ChunkReader {
     this.#crc = crc32(header);
   }
 
-  /** What the next chunk holds; nothing at the end. */
+  /** Returns the next chunk's content, which is empty at the end. */
   async next(): Promise<Uint8Array> {
     const head = Buffer.from(await this.#file.read({ offset: this.#offset, length: CHUNK_HEADER_BYTES }));
     const length = head.length < CHUNK_HEADER_BYTES ? 0 : head.readUInt32BE(0);
-    if (length < SEAL_TAG_BYTES || length > SEALED_BYTES_MAX) throw this.#damaged("is cut");
+    if (length < SEAL_TAG_BYTES || length > SEALED_BYTES_MAX) throw this.#damaged("is truncated");
     const sealed = await this.#file.read({ offset: this.#offset + CHUNK_HEADER_BYTES, length });
-    if (sealed.length < length) throw this.#damaged("is cut");
+    if (sealed.length < length) throw this.#damaged("is truncated");
     this.#crc = crc32(sealed, crc32(head.subarray(0, 4), this.#crc));
     if (head.readUInt32BE(4) !== this.#crc) throw this.#damaged("does not match its checksum");
     const plain = unseal(this.#key, { bytes: sealed, header: this.#header, sequence: this.#number });
-    if (plain === undefined) throw this.#damaged(`does not open with key ${this.#key.id}`);
+    if (plain === undefined) throw this.#damaged(`cannot be decrypted with key ${this.#key.id}`);
     this.#offset += CHUNK_HEADER_BYTES + length;
     this.#number += 1;
     return plain;
@@ -237,7 +237,7 @@ function decodeMembership(bytes: Uint8Array, path: string): Membership {
   }
 }
 
-/** Of the length and the bytes, chained. */
+/** Covers the length and the bytes, chained to the previous checksum. */
 function chunkCrc(chunk: Buffer, before: number): number {
   return crc32(chunk.subarray(CHUNK_HEADER_BYTES), crc32(chunk.subarray(0, 4), before));
 }
@@ -245,6 +245,6 @@ function chunkCrc(chunk: Buffer, before: number): number {
 function tooLarge(index: Index): SwarmError {
   return new SwarmError(
     "ResourceExhausted",
-    `the snapshot of entry ${index} holds more than ${SNAPSHOT_BYTES_MAX} bytes of state; remove objects that are not needed`,
+    `the snapshot of entry ${index} exceeds ${SNAPSHOT_BYTES_MAX} bytes; remove objects that are not needed`,
   );
 }

@@ -1,6 +1,6 @@
-// The folder of snapshots: written beside, synced, then renamed, so that a name always stands for a whole one. Own ones
-// ("snap-") are usable at once; received ones ("got-") only when the log says that they are installed. The two newest usable
-// ones are kept. It knows the log only as what its owner says of places.
+// The snapshot directory. Files are written under a temporary name, synced and renamed, so a final name always refers
+// to a complete snapshot. Local snapshots ("snap-") are usable immediately, and received ones ("got-") once the log
+// records their install. The two latest usable ones are kept.
 
 import type { Index } from "raft-ts";
 import { type Disk, diskErrorCode } from "../../proto/base/disk.ts";
@@ -13,7 +13,7 @@ import { type SnapshotMeta, SnapshotReader, writeSnapshot } from "./snapshot-fil
 
 const NAME = /^(snap|got)-([0-9a-f]{14})-([0-9a-f]{14})\.snap$/;
 const KEPT = 2;
-/** Received and not installed. */
+/** Limit on snapshots that are received but not installed. */
 const WAITING_MAX = 2;
 
 export interface SnapshotFile extends Place {
@@ -40,7 +40,7 @@ export class SnapshotFolder {
   #usable: readonly SnapshotFile[] = [];
   /** Oldest first. */
   #waiting: readonly SnapshotFile[] = [];
-  /** Paths of those being written. */
+  /** Paths of snapshots that are being written. */
   readonly #writing: Set<string> = new Set<string>();
   #drafts = 0;
 
@@ -52,12 +52,12 @@ export class SnapshotFolder {
     return this.#options.dir;
   }
 
-  /** The usable ones, oldest first. */
+  /** Oldest first. */
   get usable(): readonly SnapshotFile[] {
     return this.#usable;
   }
 
-  /** All that is there, oldest first; changes nothing. */
+  /** Lists all snapshot files, oldest first, without changing anything. */
   async list(): Promise<readonly SnapshotFile[]> {
     const { dir } = this.#options;
     return (await this.#names())
@@ -71,7 +71,7 @@ export class SnapshotFolder {
   }
 
   /**
-   * The newest of these that is whole; damaged ones are told of. Also sees that the keys of all others are kept.
+   * Loads the latest intact snapshot among `files` and logs corrupt ones. Also marks the keys of the others as in use.
    */
   async loadNewest(
     files: readonly SnapshotFile[],
@@ -83,13 +83,13 @@ export class SnapshotFolder {
         else await (await this.#reader(file)).close();
       } catch (error) {
         if (!isSwarmError(error, "FailedPrecondition")) throw error;
-        this.#options.logger.error("a snapshot is damaged and left out", { path: file.path, error: error.message });
+        this.#options.logger.error("skipping a damaged snapshot", { path: file.path, error: error.message });
       }
     }
     return newest;
   }
 
-  /** All of it. Throws FailedPrecondition when it is damaged, NotFound's system error when it is gone. */
+  /** Loads an entire snapshot. Throws FailedPrecondition if it is corrupt, or ENOENT if it is missing. */
   async load(file: SnapshotFile): Promise<LoadedSnapshot> {
     const reader = await this.#reader(file);
     const pieces: Uint8Array[] = [];
@@ -97,17 +97,20 @@ export class SnapshotFolder {
     return { meta: reader.meta, bytes: Buffer.concat(pieces) };
   }
 
-  /** The state in pieces of at most 256 KiB. It may be taken away meanwhile: an open file lives on. */
+  /**
+   * Yields the state in chunks of at most 256 KiB. The file may be removed meanwhile, since an open file stays
+   * readable.
+   */
   async *stream(file: SnapshotFile): AsyncGenerator<Uint8Array, void, undefined> {
     yield* (await this.#reader(file)).pieces();
   }
 
-  /** From now on these are usable. Others go with the next tidy(). */
+  /** Sets the usable snapshots. The next tidy() removes the others. */
   keep(usable: readonly SnapshotFile[]): void {
     this.#usable = usable.slice(-KEPT);
   }
 
-  /** Writes one, durable under its name. On failure nothing is left where the disk allows. */
+  /** Writes a snapshot durably. On failure it tries to remove the partial file. */
   async write(
     meta: SnapshotMeta,
     from: {
@@ -141,7 +144,7 @@ export class SnapshotFolder {
     }
   }
 
-  /** The one that was received and not installed. */
+  /** Finds a snapshot that was received but not installed. */
   findWaiting(place: Place): SnapshotFile | undefined {
     return this.#waiting.find((each) => each.index === place.index && each.term === place.term);
   }
@@ -150,19 +153,19 @@ export class SnapshotFolder {
     return this.#usable.find((each) => each.index === index);
   }
 
-  /** Takes an own one among the usable. */
+  /** Adds a local snapshot to the usable ones. */
   use(file: SnapshotFile): void {
     const others = this.#usable.filter((each) => each.path !== file.path);
     this.#usable = [...others, file].sort((a, b) => a.index - b.index).slice(-KEPT);
   }
 
-  /** A received one is installed: it alone is usable, what came before it belongs to a log that is void. */
+  /** Makes an installed snapshot the only usable one, because earlier ones belong to an obsolete log. */
   install(file: SnapshotFile): void {
     this.#usable = [file];
     this.#waiting = this.#waiting.filter((each) => each.index > file.index);
   }
 
-  /** Removes whatever is neither usable nor waiting nor being written. */
+  /** Removes snapshots that are not usable, waiting or being written. */
   async tidy(): Promise<void> {
     const { disk, dir, logger } = this.#options;
     try {
@@ -176,7 +179,7 @@ export class SnapshotFolder {
     }
   }
 
-  /** Removes what a crash left half written and makes durable what is there. Only before anything is written. */
+  /** Removes partial files left by a crash and syncs the directory. Call it only before the first write. */
   async settle(): Promise<void> {
     const { disk, dir } = this.#options;
     const names = await this.#names();

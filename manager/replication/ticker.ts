@@ -1,5 +1,5 @@
-// Turns the monotonic clock into the core's ticks. A process that was held up makes up for nothing: a late wake-up is at most
-// one tick, and that one comes after the messages that arrived meanwhile.
+// Generates the core's ticks from the monotonic clock. A stalled process does not catch up: a late wake-up produces one
+// tick, after the messages that arrived meanwhile.
 
 import type { Clock } from "../../proto/base/clock.ts";
 
@@ -8,12 +8,12 @@ export const HEARTBEAT_TICKS = 1;
 export const ELECTION_TICKS = 10;
 export const ELECTION_MS: number = ELECTION_TICKS * TICK_MS;
 
-/** From here on a wake-up is late: what waits in the sockets is taken first. */
+/** After a wake-up this late, pending socket input is processed before the tick. */
 const LATE_MS = TICK_MS / 2;
 
 export interface TickerOptions {
   readonly clock: Clock;
-  /** `lateMs`: how much later than wanted the wake-up came. */
+  /** `lateMs` is how late the wake-up was. */
   readonly onTick: (lateMs: number) => void;
 }
 
@@ -39,7 +39,7 @@ export class Ticker {
     this.#cancel = clock.after(Math.max(0, dueMs - clock.monotonicMs()), () => {
       const lateMs = Math.max(0, clock.monotonicMs() - dueMs);
       if (lateMs < LATE_MS) this.#tick(dueMs, lateMs);
-      // A timer of no length runs after the next look at the sockets.
+      // A zero-length timer runs after the next socket poll.
       else this.#cancel = clock.after(0, () => this.#tick(clock.monotonicMs(), lateMs));
     });
   }

@@ -1,16 +1,15 @@
-// What the driver asks of whatever carries Raft's messages, and what it is told in return. Production hands in gRPC streams, the
-// simulator a network with faults. Nothing here waits for a peer: what cannot be sent is dropped, and Raft tries again.
+// The interface between the driver and the Raft transport. Production uses gRPC streams, and the simulator uses a
+// faulty network. Sending never waits for a peer: undeliverable messages are dropped, and Raft retries.
 
 import type { Message, RaftId } from "raft-ts";
 import type { Program } from "../../proto/model/levels.ts";
 import type { Member, Membership } from "./membership.ts";
 
-/** A stored snapshot on its way to a peer. */
 export interface OutgoingSnapshot {
-  /** Of type "snap"; its snapshot's data is empty, the state follows in chunks. */
+  /** A "snap" message with empty snapshot data. The state follows in `chunks`. */
   readonly message: Message;
   readonly membership: Membership;
-  /** The state, in pieces of at most 256 KiB. */
+  /** The state, in chunks of at most 256 KiB. */
   readonly chunks: AsyncIterable<Uint8Array>;
 }
 
@@ -21,32 +20,38 @@ export interface IncomingSnapshot {
 }
 
 export interface Transport {
-  /** From now on these are the peers (this node left out); connections to others end. */
+  /** Sets the peers, excluding this node, and closes connections to all others. */
   setPeers(peers: readonly Member[]): void;
-  /** Queues messages for their peers, in order. What a full queue or an unknown peer costs is dropped, and reported as unreachable. */
+  /**
+   * Queues messages in order. Messages for a full queue or an unknown peer are dropped, and the peer is reported
+   * unreachable.
+   */
   send(messages: readonly Message[]): void;
-  /** Settles with true when the peer has stored it, with false when it was lost on the way. Never rejects. */
+  /** Resolves to true if the peer stored the snapshot, and to false otherwise. Never rejects. */
   sendSnapshot(snapshot: OutgoingSnapshot, signal: AbortSignal): Promise<boolean>;
-  /** When the peer was last heard from over a connection that lives now, monotonic ms; undefined: not connected. */
+  /** Returns the monotonic time of the peer's last frame on a live connection, or undefined if it is not connected. */
   lastHeardMs(id: RaftId): number | undefined;
-  /** What the peer said last of its program, over a connection that may be gone; undefined: it never did since this process began. */
+  /** Returns the version that the peer last reported, or undefined if it has not reported to this process. */
   programOf(id: RaftId): Program | undefined;
 }
 
-/** What the driver offers to a transport. */
+/** The driver's callbacks for a transport. */
 export interface TransportReceiver {
-  /** Messages from one peer, in order. Never throws; what is malformed is dropped and logged. */
+  /** Receives messages from one peer, in order. Never throws. Malformed messages are dropped and logged. */
   receive(messages: readonly Message[]): void;
-  /** Settles when the state is durable here and the core knows. Rejects with a SwarmError when it could not be taken. */
+  /** Resolves when the snapshot is durable and the core has processed it. Otherwise rejects with a SwarmError. */
   receiveSnapshot(snapshot: IncomingSnapshot, signal: AbortSignal): Promise<void>;
-  /** The last messages to the peer were lost. */
+  /** Reports that the last messages to the peer were lost. */
   unreachable(id: RaftId): void;
-  /** A peer says that this node was removed from the group. */
+  /** Called when a peer reports that this node was removed from the group. */
   removed(): void;
-  /** Whether a message of this member may be taken: false for a removed one, which is to be told so. */
+  /** Whether the member was removed, in which case the transport must reject its messages and tell it so. */
   isRemoved(id: RaftId): boolean;
-  /** Why a member that runs this cannot take part; undefined: it can. */
+  /** Returns why a member of this version cannot participate, or undefined if it can. */
   refusal(said: Program | undefined): string | undefined;
-  /** A peer has said who it is and where it listens, over a connection that proves it: it is answered even while this log does not name it. */
+  /**
+   * Reports a peer's identity and address from an authenticated connection, so that it gets responses even before this
+   * log lists it.
+   */
   introduced(member: Member): void;
 }

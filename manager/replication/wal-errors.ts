@@ -1,14 +1,13 @@
-// The sentences for a log that cannot be trusted or cannot be written.
+// Errors for a log that is corrupt or cannot be written.
 
 import { diskErrorCode } from "../../proto/base/disk.ts";
 import { SwarmError, errorText } from "../../proto/base/errors.ts";
 
-/** What an operator does about a log that cannot be trusted. */
 const RECOVERY =
-  "Where the cluster has other managers, run `tsswarm swarm leave --force` on this node, then join it again as a manager; " +
-  "where this is the only manager, restore a backup of its state";
+  "If the cluster has other managers, run `tsswarm swarm leave --force` on this node, then join it again as a manager; " +
+  "if this is the only manager, restore a backup of its state";
 
-/** The log on disk is not what was written: opening it is refused, nothing is cut. */
+/** The log on disk differs from what was written. It is neither opened nor truncated. */
 export function damaged(what: { readonly path: string; readonly detail: string }): SwarmError {
   return new SwarmError(
     "FailedPrecondition",
@@ -16,13 +15,13 @@ export function damaged(what: { readonly path: string; readonly detail: string }
   );
 }
 
-/** A write or sync failed: what is on disk is unknown until the log is read again. */
+/** A write or sync failed, so the state on disk is unknown until the log is read again. */
 export function unwritable(what: { readonly path: string; readonly error: unknown }): SwarmError {
   const advice =
-    diskErrorCode(what.error) === "ENOSPC" ? "free some space on its disk" : "check the disk and the kernel's log";
+    diskErrorCode(what.error) === "ENOSPC" ? "free some space on its disk" : "check the disk and the kernel log";
   return new SwarmError(
     "Unavailable",
-    `cannot write the manager's log at ${what.path}: ${errorText(what.error)}. The manager stops, because nobody can know what was written; ${advice}, then start it again`,
+    `cannot write the manager's log at ${what.path}: ${errorText(what.error)}. The manager is stopping because the state on disk is unknown; ${advice}, then start it again`,
     { cause: what.error },
   );
 }

@@ -1,6 +1,5 @@
-// Reading the log back, and the rule for its end: what looks bad is the torn last write only if nothing shows that it was
-// ever synced. Anything else is damage, and opening is refused rather than acknowledged data cut. It unseals payloads and
-// knows nothing of what is in them.
+// Reads and decrypts the WAL. A bad record at the end counts as a torn write only if nothing shows that it was ever
+// synced. Anything else is corruption, and the log fails to open instead of discarding acknowledged data.
 
 import type { Disk } from "../../proto/base/disk.ts";
 import { type FoundRecord, RecordType, decodeRecord, findRecord } from "./record.ts";
@@ -9,43 +8,44 @@ import type { KeyRing } from "./seal-keys.ts";
 import { type SegmentFile, decodeSegment } from "./segment.ts";
 import { damaged } from "./wal-errors.ts";
 
-/** Where the next record goes, and what it must chain to. */
+/** Where the next record is written, and the record that it chains to. */
 export interface LogEnd {
   readonly segment: SegmentFile;
   /** Offset in the last segment's file. */
   readonly offset: number;
-  /** What lies from `offset` to here is the remains of a torn write, to be zeroed. Equals `offset` when there are none. */
+  /**
+   * The bytes from `offset` to here are left from a torn write and must be zeroed. Equals `offset` if there are none.
+   */
   readonly dirtyEnd: number;
   readonly sequence: number;
   readonly crc: number;
-  /** The last record's place and bytes. */
   readonly lastRecord: { readonly offset: number; readonly bytes: Uint8Array };
 }
 
-/** What the reader makes of a record. */
+/** The reader's verdict on a record. */
 export type Taken =
-  /** `top` as in Wal.append(). */
+  /** See WalWrite.top. */
   | { readonly kind: "taken"; readonly top: number }
-  /** It makes no sense there: the log is damaged. */
+  /** The record is invalid at this position, so the log is corrupt. */
   | { readonly kind: "refused"; readonly detail: string };
 
 export interface ReplayReader {
   readonly signal: AbortSignal;
-  /** Of each segment, before its other records. */
+  /** Called for each segment before its other records. */
   onHead(head: Uint8Array): Taken;
   onRecord(record: { readonly type: number; readonly payload: Uint8Array }): Taken;
 }
 
 export interface ReplayedSegment {
   readonly file: SegmentFile;
-  /** The highest of its records. */
+  /** The highest `top` of its records. */
   top: number;
 }
 
 export interface ReplayOptions {
   readonly disk: Disk;
   readonly keys: KeyRing;
-  /** In order, at least one. */
+  /** In order. Must not be empty. */
   readonly segments: readonly SegmentFile[];
 }
 
@@ -54,7 +54,7 @@ interface Position {
   crc: number;
 }
 
-/** Reads every record and hands it to the reader. Throws FailedPrecondition for a damaged log. */
+/** Passes every record to the reader. Throws FailedPrecondition if the log is corrupt. */
 export async function replayLog(
   options: ReplayOptions,
   reader: ReplayReader,
@@ -67,7 +67,7 @@ export async function replayLog(
     const bytes = await readWhole(options.disk, file.path);
     const before = options.segments[number - 1];
     if (before !== undefined && file.segment !== before.segment + 1) {
-      throw damaged({ path: file.path, detail: `the file before it is missing (after ${before.path})` });
+      throw damaged({ path: file.path, detail: `the previous segment is missing (after ${before.path})` });
     }
     position ??= firstPosition(file, bytes);
     const segment: ReplayedSegment = { file, top: 0 };
@@ -79,7 +79,7 @@ export async function replayLog(
   return { end, segments };
 }
 
-/** The oldest segment that is left chains to one that is gone; its own first record says where it stands. */
+/** The oldest remaining segment chains to a deleted one, so its own first record supplies the starting position. */
 function firstPosition(file: SegmentFile, bytes: Buffer): Position {
   const decoded = decodeRecord(bytes, 0);
   if (decoded.kind !== "record") throw damaged({ path: file.path, detail: "its first record cannot be read" });
@@ -89,7 +89,7 @@ function firstPosition(file: SegmentFile, bytes: Buffer): Position {
 interface SegmentTask {
   readonly segment: ReplayedSegment;
   readonly bytes: Buffer;
-  /** Of the last record before; moves on. */
+  /** The position of the previous record. Updated during replay. */
   readonly position: Position;
   readonly last: boolean;
   readonly keys: KeyRing;
@@ -137,15 +137,15 @@ class SegmentReplay {
     const { file } = this.#task.segment;
     const found = record.type === RecordType.SEGMENT ? decodeSegment(payload) : undefined;
     if (found?.place.segment === file.segment && found.place.firstIndex === file.firstIndex) return found.head;
-    throw this.#damaged("its first record is not that of this file");
+    throw this.#damaged("its first record belongs to a different file");
   }
 
   #unseal(record: FoundRecord): Uint8Array {
-    if (record.keyId === 0) throw this.#damaged(`the record at byte ${this.#offset} is not sealed`);
+    if (record.keyId === 0) throw this.#damaged(`the record at byte ${this.#offset} is not encrypted`);
     const plain = unsealRecord(this.#task.keys.find(record.keyId, { path: this.#path }), record);
     if (plain !== undefined) return plain;
     throw this.#damaged(
-      `the record at byte ${this.#offset} does not open with key ${record.keyId}: the key is another one, or the record was changed`,
+      `the record at byte ${this.#offset} cannot be decrypted with key ${record.keyId}: the key is wrong or the record was modified`,
     );
   }
 
@@ -157,7 +157,10 @@ class SegmentReplay {
     );
   }
 
-  /** Where the remains of a torn write end; the present offset when all is zero. Throws when what is there had been synced. */
+  /**
+   * Returns the end of a torn write, or the current offset if the rest is zeros. Throws if the bad record had been
+   * synced.
+   */
   #checkTail(reason: string): number {
     const { bytes, position, last } = this.#task;
     const offset = this.#offset;
@@ -165,13 +168,14 @@ class SegmentReplay {
     const sequence = position.sequence + 1;
     const where = `record ${sequence} at byte ${offset} cannot be read (${reason})`;
     if (dirtyEnd <= offset && offset > 0) return offset;
-    // A segment gets its name only after its first record was synced, and a new one is begun only when all before is synced.
-    if (offset === 0) throw this.#damaged(`${where}, and it begins the file`);
-    if (!last) throw this.#damaged(`${where}, and files after it show that it was synced`);
-    // Records are synced one by one: a whole one after the bad one shows that the bad one had been synced.
+    // A segment is named only after its first record is synced, and a new one starts only when all earlier records are
+    // synced.
+    if (offset === 0) throw this.#damaged(`${where}, and it is the first record of the file`);
+    if (!last) throw this.#damaged(`${where}, and later files show that it was synced`);
+    // Records are synced one at a time, so an intact record after the bad one proves that the bad one was synced.
     const next = findRecord(bytes, { offset, sequence });
     if (next === undefined) return dirtyEnd;
-    throw this.#damaged(`${where}, and a whole record after it, at byte ${next}, shows that it was synced`);
+    throw this.#damaged(`${where}, and an intact record after it, at byte ${next}, shows that it was synced`);
   }
 
   #damaged(detail: string): Error {

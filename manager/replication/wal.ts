@@ -1,5 +1,5 @@
-// The write-ahead log: segments in one folder, one sealed record and one sync per append. It knows records as a type and
-// bytes and nothing of what they mean. One append at a time; after a failed write or sync it takes no more.
+// The write-ahead log: segment files in one directory, with one encrypted record and one sync per append. Record
+// contents are opaque. Appends must not overlap, and none are accepted after a failed write or sync.
 
 import { assert, defined } from "../../proto/base/assert.ts";
 import { type Disk, type DiskFile, diskErrorCode } from "../../proto/base/disk.ts";
@@ -32,13 +32,13 @@ export interface WalOptions {
 }
 
 export interface WalReader extends ReplayReader {
-  /** Once all is read and before anything is changed on the disk. Throws to refuse the log. */
+  /** Called after all records are read and before the disk is modified. It can throw to reject the log. */
   onEnd(): Promise<void>;
 }
 
-/** What the first record of a segment says beside its number. */
+/** The content of a segment's first record, apart from the segment number. */
 export interface WalHead {
-  /** Index that the next new entry has; a part of the file's name. */
+  /** The index of the next new entry. It is part of the file name. */
   readonly firstIndex: number;
   readonly payload: Uint8Array;
 }
@@ -46,32 +46,34 @@ export interface WalHead {
 export interface WalWrite {
   readonly type: number;
   readonly payload: Uint8Array;
-  /** A segment may go once dropThrough() reaches the highest of its records' tops, and those of all before it. */
+  /** dropThrough() can delete a segment once it reaches the highest `top` in that segment and all earlier ones. */
   readonly top: number;
 }
 
 export type AppendResult =
   | { readonly kind: "durable" }
-  /** Nothing was written and the log is whole: there is no room on the disk for another segment. It may be tried again. */
+  /** There is no space for another segment. Nothing was written, the log is intact, and the append can be retried. */
   | { readonly kind: "full"; readonly reason: string };
 
 export class Wal {
   readonly #options: WalOptions;
-  /** Called when a segment is begun: it must speak of everything written so far. */
+  /** Called when a segment is started. The result must reflect everything written so far. */
   readonly #head: () => WalHead;
-  /** Oldest first; the last one is written to. Invariant: at least one. */
+  /** Oldest first, and never empty. Appends go to the last one. */
   readonly #segments: ReplayedSegment[];
   #file: DiskFile;
   #offset: number;
   #sequence: number;
   #crc: number;
   #spareCount = 0;
-  /** A spare under way or ready; undefined when the last try failed or it was taken. Never rejects. */
+  /** The spare that is ready or being prepared. Undefined once it has been taken. Never rejects. */
   #spare: Promise<Spare | { readonly error: unknown }> | undefined;
-  /** The next sequence sealed a head that may be on the disk somewhere: it must not seal anything else. */
+  /**
+   * Set if the next sequence already encrypted a segment head that may be on disk. It must not encrypt anything else.
+   */
   #mustRoll = false;
   #busy = false;
-  /** This opening's, once it is durable. */
+  /** The key for new records, once it is durable. */
   #sealKey: SealKey | undefined;
   #failure: SwarmError | undefined;
 
@@ -93,7 +95,7 @@ export class Wal {
     this.#crc = state.end.crc;
   }
 
-  /** Whether there is a log in the folder; one whose making was cut short is none. */
+  /** Whether the directory has a log. An interrupted creation does not count. */
   static async exists({ disk, dir }: { readonly disk: Disk; readonly dir: string }): Promise<boolean> {
     try {
       return readNames(dir, await disk.list(dir)).segments.length > 0;
@@ -104,8 +106,8 @@ export class Wal {
   }
 
   /**
-   * Opens the log in the folder, where there is one, and hands every record to the reader. What it handed over is durable
-   * when it settles. Throws FailedPrecondition for a damaged log, and what the disk throws.
+   * Opens an existing log and passes every record to the reader. Those records are durable when this resolves. Throws
+   * disk errors, and FailedPrecondition if the log is corrupt.
    */
   static async open(options: WalOptions, reader: WalReader, head: () => WalHead): Promise<Wal> {
     const { disk, dir, logger, keys } = options;
@@ -117,10 +119,10 @@ export class Wal {
     try {
       if (end.dirtyEnd > end.offset) {
         const cut = { path: end.segment.path, at: end.offset, bytes: end.dirtyEnd - end.offset };
-        logger.warn("the log ends in a record that was never synced; it is cut", cut);
+        logger.warn("the log ends in a record that was never synced; truncating it", cut);
         await file.write(Buffer.alloc(cut.bytes), end.offset);
       }
-      // After a sync that failed, the last record may be readable and yet not be on the disk: it is written again.
+      // After a failed sync, the last record may be readable from the cache but not on disk, so rewrite it.
       await file.write(end.lastRecord.bytes, end.lastRecord.offset);
       await file.sync();
       await disk.syncDir(dir);
@@ -134,8 +136,8 @@ export class Wal {
   }
 
   /**
-   * The first file of a log, with its first records, durable under its name: a crash leaves all or none. It is as large as
-   * the records need. There must be no log in the folder.
+   * Atomically and durably creates the first segment, large enough for the initial records. The directory must not have
+   * a log.
    */
   static async create(
     options: WalOptions,
@@ -162,21 +164,21 @@ export class Wal {
     await disk.syncDir(dir);
   }
 
-  /** Bytes that one record's payload may hold. */
+  /** Returns the maximum payload size of one record. */
   static payloadBytesMax(segmentBytes: number): number {
     return Math.min(PAYLOAD_BYTES_MAX, Math.floor(segmentBytes / 2));
   }
 
   /**
-   * Writes one record and syncs it. Throws Unavailable when a write or sync failed: the record may or may not be durable,
-   * and the log takes no more.
+   * Writes and syncs one record. Throws Unavailable if that fails, in which case the record may or may not be durable
+   * and no more appends are accepted.
    */
   async append(write: WalWrite): Promise<AppendResult> {
     assert(!this.#busy, "one append to the log at a time");
     if (this.#failure !== undefined) throw this.#failure;
     this.#busy = true;
     try {
-      // Where the key is known, all up to the write happens at once: what else is to be done then does not delay it.
+      // With the key cached, nothing is awaited before the write, so other pending work cannot delay it.
       const key = this.#sealKey ?? (await this.#key());
       if ("kind" in key) return key;
       this.#sealKey = key;
@@ -191,7 +193,7 @@ export class Wal {
     }
   }
 
-  /** Removes the segments that hold nothing above `top`. A file that cannot be removed is told of and tried again later. */
+  /** Removes the segments that hold nothing above `top`. A failed removal is logged and retried later. */
   async dropThrough(top: number): Promise<void> {
     for (;;) {
       const [oldest, next] = this.#segments;
@@ -208,7 +210,7 @@ export class Wal {
     }
   }
 
-  /** Closes the files. No append may be under way. */
+  /** Closes the files. No append may be in progress. */
   async close(): Promise<void> {
     assert(!this.#busy, "the log is closed only when no append is under way");
     this.#failure ??= unwritable({ path: this.#options.dir, error: new Error("the log is closed") });
@@ -217,7 +219,7 @@ export class Wal {
     await Promise.allSettled([this.#file.close()]);
   }
 
-  /** Until this opening's key is durable nothing of the log has changed, so a failure is "full". */
+  /** The log is unchanged until the new key is durable, so a failure here is reported as "full". */
   async #key(): Promise<SealKey | (AppendResult & { readonly kind: "full" })> {
     try {
       return await this.#options.keys.current();
@@ -230,7 +232,7 @@ export class Wal {
     const chain = this.#chain(key);
     const bytes = chain.encode(write.type, write.payload);
     const segment = this.#current();
-    // Whatever comes of the write, the segment may hold it.
+    // The segment may contain the record even if the write fails.
     segment.top = Math.max(segment.top, write.top);
     try {
       await this.#file.writeDurably(bytes, this.#offset);
@@ -266,7 +268,10 @@ export class Wal {
     return { kind: "full", reason };
   }
 
-  /** Begins the next segment. Until the spare gets its name nothing of the log has changed, so a failure up to there is "full". */
+  /**
+   * Starts the next segment. The log is unchanged until the spare is renamed, so earlier failures are reported as
+   * "full".
+   */
   async #roll(key: SealKey): Promise<AppendResult> {
     const { disk, dir } = this.#options;
     const ready = (await this.#spare) ?? { error: undefined };
@@ -321,7 +326,7 @@ export class Wal {
   }
 }
 
-/** Records that follow each other. Everything before a record is synced: there is never more than one under way. */
+/** Encodes consecutive records. Only one record is in flight at a time, so all earlier ones are synced. */
 class Chain {
   sequence: number;
   crc: number;
@@ -342,7 +347,7 @@ class Chain {
   }
 }
 
-/** Bytes in the file, at most. */
+/** Returns an upper bound on the record's size in the file. */
 function sealedBytes(payload: Uint8Array): number {
   return RECORD_HEADER_BYTES + payload.length + SEAL_TAG_BYTES + 7;
 }

@@ -1,4 +1,4 @@
-// What the store tells those who watch it, and how a change looks in the log.
+// The events that the store publishes to subscribers, and their form in the log.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { type StoreChange, StoreChange_Action, type StoreChanges } from "../../proto/gen/control.ts";
@@ -7,40 +7,40 @@ import { KINDS, type Kind, type Objects } from "./kinds.ts";
 interface EventOf<K extends Kind> {
   readonly kind: K;
   readonly action: "create" | "update" | "remove";
-  /** The object as it is; of a removed one, as it was. */
+  /** The new object, or the last version of a removed one. */
   readonly object: Objects[K];
-  /** As it was before; undefined for one that was created. */
+  /** The previous version, or undefined for a new object. */
   readonly old: Objects[K] | undefined;
 }
 
-/** One object that changed. */
+/** A change to one object. */
 export type StoreEvent = { readonly [K in Kind]: EventOf<K> }[Kind];
 
-/** What an entry of the log says of why it was written. */
+/** The reason recorded with a log entry: its author, or an election. */
 export type Origin = Pick<StoreChanges, "author" | "elected">;
 
 /** One committed transaction. */
 export interface StoreCommit extends Origin {
-  /** Index in the log; the version of every object it wrote. */
+  /** The log index, which is also the version of every object that the transaction wrote. */
   readonly version: number;
-  /** Clock of the proposer. */
+  /** By the proposer's clock. */
   readonly atMs: UnixMs;
   readonly events: readonly StoreEvent[];
 }
 
-/** The difference between two states of one object; undefined when there is none. */
+/** Returns the event between two versions of an object, or undefined if they are the same. */
 export function eventOf<K extends Kind>(
   kind: K,
   states: { readonly old: Objects[K] | undefined; readonly object: Objects[K] | undefined },
 ): StoreEvent | undefined {
   const { old, object } = states;
   if (old === object) return undefined;
-  // The parts are of one kind; the compiler cannot follow that through the union.
+  // The compiler cannot tell through the union that the parts have the same kind.
   if (object === undefined) return { kind, action: "remove", object: old, old } as StoreEvent;
   return { kind, action: old === undefined ? "create" : "update", object, old } as StoreEvent;
 }
 
-/** Of an object that is there, as if it had just come. */
+/** Returns a create event for an existing object. */
 export function createdEvent<K extends Kind>(kind: K, object: Objects[K]): StoreEvent {
   return { kind, action: "create", object, old: undefined } as unknown as StoreEvent;
 }
@@ -51,17 +51,17 @@ const ACTIONS: Readonly<Record<StoreEvent["action"], StoreChange_Action>> = {
   remove: StoreChange_Action.REMOVE,
 };
 
-/** The event as the API and the log write it; a removed object whole, as it was. */
+/** Converts an event to its API and log form. A removed object is included in full. */
 export function changeOf(event: StoreEvent): StoreChange {
   return { action: ACTIONS[event.action], object: messageOf(event.kind, event.object) };
 }
 
-/** The object as a message names it. */
+/** Wraps an object in its protobuf oneof case. */
 export function messageOf<K extends Kind>(kind: K, value: Objects[K]): NonNullable<StoreChange["object"]> {
   return { $case: kind, value } as unknown as NonNullable<StoreChange["object"]>;
 }
 
-/** An object that came from a log or a snapshot, by its kind, with its parts made whole. */
+/** A normalized object from a log or snapshot, tagged with its kind. */
 export type KindAndObject = { readonly [K in Kind]: { readonly kind: K; readonly object: Objects[K] } }[Kind];
 
 export function wholeObject({ $case: kind, value }: NonNullable<StoreChange["object"]>): KindAndObject {

@@ -1,5 +1,5 @@
-// Which images the cluster needs: those of every service's current, previous and last working spec, whether or not it has tasks, and those that a stack
-// deployment in progress is going to use or may roll back to.
+// Lists the images that the cluster needs: those in each service's current, previous and last working spec, even
+// without tasks, and those that a running stack deployment will use or may roll back to.
 
 import type { HeldImage, NeededImage } from "../../proto/gen/blobs.ts";
 import type { ServiceSpec } from "../../proto/gen/specs.ts";

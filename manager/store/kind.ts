@@ -1,33 +1,36 @@
-// What a kind of stored object is described by. kinds.ts has the descriptions; how they are used is the business of everybody else here.
+// The type that describes a kind of stored object. The descriptions are in kinds.ts.
 
 import type { StoreChange } from "../../proto/gen/control.ts";
 
 type StoredMessage = NonNullable<StoreChange["object"]>;
 
-/** As StoreChange names it in control.proto. */
+/** The case name in StoreChange (control.proto). */
 export type KindName = StoredMessage["$case"];
 
 type MessageOf<K extends KindName> = Extract<StoredMessage, { readonly $case: K }>["value"];
 
-/** An object of the kind `K`, stored as `T`, which is looked up by `L` besides its id: names of lookups, and what each is asked for. */
+/** Describes kind `K`, stored as `T`. `L` maps the names of its secondary indexes to their query types. */
 export interface KindDescriptor<K extends KindName, T, L> {
   /** The generated type. */
   readonly message: { create(base: { readonly id: string }): MessageOf<K> };
-  /** Makes one whole that came from a log or a snapshot. */
+  /** Normalizes an object from a log or snapshot. */
   readonly whole: (message: MessageOf<K>) => T;
   readonly lookups: { readonly [Name in keyof L]: Lookup<T, L[Name]> };
-  /** There may be a hundred thousand of them. */
+  /** Set if there may be a hundred thousand of them. */
   readonly many?: true;
-  /** Shown empty in all that leaves the managers, but to those who are named. "a.b" is the field b of the message a. */
+  /**
+   * Fields that are redacted in everything that leaves the managers, except for the named audience. "a.b" is field b of
+   * message a.
+   */
   readonly secrets: { readonly [Path in SecretPath<T>]?: "shown to nobody" | "shown to operators" };
-  /** Absent: who watches one service is not told of them. */
+  /** If unset, clients that watch one service do not see these objects. */
   readonly serviceId?: (object: T) => string;
 }
 
-/** Objects by something other than their id. */
+/** A secondary index. */
 export interface Lookup<T, Asked> {
   readonly keyOf: (object: T) => string;
-  /** Whether both have the same key. */
+  /** Whether both objects have the same key. */
   readonly isSame: (a: T, other: { readonly b: T }) => boolean;
   readonly keyAsked: (asked: Asked) => string;
 }
@@ -36,7 +39,7 @@ export function by<T>(keyOf: (object: T) => string): Lookup<T, string> {
   return { keyOf, isSame: (a, { b }) => keyOf(a) === keyOf(b), keyAsked: (key) => key };
 }
 
-/** The ways to texts and bytes, but for those in lists. */
+/** The paths of string and bytes fields, except those inside lists. */
 type SecretPath<T> = {
   [Name in keyof T & string]: NonNullable<T[Name]> extends string | Uint8Array
     ? Name

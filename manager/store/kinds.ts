@@ -1,5 +1,5 @@
-// Every kind of stored object, described in one place: tables, transactions, log, snapshots, events, what new leaders are shown and what
-// those who watch see follow from it. A kind that control.proto has and this file has not does not compile.
+// Describes every kind of stored object in one place. Tables, transactions, the log, snapshots, events, resyncs and
+// watches all derive from it. Omitting a kind that control.proto defines is a compile error.
 
 import {
   Attachment,
@@ -47,14 +47,14 @@ import type { WholeAlert, WholeWebhook, WholeWebhookMessage } from "../../proto/
 import { type KindDescriptor, type KindName, by } from "./kind.ts";
 import { type SlotName, isSameSlot, slotKey } from "./slot-name.ts";
 
-/** Kind by kind the type of its objects, and by what they are looked up besides their id. `tx.services` reads and writes the kind `service`. */
+/** Each kind's object type and secondary indexes. `tx.services` reads and writes the kind `service`. */
 interface Types {
   readonly cluster: { readonly object: WholeCluster; readonly lookups: unknown };
   readonly node: { readonly object: WholeNode; readonly lookups: unknown };
   readonly network: {
     readonly object: WholeNetwork;
     readonly lookups: {
-      /** One at most. */
+      /** Unique. */
       readonly byName: string;
     };
   };
@@ -73,9 +73,9 @@ interface Types {
   readonly service: {
     readonly object: WholeService;
     readonly lookups: {
-      /** Several only while one of them is being removed. */
+      /** Unique, except while one of the services is being removed. */
       readonly byName: string;
-      /** Asked for "removing": those with `pendingDelete`. */
+      /** The key "removing" finds services with `pendingDelete`. */
       readonly byState: string;
     };
   };
@@ -83,9 +83,9 @@ interface Types {
     readonly object: WholeTask;
     readonly lookups: {
       readonly byService: string;
-      /** Those without a node under "". */
+      /** Unassigned tasks have the key "". */
       readonly byNode: string;
-      /** By the slot's name, or by its key, which costs less where it is at hand. */
+      /** Accepts a slot name, or its key, which is cheaper if the caller already has it. */
       readonly bySlot: SlotName | string;
     };
   };
@@ -101,7 +101,7 @@ interface Types {
   readonly registryCredential: {
     readonly object: WholeRegistryCredential;
     readonly lookups: {
-      /** The cluster's login and those of services, by the name that images have for the registry. */
+      /** Cluster and service credentials, by the registry name used in image references. */
       readonly byRegistry: string;
       readonly byService: string;
       readonly byDeployment: string;
@@ -112,7 +112,7 @@ interface Types {
 interface FileType {
   readonly object: WholeFile;
   readonly lookups: {
-    /** One at most, whatever the case of its letters. */
+    /** Unique, ignoring case. */
     readonly byName: string;
   };
 }
@@ -130,7 +130,7 @@ export type Kind = KindName;
 export type Objects = { readonly [K in Kind]: Types[K]["object"] };
 export type Lookups = { readonly [K in Kind]: Types[K]["lookups"] };
 
-/** In the order in which snapshots hold them: what is referred to comes before what refers to it. */
+/** In snapshot order: referenced objects come before the objects that refer to them. */
 export const KINDS: { readonly [K in Kind]: KindDescriptor<K, Objects[K], Lookups[K]> } = {
   cluster: {
     message: Cluster,

@@ -1,12 +1,12 @@
-// Whether something new may be stored: the store asks before it writes what the first release does not know. Who answers knows the managers
-// (manager/levels.ts).
+// The store checks this gate before it writes anything that the first release does not know. manager/levels.ts
+// implements it from the managers' versions.
 
 import type { Feature } from "../../proto/model/features.ts";
 
 export interface LevelGate {
-  /** Why no such thing can be stored yet, in a sentence for who asked for it; undefined: it can. */
+  /** Returns a user-facing reason why the feature cannot be stored yet, or undefined if it can. */
   refusal(feature: Feature): string | undefined;
 }
 
-/** Of a state that no other manager has. */
+/** For a state that no other manager shares. */
 export const OPEN_GATE: LevelGate = { refusal: () => undefined };

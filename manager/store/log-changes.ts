@@ -1,4 +1,4 @@
-// A transaction as the log keeps it: whole objects, and of removed ones no more than the id.
+// Converts a transaction to its log form: complete objects, and only the ids of removed ones.
 
 import { type StoreChange, StoreChange_Action, type StoreChanges } from "../../proto/gen/control.ts";
 import { type StoreEvent, changeOf } from "./events.ts";

@@ -1,15 +1,15 @@
-// Errors that say for certain that nothing was changed: whoever made the call may make it again, here or elsewhere.
+// Errors that guarantee that nothing was changed, so the call can be retried on any manager.
 
 import { SwarmError, isSwarmError } from "../../proto/base/errors.ts";
 
 const MARK = "taken";
 
-/** Unavailable, and nothing has happened. */
+/** Builds an Unavailable error that is marked as safe to retry. */
 export function notTaken(message: string, cause?: unknown): SwarmError {
   return new SwarmError("Unavailable", message, { details: { [MARK]: "no" }, ...(cause !== undefined && { cause }) });
 }
 
-/** True when the call that failed so has changed nothing. NotLeader is how one manager says it to another. */
+/** Whether the failed call changed nothing. Between managers, NotLeader has this meaning. */
 export function isNotTaken(error: unknown): error is SwarmError {
   return isSwarmError(error, "NotLeader") || (isSwarmError(error) && error.details[MARK] === "no");
 }

@@ -1,5 +1,5 @@
-// The history of a service's spec: every change of it is a revision of its own, the newest of which is what the service is now. Both
-// who asks (control) and who goes back by himself (orchestrator) write it here.
+// Records each change of a service's spec as a revision, the latest of which is the current spec. Both the control API
+// and the orchestrator's automatic rollbacks write through this file.
 
 import { Revision } from "../../proto/gen/objects.ts";
 import { DEFAULTS } from "../../proto/model/defaults.ts";
@@ -7,13 +7,16 @@ import { type WholeRevision, type WholeService, wholeRevision } from "../../prot
 import type { ReadTx, WriteTx } from "./tx.ts";
 
 export interface RevisionFacts {
-  /** Fresh. */
+  /** A new id. */
   readonly id: string;
   readonly author: string;
   readonly action: string;
 }
 
-/** Writes the service's spec as its newest revision and forgets the oldest; answers the service that names it, to be written. */
+/**
+ * Stores the service's spec as its latest revision and prunes the oldest. Returns the updated service, which the caller
+ * must write.
+ */
 export function addRevision(tx: WriteTx, service: WholeService, facts: RevisionFacts): WholeService {
   const number = service.revision + 1;
   const { id: serviceId, spec } = service;
@@ -22,7 +25,7 @@ export function addRevision(tx: WriteTx, service: WholeService, facts: RevisionF
   return { ...service, revision: number };
 }
 
-/** Of one service, the newest first. */
+/** Returns a service's revisions, newest first. */
 export function revisionsOf(tx: ReadTx, serviceId: string): readonly WholeRevision[] {
   return [...tx.revisions.byService(serviceId)].sort((a, b) => b.number - a.number);
 }

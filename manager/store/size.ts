@@ -1,24 +1,27 @@
-// How large an object is in the log, about and never too small: enough to keep a transaction within its bound without encoding
-// everything twice.
+// Estimates an object's encoded size, never too low, to keep a transaction within its limit without encoding everything
+// twice.
 
 const sizes = new WeakMap<object, number>();
 
-/** Tag, length and what a number may take. */
+/** Room for a tag, a length and a number. */
 const FIELD_BYTES = 12;
-/** Strings up to here are taken for what their characters can take at most; counting would cost more. */
+/** Strings up to this length use the worst-case size per character, which is cheaper than counting. */
 const SHORT_MAX = 48;
 const CHARACTER_BYTES_MAX = 3;
-/** Parts from this size on are remembered: specs, which many tasks share. A map of all objects would make the collector slow. */
+/**
+ * Sizes from this value up are cached, mainly for specs that many tasks share. Caching every object would slow garbage
+ * collection.
+ */
 const REMEMBERED_MIN = 512;
 
-/** Upper bound in bytes of a message's encoding. Large frozen parts, which many objects share, are looked at once. */
+/** Returns an upper bound on a message's encoded size. Large frozen parts are measured only once. */
 export function approximateBytes(value: object): number {
   if (Array.isArray(value) && value.length === 0) return 0;
   let bytes = FIELD_BYTES;
-  // Plain objects alone come here: nothing is inherited, and this is three times as quick as Object.entries.
+  // These are plain objects with no inherited keys, and for-in is three times faster than Object.entries.
   for (const key in value) {
     const size = bytesOf((value as Readonly<Record<string, unknown>>)[key]);
-    // The keys of a map are in its encoding; the names of fields are not, but nothing here tells the two apart.
+    // Map keys are encoded and field names are not, but the two cannot be told apart here.
     if (size > 0) bytes += size + key.length * CHARACTER_BYTES_MAX;
   }
   return bytes;
@@ -32,7 +35,7 @@ function bytesOfPart(value: object): number {
   return bytes;
 }
 
-/** 0 for what proto3 leaves out. */
+/** Returns 0 for values that proto3 omits. */
 function bytesOf(value: unknown): number {
   switch (typeof value) {
     case "string":

@@ -1,14 +1,14 @@
-// The place of one task of a service, and its name as a key of maps and sets.
+// Identifies a service's task slots, and converts them to and from map keys.
 
-/** A number from 1, or 0 and the node that the task belongs to. */
+/** A slot is a number from 1, or 0 together with the task's node. */
 export interface SlotName {
   readonly serviceId: string;
   readonly slot: number;
-  /** Read where the slot is 0. */
+  /** Used only if the slot is 0. */
   readonly nodeId: string;
 }
 
-/** Names one slot of a service; slotNamed takes it apart. */
+/** Returns a slot's key, which slotNamed parses. */
 export function slotKey({ serviceId, slot, nodeId }: SlotName): string {
   return slot === 0 ? `${serviceId}/@${nodeId}` : `${serviceId}/${slot}`;
 }
@@ -20,7 +20,7 @@ export function slotNamed(key: string): SlotName {
   return { serviceId, slot: Number(key.slice(end + 1)), nodeId: "" };
 }
 
-/** The same as comparing the keys, without making them. */
+/** Equivalent to comparing the keys, without building them. */
 export function isSameSlot(a: SlotName, { b }: { readonly b: SlotName }): boolean {
   if (a.slot !== b.slot || a.serviceId !== b.serviceId) return false;
   return b.slot !== 0 || a.nodeId === b.nodeId;

@@ -1,5 +1,5 @@
-// A saved state: StoreChanges messages that create every object. Joined they are one such message (protobuf joins repeated
-// fields), so that pieces can be made one by one while the manager goes on.
+// Saves the state as StoreChanges messages that create every object. Concatenated they form one message, because
+// protobuf merges repeated fields, so chunks can be encoded one at a time while the manager keeps working.
 
 import { StoreChange_Action, StoreChanges } from "../../proto/gen/control.ts";
 import { stampOf } from "../../proto/model/stored-changes.ts";
@@ -7,12 +7,12 @@ import { messageOf } from "./events.ts";
 import { KIND_NAMES, type Kind, type Objects } from "./kinds.ts";
 import type { Tables } from "./tables.ts";
 
-/** Objects of one piece: a millisecond or two of encoding. */
+/** Objects per chunk, which takes a millisecond or two to encode. */
 const PIECE_OBJECTS = 200;
 
 export type Saving = "whole" | "without secrets";
 
-/** Fixed at the call: the objects are frozen, so the lists of them are the state. */
+/** Captures the state at the time of the call. The objects are frozen, so copying the lists is enough. */
 export function savedTables(tables: Tables, saving: Saving): Iterable<Uint8Array> {
   const lists = KIND_NAMES.filter((kind) => kind !== "redisSetting" || saving === "whole").map((kind) => ({
     kind,
@@ -24,7 +24,7 @@ export function savedTables(tables: Tables, saving: Saving): Iterable<Uint8Array
 function withoutSecrets({ rows }: Tables, kind: Kind): readonly Objects[Kind][] {
   if (kind === "webhook") return rows.webhook.all().map((webhook) => ({ ...webhook, url: "", secret: "" }));
   if (kind !== "fileVersion") return rows[kind].all();
-  // Only what is known to be a config's keeps its content.
+  // Keep the content only of versions that are known to belong to a config.
   return rows.fileVersion
     .all()
     .map((version) =>
@@ -38,7 +38,7 @@ function* pieces(
 ): Generator<Uint8Array, void, undefined> {
   if (stamp.length > 0) yield stamp;
   for (const { kind, objects } of lists) {
-    // One of them can be as large as a piece of others.
+    // One file version can be as large as a full chunk of other objects.
     const count = kind === "fileVersion" ? 1 : PIECE_OBJECTS;
     for (let from = 0; from < objects.length; from += count) {
       const changes = objects.slice(from, from + count).map((value) => ({

@@ -1,6 +1,6 @@
-// The replicated state in memory. Writers run at once, one after another, over the newest state; their changes are proposed
-// while earlier ones are still on the way to disk, and become true in that order. Readers and watchers see only what is
-// committed. It knows of replication only the Proposer, and is filled as its ReplayTarget.
+// The replicated state in memory. Writers run immediately, one after another, against the newest state. Their changes
+// are proposed while earlier ones are still in flight, and commit in that order. Readers and subscribers see only
+// committed state. The store writes through a Proposer and is filled as a ReplayTarget.
 
 import { assert } from "../../proto/base/assert.ts";
 import type { UnixMs } from "../../proto/base/clock.ts";
@@ -23,26 +23,26 @@ import type { ReadTx, WriteTx } from "./tx.ts";
 
 export type { StoreCommit, StoreEvent } from "./events.ts";
 
-/** Transactions, and bytes of them, on their way to the log. More wait in memory, then are refused. */
+/** Limits on in-flight transactions and their bytes. Further updates are queued, and then rejected. */
 const IN_FLIGHT_MAX = 512;
 const IN_FLIGHT_BYTES_MAX = 16 * 1_048_576;
 const WAITING_MAX = 10_000;
 
 export interface StoreOptions {
-  /** Stamps transactions. */
+  /** Supplies transaction timestamps. */
   readonly now: () => UnixMs;
-  /** Absent: those of this program. For tests. */
+  /** For tests. Defaults to this version's features. */
   readonly features?: FeatureFinder;
 }
 
-/** One transaction between its function and its commit. */
+/** A transaction that has run but is not yet committed. */
 interface Flight {
   readonly events: readonly StoreEvent[];
   readonly atMs: UnixMs;
   readonly origin: Origin;
   readonly bytes: number;
   state: "flying" | "committed" | "undone";
-  /** Settles, never rejects, when it is known what became of it. */
+  /** Resolves when the outcome is known. Never rejects. */
   readonly over: PromiseWithResolvers<void>;
 }
 
@@ -50,9 +50,9 @@ export class Store implements ReplayTarget {
   readonly #now: () => UnixMs;
   readonly #features: FeatureFinder;
   #gate: LevelGate = OPEN_GATE;
-  /** What is durable. */
+  /** The durable state. */
   readonly #committed: Tables = new Tables();
-  /** Invariant: `#committed` with the changes of every flight on top, in order. */
+  /** Invariant: equals `#committed` plus the changes of every in-flight transaction, in order. */
   readonly #newest: Tables = new Tables();
   readonly #transactions: Transactions = new Transactions(this.#newest);
   #version = 0;
@@ -61,7 +61,7 @@ export class Store implements ReplayTarget {
   /** Oldest first. */
   #flights: Flight[] = [];
   #flightBytes = 0;
-  /** Updates that wait for room among the flights. */
+  /** Updates that are waiting for an in-flight slot. */
   readonly #waiting: (() => void)[] = [];
   readonly #listeners = new Set<(commit: StoreCommit) => void>();
   #proposer: Proposer | undefined;
@@ -73,18 +73,20 @@ export class Store implements ReplayTarget {
     this.#view = this.#makeView();
   }
 
-  /** From now on updates go to this log, whose content the store already holds; undefined: they are refused. */
+  /**
+   * Sends future updates to this log, whose content the store must already hold. With undefined, updates are rejected.
+   */
   attach(proposer: Proposer | undefined, gate: LevelGate = OPEN_GATE): void {
     this.#proposer = proposer;
     this.#gate = gate;
   }
 
-  /** From now on the entries of the log are handed to this one as well. */
+  /** Also passes future log entries to the recorder. */
   recordTo(recorder: EntryListener | undefined): void {
     this.#recorder = recorder;
   }
 
-  /** What a manager must know to hold what is committed; 0: nothing new. */
+  /** The format level that the committed state needs, or 0 for the first release's. */
   get needsLevel(): number {
     return this.#committed.needsLevel;
   }
@@ -94,19 +96,22 @@ export class Store implements ReplayTarget {
     return this.#version;
   }
 
-  /** When the last committed change was made, by the clock of who led then; 0: there is none. */
+  /** The time of the last committed change by its leader's clock, or 0 if there is none. */
   get changedAtMs(): UnixMs {
     return this.#changedAtMs;
   }
 
-  /** The committed state as it is at each call: after an `await` it may have moved on. */
+  /** Returns a live view of the committed state, which may change across an `await`. */
   view(): ReadTx {
     return this.#view;
   }
 
-  /** Calls the listener synchronously after each commit, in order. It must be quick and must not throw. The answer ends it. */
+  /**
+   * Calls the listener synchronously after each commit, in order. It must be fast and must not throw. Returns a
+   * function that unsubscribes.
+   */
   subscribe(listener: (commit: StoreCommit) => void): () => void {
-    // A wrapper of its own, so that the same function may subscribe twice.
+    // Wrap the listener, so that the same function can subscribe twice.
     const entry = (commit: StoreCommit): void => listener(commit);
     this.#listeners.add(entry);
     return () => {
@@ -115,10 +120,12 @@ export class Store implements ReplayTarget {
   }
 
   /**
-   * Runs `fn`, which reads and writes and never waits, and settles with its answer once what it wrote is durable; a reader then
-   * sees it. When `fn` throws, nothing was written and the error comes out. At most 200 objects and 1.5 MiB: InvalidArgument.
-   * Throws Unavailable when the log did not take the changes, or those that they were decided over (nothing happened, it is safe
-   * to try again), Internal when they may or may not become durable, ResourceExhausted when too many updates wait.
+   * Runs the synchronous function `fn` as a transaction and resolves with its result once the writes are durable and
+   * visible to readers. If `fn` throws, nothing is written. Other errors:
+   * - InvalidArgument: the transaction exceeds 200 objects or 1.5 MiB.
+   * - Unavailable: the log rejected these changes or earlier ones that they depend on. It is safe to retry.
+   * - Internal: the changes may or may not become durable.
+   * - ResourceExhausted: too many updates are queued.
    */
   update<T>(fn: (tx: WriteTx) => T, origin: Origin = {}): Promise<T> {
     if (this.#waiting.length === 0 && this.#hasRoom()) return this.#execute(fn, origin);
@@ -132,14 +139,14 @@ export class Store implements ReplayTarget {
     });
   }
 
-  /** The whole committed state, fixed at the call, in pieces that are made as they are asked for. Joined they are what restore takes. */
+  /** Captures the committed state and returns it as lazily encoded chunks, which `restore` reads concatenated. */
   save(saving: Saving = "whole"): Iterable<Uint8Array> {
     return savedTables(this.#committed, saving);
   }
 
   /**
-   * Takes a saved state in place of what it holds; transactions on their way are undone. Those who watch are told the difference
-   * as one commit, stamped with the clock of now: what was committed in between is not known one by one.
+   * Replaces the state with a saved one and undoes in-flight transactions. Subscribers get the difference as one commit
+   * with the current time, because the individual commits are unknown.
    */
   restore(snapshot: Uint8Array, index: number): void {
     assert(index >= this.#version, "a restored state is never older than what was committed");
@@ -153,7 +160,7 @@ export class Store implements ReplayTarget {
       if (whole.object.meta.version > newest.version) newest = whole.object.meta;
       const old = this.#committed.rows[whole.kind].get(whole.object.id);
       gone.delete(`${whole.kind}/${whole.object.id}`);
-      // An object's version is the index that wrote it: the same version is the same object.
+      // An object's version is the index that wrote it, so equal versions mean equal objects.
       if (old?.meta.version === whole.object.meta.version) continue;
       const restored = { kind: whole.kind, id: whole.object.id, object: deepFreeze(whole.object) };
       put(this.#committed, restored);
@@ -174,7 +181,7 @@ export class Store implements ReplayTarget {
     if (events.length > 0) this.#publish(events, { index, atMs: this.#now() });
   }
 
-  /** Takes one committed entry of the log that did not come from this store. */
+  /** Applies a committed entry that this store did not propose. */
   apply(changes: StoreChanges, index: number, bytes?: Uint8Array): void {
     this.#undoFrom(0);
     const events: StoreEvent[] = [];
@@ -199,7 +206,7 @@ export class Store implements ReplayTarget {
 
   async #execute<T>(fn: (tx: WriteTx) => T, origin: Origin): Promise<T> {
     const proposer = this.#proposer;
-    if (proposer === undefined) throw notTaken("this manager does not take changes at the moment");
+    if (proposer === undefined) throw notTaken("this manager is not accepting changes right now");
     const transactions = this.#transactions;
     const atMs = this.#now();
     const tx = transactions.begin({
@@ -213,7 +220,7 @@ export class Store implements ReplayTarget {
       checkBounds(transactions);
     } catch (error) {
       transactions.rollback();
-      // It may be about something that an earlier transaction on its way wrote: it is true once that one is.
+      // The error may be based on an in-flight transaction's writes, so it is valid only once those commit.
       await this.#untilTrue();
       throw error;
     }
@@ -238,15 +245,18 @@ export class Store implements ReplayTarget {
     return answer;
   }
 
-  /** Settles when the newest state of now is durable. Throws Unavailable when it never came to be: what was seen in it was not so. */
+  /**
+   * Resolves when the current newest state is durable. Throws Unavailable if it was undone, since reads from it were
+   * then invalid.
+   */
   async #untilTrue(): Promise<void> {
     const last = this.#flights.at(-1);
     await last?.over.promise;
     if (last?.state === "undone")
-      throw notTaken("nothing was changed: an earlier change that this one was decided over was not made; try again");
+      throw notTaken("nothing was changed: an earlier change that this one depends on failed; try again");
   }
 
-  /** Throws what the caller is told when the changes were not committed. */
+  /** Throws the caller's error if the changes were not committed. */
   #check(flight: Flight, result: ProposalResult): void {
     if (result.kind === "committed") {
       assert(flight.state === "committed", "onCommit runs before the proposal settles");
@@ -256,7 +266,7 @@ export class Store implements ReplayTarget {
     if (result.kind === "dropped") throw notTaken(`nothing was changed: ${result.reason}`);
     throw new SwarmError(
       "Internal",
-      `the change may or may not have been made: ${result.reason}; look before trying again`,
+      `the change may or may not have been made: ${result.reason}; check before retrying`,
     );
   }
 
@@ -269,7 +279,10 @@ export class Store implements ReplayTarget {
     this.#publish(this.#settle(flight.events, entry), { index: entry.index, atMs: flight.atMs }, flight.origin);
   }
 
-  /** Makes the changes true: the objects get the index as their version. Answers the events as they were against what was true before. */
+  /**
+   * Applies changes to the committed state, with the index as their version. Returns the events relative to the
+   * previous committed state.
+   */
   #settle(events: readonly StoreEvent[], entry: LoggedEntry): readonly StoreEvent[] {
     const { changes, index } = entry;
     assert(index > this.#version, "the log is applied in order, each entry once");
@@ -281,7 +294,7 @@ export class Store implements ReplayTarget {
       const old = this.#committed.rows[kind].get(written.id);
       const object = event.action === "remove" ? undefined : withVersion(written, index);
       put(this.#committed, { kind, id: written.id, object });
-      // A later transaction on its way may have written over it: that one keeps its place.
+      // If a later in-flight transaction has overwritten the object, its version stays in the newest state.
       const isNewest = this.#flights.length === 0 || this.#newest.rows[kind].get(written.id) === written;
       if (isNewest) put(this.#newest, { kind, id: written.id, object });
       const change = eventOf(kind, { old, object });
@@ -301,7 +314,7 @@ export class Store implements ReplayTarget {
     for (const listener of this.#listeners) listener(commit);
   }
 
-  /** Takes a flight that will not be committed, and all that flew after it, out of the newest state. */
+  /** Removes a failed transaction, and all later ones, from the newest state. */
   #undo(flight: Flight): void {
     const position = this.#flights.indexOf(flight);
     if (position >= 0) this.#undoFrom(position);
@@ -346,17 +359,17 @@ function checkBounds({ changeBytes, changeCount }: Transactions): void {
   if (changeCount > transactionChangesMax || changeBytes > transactionBytesMax) {
     throw new SwarmError(
       "InvalidArgument",
-      `a change of ${changeCount} objects and ${changeBytes} bytes is too large for one transaction, which holds ${transactionChangesMax} and ${transactionBytesMax}; split it`,
+      `a change of ${changeCount} objects and ${changeBytes} bytes is too large for one transaction (the limits are ${transactionChangesMax} and ${transactionBytesMax}); split it`,
     );
   }
 }
 
-/** What was written is frozen all the way down already. */
+/** Written objects are already deeply frozen. */
 function withVersion(written: Objects[Kind], version: number): Objects[Kind] {
   return Object.freeze({ ...deepFreeze(written), meta: Object.freeze({ ...written.meta, version }) });
 }
 
-/** The parts are of one kind; the compiler cannot follow that through the union. */
+/** The compiler cannot tell through the union that the parts have the same kind. */
 function put(
   tables: Tables,
   row: { readonly kind: Kind; readonly id: string; readonly object: Objects[Kind] | undefined },

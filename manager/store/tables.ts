@@ -1,5 +1,4 @@
-// The tables of the store in memory: one per kind, each with its indexes. Objects in them are frozen; who may write, and when
-// a write becomes true, is decided elsewhere.
+// The store's in-memory tables, one per kind, with their indexes. The objects in them are frozen.
 
 import type { Lookup } from "./kind.ts";
 import { KINDS, KIND_NAMES, type Kind, type Objects } from "./kinds.ts";
@@ -7,13 +6,13 @@ import type { ReadsByKind, ReadsOf } from "./tx.ts";
 import { WideMap } from "./wide-map.ts";
 
 /**
- * Objects by something other than their id. It holds ids, so that a change that leaves the key alone costs nothing. Invariant: the
- * ids of exactly those rows of its table that have the key.
+ * A secondary index. It holds ids, so a change that keeps the key costs nothing. Invariant: each key maps to exactly
+ * the rows that have it.
  */
 class Index<T extends { readonly id: string }> {
   readonly #lookup: Lookup<T, never>;
   readonly #rows: Pick<Rows<T>, "get">;
-  /** One id, which is the most common, or several. */
+  /** A single id, which is the common case, or a set of ids. */
   readonly #groups = new WideMap<string | Set<string>>();
 
   constructor(lookup: Lookup<T, never>, rows: Pick<Rows<T>, "get">) {
@@ -70,7 +69,7 @@ interface Rows<T> {
 class Table<K extends Kind> {
   readonly #rows: Rows<Objects[K]>;
   readonly #indexes: readonly Index<Objects[K]>[];
-  /** Of the rows as they are at each call. */
+  /** Live reads of the current rows. */
   readonly reads: ReadsOf<K>;
 
   constructor(kind: K) {
@@ -82,7 +81,7 @@ class Table<K extends Kind> {
     });
     this.#rows = rows;
     this.#indexes = found.map(({ index }) => index);
-    // The names are those of the kind's lookups; the compiler cannot follow that through the entries.
+    // The compiler cannot tell that these entries have the names of the kind's lookups.
     this.reads = {
       get: (id: string) => rows.get(id),
       all: () => this.all(),
@@ -99,7 +98,7 @@ class Table<K extends Kind> {
     return [...this.#rows.values()];
   }
 
-  /** Makes `object` the row of this id; undefined takes the row away. Answers what was there. */
+  /** Sets the row, or deletes it if `object` is undefined. Returns the previous row. */
   put(id: string, object: Objects[K] | undefined): Objects[K] | undefined {
     const before = this.#rows.get(id);
     if (object === undefined) this.#rows.delete(id);
@@ -117,7 +116,7 @@ export class Tables {
     KIND_NAMES.map((kind) => [`${kind}s`, this.rows[kind].reads]),
   ) as unknown as ReadsByKind;
 
-  /** What a manager must know to hold all this; 0: nothing new. */
+  /** The format level that this state needs, or 0 for the first release's. */
   get needsLevel(): number {
     return this.rows.cluster.all()[0]?.needsLevel ?? 0;
   }

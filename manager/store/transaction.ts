@@ -1,5 +1,4 @@
-// One transaction under way over the newest state: writes at once, remembers how to take everything back, and counts what it
-// will cost in the log.
+// A transaction over the newest state. It writes in place, keeps an undo log, and estimates its size in the Raft log.
 
 import { assert } from "../../proto/base/assert.ts";
 import type { UnixMs } from "../../proto/base/clock.ts";
@@ -14,13 +13,13 @@ import { type LevelGate, OPEN_GATE } from "./level-gate.ts";
 import type { Tables } from "./tables.ts";
 import type { WriteTx, Writes, WritesByKind } from "./tx.ts";
 
-/** Version of an object whose transaction is not committed. No client has it, so an update that names a version is refused. */
+/** The version of an uncommitted object. No client can have it, so an update that specifies a version is rejected. */
 export const PENDING_VERSION = -1;
 
-/** What passes may fill; the rest is room for what the estimate of sizes cannot know. */
+/** The size that passes may fill. The rest is a margin for errors in the estimate. */
 const BYTES_MAX = DEFAULTS.transactionBytesMax * 0.75;
 
-/** Of the id alone, and of what is stamped on an object as it is written. */
+/** Estimated sizes of a removal, which holds only the id, and of the metadata added on write. */
 const REMOVED_BYTES = 40;
 const META_BYTES = 60;
 
@@ -34,7 +33,7 @@ type Step = {
 }[Kind];
 
 interface Touched {
-  /** Steps that wrote this object. */
+  /** Number of steps that wrote this object. */
   steps: number;
   bytes: number;
 }
@@ -42,24 +41,27 @@ interface Touched {
 interface Beginning {
   readonly version: number;
   readonly atMs: UnixMs;
-  /** Absent: of a state that is nobody else's. */
+  /** Omit for a state that no other manager shares. */
   readonly levels?: Levels;
 }
 
-/** The transactions over the same tables, one after the other: each is begun, then rolled back or closed before anybody waits. */
+/** Runs transactions over the same tables one after another. Each must be rolled back or closed before any `await`. */
 export class Transactions {
-  /** What the functions get that read and write. Made once: with an object of each kind it would be half the cost of a small transaction. */
+  /**
+   * The interface passed to transaction functions. It is built once, because that would be half the cost of a small
+   * transaction.
+   */
   readonly tx: WriteTx;
   readonly #tables: Tables;
   #levels: Levels = { features, gate: OPEN_GATE };
   #version = 0;
   #atMs: UnixMs = 0;
   #steps: Step[] = [];
-  /** By id; ids are unique among all kinds. Invariant: holds exactly the ids of `#steps`. */
+  /** By id, which is unique across kinds. Invariant: has exactly the ids in `#steps`. */
   #touched = new Map<string, Touched>();
   #bytes = 0;
   #looks = 0;
-  /** What `fits` was asked about last: most often it is written next. */
+  /** Caches the size of the object last passed to `fits`, which is usually written next. */
   #sized: { readonly object: object; readonly bytes: number } | undefined;
   #open = false;
 
@@ -86,18 +88,18 @@ export class Transactions {
     return this.#touched.size;
   }
 
-  /** About the bytes of the log entry. */
+  /** The approximate size of the log entry. */
   get changeBytes(): number {
     return this.#bytes;
   }
 
-  /** Ends it with everything as it was before. */
+  /** Ends the transaction and undoes its writes. */
   rollback(): void {
     this.#undoTo(0);
     this.#open = false;
   }
 
-  /** Ends it; answers what it wrote. */
+  /** Ends the transaction and returns its writes. */
   close(): readonly StoreEvent[] {
     this.#open = false;
     return this.#eventsSince(0);
@@ -217,7 +219,7 @@ export class Transactions {
     };
   }
 
-  /** The object as it may be stored while managers of several releases are there. */
+  /** Returns the object in the form that the oldest manager can store. */
   #admitted<K extends Kind>(kind: K, object: Objects[K]): Objects[K] {
     const { features } = this.#levels;
     const found = features.in(kind, object).filter(({ otherwise }) => otherwise !== "store");
@@ -227,7 +229,7 @@ export class Transactions {
       else admitted = features.without(kind, admitted, feature);
     }
     if (kind !== "cluster") return admitted;
-    // Whoever writes the cluster's object does not lower what the whole state needs.
+    // Writing the cluster object must not lower the format level that the state needs.
     const needed = found.filter((feature) => this.#allows(feature)).map((feature) => feature.level);
     const cluster = admitted as Objects["cluster"];
     return { ...admitted, needsLevel: Math.max(cluster.needsLevel, this.#tables.needsLevel, ...needed) };
@@ -237,7 +239,7 @@ export class Transactions {
     return deepFreeze({ ...object, meta: { version: PENDING_VERSION, createdAtMs, updatedAtMs: this.#atMs } });
   }
 
-  /** `asked` is the object as the writer gave it. */
+  /** `asked` is the object as the writer passed it. */
   #write<K extends Kind>(kind: K, asked: { readonly id: string }, object: Objects[K] | undefined): void {
     assert(this.#open, "a transaction is written only while its function runs");
     const { id } = asked;
@@ -273,7 +275,7 @@ function put<K extends Kind>(
   tables.rows[step.kind].put(step.id, step.before);
 }
 
-/** SwarmKit's task model: neither what is observed of a task nor what is wanted of it ever goes back. */
+/** As in SwarmKit's task model, neither a task's observed state nor its desired state ever moves backward. */
 function checkStates(kind: Kind, states: { readonly before: Objects[Kind]; readonly after: Objects[Kind] }): void {
   if (kind !== "task") return;
   const [before, after] = [states.before, states.after] as [Objects["task"], Objects["task"]];

@@ -1,19 +1,19 @@
-// What code sees of the store: a view to read, a transaction to write. Interfaces only; store.ts makes them.
+// The store's interfaces: a view for reading and a transaction for writing. store.ts implements them.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import type { Feature } from "../../proto/model/features.ts";
 import type { StoreEvent } from "./events.ts";
 import type { Kind, Lookups, Objects } from "./kinds.ts";
 
-/** Lists are copies: writing while going through one is fine. Their order means nothing. */
+/** Lists are unordered copies, so writing while iterating is safe. */
 export interface Reads<T> {
   get(id: string): T | undefined;
   all(): readonly T[];
-  /** How many there are; costs less than a list. */
+  /** Cheaper than `all().length`. */
   count(): number;
 }
 
-/** With the kind's lookups: `byName(name)`. */
+/** Adds the kind's secondary indexes, such as `byName(name)`. */
 export type ReadsOf<K extends Kind> = Reads<Objects[K]> & {
   readonly [Name in keyof Lookups[K]]: (asked: Lookups[K][Name]) => readonly Objects[K][];
 };
@@ -28,13 +28,13 @@ export interface ReadTx extends ReadsByKind {
 }
 
 /**
- * Writers of one kind. The store sets `meta` itself: the times at once, the version at commit (until then it is -1, which no
- * reader can have seen). Objects are frozen all the way down as they enter.
+ * Write methods for one kind. The store sets `meta` itself: the timestamps immediately, and the version at commit
+ * (until then it is -1, which no reader can have seen). Written objects are deeply frozen.
  */
 export interface Writes<T> {
-  /** Throws AlreadyExists when the id is taken. */
+  /** Throws AlreadyExists if the id is in use. */
   create(object: T): void;
-  /** Throws NotFound when there is none of this id. A task's states must not fall. */
+  /** Throws NotFound if the id does not exist. A task's states must not move backward. */
   update(object: T): void;
   /** Throws NotFound. */
   remove(id: string): void;
@@ -43,28 +43,29 @@ export interface Writes<T> {
 export interface WriteTx extends WritesByKind {
   /** Index of the last committed transaction. */
   readonly version: number;
-  /** The time of this transaction, for everything it stamps. */
+  /** The timestamp for everything that this transaction writes. */
   readonly atMs: UnixMs;
-  /** Objects written so far. */
+  /** Number of objects written so far. */
   readonly changeCount: number;
-  /** Objects looked at so far, as far as it was told: what bounds a run beside its changes. */
+  /** Number of objects visited so far, as reported through `looked`. It limits a run in addition to its changes. */
   readonly looks: number;
   looked(count: number): void;
   /**
-   * Whether the feature may be written now. Fields that are listed in proto/model/features.ts need no such question: a write that has them is
-   * refused with a sentence, or goes without them. It is for who would write something else instead.
+   * Whether the feature can be written now. Use it to choose a fallback. Fields listed in proto/model/features.ts need
+   * no check, because writes that have them are rejected or stripped automatically.
    */
   allows(feature: Feature): boolean;
-  /** For a feature that is no field: closes the way back to older managers, or throws FailedPrecondition with who is to be upgraded first. */
-  require(feature: Feature): void;
-  /** Runs `action`; when it throws, its writes are undone, earlier ones stay, and the error goes on. */
-  nested<T>(action: () => T): T;
-  /** A point in the transaction, for `eventsSince`. */
-  mark(): number;
-  /** What was written since the mark, one event per object, as if it had been committed. */
-  eventsSince(mark: number): readonly StoreEvent[];
   /**
-   * True when the transaction would still be within its bytes, and within `limit` objects, after these were written as well.
+   * For features that are not fields. Raises the format level, which locks out older managers, or throws
+   * FailedPrecondition naming the managers to upgrade.
    */
+  require(feature: Feature): void;
+  /** Runs `action`. If it throws, only its own writes are undone and the error propagates. */
+  nested<T>(action: () => T): T;
+  /** Returns a position in the transaction, for `eventsSince`. */
+  mark(): number;
+  /** Returns the writes since the mark, one event per object, as if they had been committed. */
+  eventsSince(mark: number): readonly StoreEvent[];
+  /** Whether the transaction would stay within its byte limit and `limit` objects after also writing these. */
   fits(limit: number, objects: readonly { readonly id: string }[]): boolean;
 }

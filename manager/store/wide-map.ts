@@ -1,15 +1,15 @@
-// A map for very many strings that never takes long over one of them. A plain map that is full copies itself into one of twice the
-// size: with a hundred thousand entries that holds the loop for milliseconds, and all maps over the same objects do it together.
-// Here the entries are divided among small maps of unequal shares, which fill up one after another.
+// A sharded map that avoids long pauses. A plain map doubles its capacity when it is full, which blocks the event loop
+// for milliseconds at a hundred thousand entries, and all maps over the same objects grow at once. The shards here have
+// unequal shares, so they grow at different times.
 
-/** Small maps. The last gets about twice as many entries as the first. */
+/** Number of shards. The last gets about twice as many entries as the first. */
 const PARTS = 64;
-/** Hashes are this many; a power of two. */
+/** Number of hash values. Must be a power of two. */
 const HASHES = 4_096;
-/** Characters that are hashed, from the end: of ids any are as good as others, and each costs every look-up. */
+/** Only this many trailing characters are hashed. Ids are random throughout, and each character slows every lookup. */
 const HASHED_MAX = 5;
 
-/** The part of each hash. The shares of the parts rise by the same factor from each to the next. */
+/** Maps each hash to its shard. The shards' shares grow geometrically. */
 const PART_OF: Uint8Array = Uint8Array.from({ length: HASHES }, (_, hash) =>
   Math.min(PARTS - 1, Math.floor(PARTS * Math.log2(1 + hash / HASHES))),
 );
@@ -29,7 +29,7 @@ export class WideMap<T> implements Pick<ReadonlyMap<string, T>, "get"> {
     this.#partOf(key).delete(key);
   }
 
-  /** In no order that means anything, but the same for the same entries set in the same order. */
+  /** The order is arbitrary, but deterministic for the same insertions. */
   values(): readonly T[] {
     return this.#parts.flatMap((part) => [...part.values()]);
   }
@@ -42,7 +42,7 @@ export class WideMap<T> implements Pick<ReadonlyMap<string, T>, "get"> {
     let hash = 0;
     for (let at = Math.max(0, key.length - HASHED_MAX); at < key.length; at += 1)
       hash = Math.imul(hash ^ key.charCodeAt(at), 0x9e3779b1);
-    // The high bits are the mixed ones.
+    // The high bits are the best mixed.
     return this.#parts[PART_OF[hash >>> 20] ?? 0] as Map<string, T>;
   }
 }

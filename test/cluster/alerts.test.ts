@@ -86,8 +86,8 @@ test("the leader's death is told by the next, and the loss of the quorum by the 
   await lab.powerOff(leader);
   await arrives(new RegExp(`node .${leader}. is down`));
   await lab.powerOff(second);
-  await arrives(new RegExp(`node .${last}. finds no quorum.*1 of 3`));
+  await arrives(new RegExp(`node .${last}. cannot reach a quorum.*1 of 3`));
   const logs = await runProgram(["grep", "-rh", "--include=*.log", "", labDir(lab.lab.name)]);
-  assert.match(logs.stdout, /an alert cannot be delivered.*HTTP 503/);
+  assert.match(logs.stdout, /failed to deliver an alert.*HTTP 503/);
   assert.doesNotMatch(logs.stdout, /hushhush|whsec/);
 });

@@ -14,7 +14,7 @@ import { openTestLab } from "./support/test-lab.ts";
 
 const lab = await openTestLab({ name: "nfail", workers: 3 });
 const DEMO = "tsswarm/demo:1";
-const HOST_SILENT = "the host has not answered for 4.5 s";
+const HOST_SILENT = "the host has not responded for 4.5 s";
 /** As long as a stall may be. */
 const STALL_MS = 3_000;
 /** Longer than a dead host is waited for, and shorter than three heartbeats. */

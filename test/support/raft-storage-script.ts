@@ -186,7 +186,7 @@ class Life {
       await Promise.allSettled(this.#background);
       const from = this.#storage.lastIndex() + 1;
       const late = this.#entries(1, 1, { from, term: this.#state.hard.term + 9 });
-      await assert.rejects(this.#storage.append({ hard: null, entries: late }), /The manager stops/);
+      await assert.rejects(this.#storage.append({ hard: null, entries: late }), /The manager is stopping/);
       return step;
     }
     await Promise.allSettled(this.#background);

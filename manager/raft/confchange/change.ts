@@ -1,5 +1,5 @@
-// What a change makes of a membership: one step for one voter, a joint membership for more (Raft 6; thesis 4.1, 4.3).
-// Pure: the tracker that is asked stays as it is. A refusal is a reason, in words.
+// Computes the configuration that results from a change: one step for a single voter, joint consensus for more (Raft 6;
+// thesis 4.1, 4.3). Pure: the tracker is not modified.
 
 import { type ConfChange, type ConfChangeSingle, jointEntry, leavesJoint } from "../conf-change.ts";
 import type { ConfState } from "../conf-state.ts";
@@ -11,13 +11,13 @@ export type ChangeOutcome =
   | { readonly kind: "ok"; readonly membership: Membership }
   | { readonly kind: "refused"; readonly reason: string };
 
-/** What to start from: the membership in force, and the last index of the log, where new members are first probed. */
+/** The current configuration, and the log's last index, at which new members are first probed. */
 export interface Base {
   readonly tracker: ProgressTracker;
   readonly lastIndex: Index;
 }
 
-/** The membership after the change, by the way that the change asks for or needs. */
+/** Applies a change, using joint consensus if the change requests or needs it. */
 export function changed(base: Base, change: ConfChange): ChangeOutcome {
   if (leavesJoint(change)) return leaveJoint(base);
   const entry = jointEntry(change);
@@ -25,7 +25,7 @@ export function changed(base: Base, change: ConfChange): ChangeOutcome {
   return enterJoint(base, { changes: change.changes, autoLeave: entry.autoLeave });
 }
 
-/** Changes at most one voter, and any number of learners, in one step: any two such majorities share a member. */
+/** Changes at most one voter and any number of learners in one step, so the old and new majorities always overlap. */
 export function changedSimply(base: Base, changes: readonly ConfChangeSingle[]): ChangeOutcome {
   const { voters } = base.tracker.config;
   if (voters.isJoint) return refused("can't apply simple config change in joint config");
@@ -38,7 +38,7 @@ export function changedSimply(base: Base, changes: readonly ConfChangeSingle[]):
   return { kind: "ok", membership: draft.finish() };
 }
 
-/** Keeps the present voters as the outgoing half and applies the changes to the incoming one. */
+/** Keeps the current voters as the outgoing set and applies the changes to the incoming set. */
 export function enterJoint(
   base: Base,
   wish: { readonly changes: readonly ConfChangeSingle[]; readonly autoLeave: boolean },
@@ -53,7 +53,7 @@ export function enterJoint(
   return reason === null ? { kind: "ok", membership: draft.finish() } : refused(reason);
 }
 
-/** Gives up the outgoing half. */
+/** Drops the outgoing voters. */
 export function leaveJoint(base: Base): ChangeOutcome {
   if (!base.tracker.config.voters.isJoint) return refused("can't leave a non-joint config");
   const draft = new MembershipDraft(base.tracker, base.lastIndex);
@@ -61,7 +61,7 @@ export function leaveJoint(base: Base): ChangeOutcome {
   return { kind: "ok", membership: draft.finish() };
 }
 
-/** The membership that was stored. Asserts that it is consistent: messages are checked before. */
+/** Rebuilds a stored configuration. Asserts that it is consistent, since messages were validated earlier. */
 export function restored(base: Base, conf: ConfState): Membership {
   const draft = new MembershipDraft(base.tracker, base.lastIndex);
   draft.incoming = new Set(conf.voters);
@@ -78,7 +78,7 @@ function refused(reason: string): ChangeOutcome {
   return { kind: "refused", reason };
 }
 
-/** How many voters come or go. */
+/** Counts the voters that are added or removed. */
 function differences(before: ReadonlySet<RaftId>, after: ReadonlySet<RaftId>): number {
   const gone = [...before].filter((id) => !after.has(id));
   const come = [...after].filter((id) => !before.has(id));

@@ -1,5 +1,5 @@
-// A membership being changed: a copy of the one in force with the operations on single members. Every operation may be
-// repeated without effect; a batch is applied in order (Raft 6; thesis 4).
+// A mutable copy of the current configuration. Its single-member operations are idempotent, and a batch is applied in
+// order (Raft 6; thesis 4).
 
 import { invariant } from "../assert.ts";
 import type { ConfChangeSingle } from "../conf-change.ts";
@@ -25,7 +25,7 @@ export class MembershipDraft {
   readonly #window: WindowSize;
   readonly #lastIndex: Index;
 
-  /** A copy; the tracker stays as it is. The last index is where new members begin to be probed. */
+  /** Does not modify the tracker. New members are first probed at `lastIndex`. */
   constructor(tracker: ProgressTracker, lastIndex: Index) {
     const { config } = tracker;
     this.incoming = new Set(config.voters.incoming);
@@ -38,7 +38,7 @@ export class MembershipDraft {
     this.#lastIndex = lastIndex;
   }
 
-  /** Applies the operations to the incoming half. Refuses, with the reason, to leave nobody with a vote. */
+  /** Applies the changes to the incoming set. Returns an error message if no voter would remain. */
   apply(changes: readonly ConfChangeSingle[]): string | null {
     for (const { type, nodeId } of changes) {
       if (nodeId === 0) continue;
@@ -56,7 +56,9 @@ export class MembershipDraft {
     this.track(id, { isLearner: false });
   }
 
-  /** An outgoing voter keeps its vote until the joint membership is left: nobody is voter and learner at a time. */
+  /**
+   * An outgoing voter keeps its vote until the joint configuration is left, since no node is both voter and learner.
+   */
   #makeLearner(id: RaftId): void {
     if (this.learners.has(id) || this.learnersNext.has(id)) return;
     this.incoming.delete(id);
@@ -68,7 +70,9 @@ export class MembershipDraft {
     this.track(id, { isLearner: true });
   }
 
-  /** An outgoing voter keeps its progress until the joint membership is left: its half still needs it. */
+  /**
+   * An outgoing voter keeps its progress until the joint configuration is left, because the outgoing quorum needs it.
+   */
   #remove(id: RaftId): void {
     this.incoming.delete(id);
     this.learners.delete(id);
@@ -77,8 +81,8 @@ export class MembershipDraft {
   }
 
   /**
-   * Keeps progress of the member in its kind, with what is known of it. One that is new begins as active, so that the
-   * leader does not step down before it could answer.
+   * Tracks the member as a voter or learner, preserving known progress. A new member starts as recently active, so that
+   * the leader does not step down before it can respond.
    */
   track(id: RaftId, kind: { readonly isLearner: boolean }): void {
     const known = this.#progress.get(id);
@@ -91,7 +95,7 @@ export class MembershipDraft {
     }
   }
 
-  /** The outgoing half is given up: who waited to become a learner does, who has no part any more is forgotten. */
+  /** Drops the outgoing set. Pending learners become learners, and the progress of former members is deleted. */
   dropOutgoing(): void {
     for (const id of this.learnersNext) {
       this.learners.add(id);
@@ -105,7 +109,7 @@ export class MembershipDraft {
     this.autoLeave = false;
   }
 
-  /** The membership as drafted. Asserts its invariants. */
+  /** Returns the resulting configuration after asserting its invariants. */
   finish(): Membership {
     const config: Configuration = {
       voters: new JointQuorum({ incoming: this.incoming, outgoing: this.outgoing }),
@@ -117,7 +121,7 @@ export class MembershipDraft {
     const members = new Set([...config.voters.ids(), ...config.learners]);
     invariant(
       members.size === this.#progress.size && [...members].every((id) => this.#progress.has(id)),
-      "progress is kept of exactly the members",
+      "progress must be tracked for exactly the members",
     );
     return { config, progress: this.#progress };
   }

@@ -1,4 +1,4 @@
-// Elections: who may start one, whom to ask, whom to vote for, and when it is won (Raft 5.2, 5.4.1; thesis 9.6).
+// Leader election: campaigning, voting and counting votes (Raft 5.2, 5.4.1; thesis 9.6).
 
 import type { EntryId } from "../entry.ts";
 import { NONE } from "../ids.ts";
@@ -11,10 +11,10 @@ import { type Raft, isConfChange } from "./state.ts";
 const SCAN_BYTES = 1024 * 1024;
 const TRANSFER = new TextEncoder().encode("transfer");
 
-/** How an election came about. A transfer asks nobody beforehand: the leader itself wants it. */
+/** A leadership transfer skips the pre-vote, because the leader itself requested it. */
 export type Campaign = "preElection" | "election" | "transfer";
 
-/** Starts an election, unless this node leads, has no vote, or has a membership change to apply first. */
+/** Starts an election, unless this node is the leader, is not a voter, or has an unapplied configuration change. */
 export function hup(raft: Raft, campaign: Campaign): void {
   const { term } = raft;
   if (raft.role === "leader") {
@@ -29,13 +29,13 @@ export function hup(raft: Raft, campaign: Campaign): void {
   }
 }
 
-/** A committed change that is not applied decides who has a vote; without it a majority may be none. */
+/** An unapplied committed change may alter the voters, so a majority of the old ones might not be a quorum. */
 function hasUnappliedConfChange(raft: Raft): boolean {
   const { log } = raft;
   let next = log.applied + 1;
   while (next <= log.committed) {
     const entries = log.slice(next, log.committed + 1, SCAN_BYTES);
-    // The snapshot that replaced the entries holds their outcome.
+    // The snapshot that replaced these entries already includes their effect.
     if (entries === "compacted" || entries.length === 0) return false;
     if (entries.some(isConfChange)) return true;
     next += entries.length;
@@ -47,12 +47,12 @@ function startCampaign(raft: Raft, campaign: Campaign): void {
   const type: VoteRequestType = campaign === "preElection" ? "preVote" : "vote";
   if (type === "preVote") becomePreCandidate(raft);
   else becomeCandidate(raft);
-  // A pre-vote asks about the term to come, without entering it.
+  // A pre-vote asks about the next term without entering it.
   const term = type === "preVote" ? raft.term + 1 : raft.term;
   const last = raft.log.lastId();
   for (const to of [...raft.tracker.config.voters.ids()].sort((a, b) => a - b)) {
     if (to === raft.id) {
-      // The own vote counts once it is durable, like any other.
+      // The node's own vote counts only once it is durable, like any other.
       raft.send({ type: responseTo(type), to, term });
       continue;
     }
@@ -92,8 +92,8 @@ function decision(
 }
 
 /**
- * Whether a request for a vote in a higher term is not even looked at: this node hears a leader. A node that was away
- * must not unseat it (thesis 4.2.3, 6.4). A transfer is the leader's own wish.
+ * Whether to ignore a vote request for a higher term because this node has a live leader, which a rejoining node must
+ * not disrupt (thesis 4.2.3, 6.4). Leadership transfers are exempt.
  */
 export function ignoresVote(raft: Raft, m: Message): boolean {
   const hearsLeader =
@@ -108,19 +108,19 @@ function isTransfer(m: Message): boolean {
   return m.context.length === TRANSFER.length && m.context.every((byte, i) => byte === TRANSFER[i]);
 }
 
-/** Answers a request for a vote or a pre-vote of this term or, for a pre-vote, a higher one. */
+/** Responds to a vote request for the current term, or to a pre-vote request for the current or a higher term. */
 export function answerVote(raft: Raft, m: Message): void {
   const type = requestOf(m);
   const canVote =
     raft.vote === m.from || (raft.vote === NONE && raft.leader === NONE) || (type === "preVote" && m.term > raft.term);
-  // A learner votes too: the candidate may know that it is a voter by now.
+  // Learners vote too, because the candidate may know that this node has been promoted.
   const granted = canVote && raft.log.isUpToDate({ term: m.logTerm, index: m.index });
   raft.trace({ kind: "voteDecided", outcome: granted ? "granted" : "rejected", ...decision(raft, m) });
   if (!granted) {
     raft.send({ type: responseTo(type), to: m.from, term: raft.term, reject: true });
     return;
   }
-  // The answer to a pre-vote says the term it was asked about, which this node does not enter.
+  // A pre-vote response carries the requested term, which this node does not enter.
   raft.send({ type: responseTo(type), to: m.from, term: m.term });
   if (type === "vote") {
     raft.electionElapsed = 0;
@@ -128,13 +128,13 @@ export function answerVote(raft: Raft, m: Message): void {
   }
 }
 
-/** Refuses a pre-vote for a term that is over. Silence would leave a node of an older term asking for ever. */
+/** Rejects a pre-vote for a past term. Without a response, a node in an older term would retry forever. */
 export function refuseOldPreVote(raft: Raft, m: Message): void {
   raft.trace({ kind: "voteDecided", outcome: "rejected", ...decision(raft, m) });
   raft.send({ type: "preVoteResp", to: m.from, term: raft.term, reject: true });
 }
 
-/** Counts an answer to this node's own election. */
+/** Counts a response to this node's campaign. */
 export function countVote(raft: Raft, m: Message): void {
   const type = requestOf(m);
   const { term } = raft;
@@ -143,13 +143,13 @@ export function countVote(raft: Raft, m: Message): void {
   const { granted, rejected, result } = raft.tracker.tallyVotes();
   raft.trace({ kind: "votesCounted", type, granted, rejected, term });
   if (result === "lost") {
-    // A refused pre-vote may come from a later term; this node stays in its own.
+    // A pre-vote rejection may come from a later term, but this node stays in its own.
     becomeFollower(raft, { term, leader: NONE });
   } else if (result === "won" && type === "preVote") {
     startCampaign(raft, "election");
   } else if (result === "won" && (!raft.config.ownVoteFirst || raft.tracker.votes.get(raft.id) === true)) {
-    // The others' votes do not suffice. A leader whose own term is not durable could crash, win the same term again by
-    // their repeated votes, and put other entries where it had sent some: its own vote proves the term stored.
+    // The node's own vote proves that its term is durable. Without it, the leader could crash, win the same term again
+    // with the same votes, and replace entries that it had already sent.
     becomeLeader(raft);
     broadcastAppend(raft);
   }

@@ -1,4 +1,4 @@
-// The rules of followers, and what candidates do with a leader's words: they follow it (Raft 5.2, 5.3, 7).
+// Message handling for followers and candidates (Raft 5.2, 5.3, 7).
 
 import type { SnapshotRef } from "../log-reader.ts";
 import { NONE } from "../ids.ts";
@@ -30,7 +30,7 @@ export function stepFollower(raft: Raft, m: Message): StepError | null {
       return null;
     case "timeoutNow":
       raft.trace({ kind: "timeoutNowReceived", from: m.from, term: raft.term });
-      // A transfer is wanted by the leader itself: nobody need be asked beforehand.
+      // The leader requested the transfer, so the pre-vote is skipped.
       hup(raft, "transfer");
       return null;
     case "readIndex":
@@ -78,7 +78,7 @@ function forwardProposal(raft: Raft, m: Message): StepError | null {
     raft.trace({ kind: "proposalDropped", reason: "not-forwarding", term, peer: raft.leader });
     return DROPPED;
   }
-  // A proposal that was passed on by another member keeps the name of its first sender.
+  // A forwarded proposal keeps its original sender.
   raft.messages.push({ ...m, to: raft.leader });
   return null;
 }
@@ -101,7 +101,7 @@ function heedLeader(raft: Raft, m: Message): StepError | null {
 function handleAppend(raft: Raft, m: Message): StepError | null {
   const { log } = raft;
   if (m.index < log.committed) {
-    // An old message: everything up to the commit agrees with the leader already.
+    // The message is stale. The log already matches the leader's up to the commit index.
     raft.send({ type: "appResp", to: m.from, index: log.committed });
     return null;
   }
@@ -109,7 +109,7 @@ function handleAppend(raft: Raft, m: Message): StepError | null {
   const outcome = log.maybeAppend({ previous, entries: m.entries, commit: m.commit });
   if (outcome.kind === "diverged") {
     raft.trace({ kind: "logDiverged", index: outcome.index, commit: log.committed, last: log.lastIndex() });
-    return { kind: "diverged", detail: `entry ${outcome.index} of the leader contradicts a committed one` };
+    return { kind: "diverged", detail: `entry ${outcome.index} of the leader conflicts with a committed entry` };
   }
   if (outcome.kind === "appended") {
     raft.send({ type: "appResp", to: m.from, index: outcome.lastNew });
@@ -117,7 +117,7 @@ function handleAppend(raft: Raft, m: Message): StepError | null {
   }
   const existingTerm = log.termOrZero(m.index);
   raft.trace({ kind: "appendRejected", from: m.from, previous, existingTerm });
-  // Point the leader at the last place where the logs may agree: it skips whole terms of this node's wrong tail.
+  // Hint at the last index where the logs may match, so that the leader skips entire terms of the conflicting tail.
   const hint = log.findConflictByTerm({ term: m.logTerm, index: Math.min(m.index, log.lastIndex()) });
   raft.send({
     type: "appResp",
@@ -133,9 +133,9 @@ function handleAppend(raft: Raft, m: Message): StepError | null {
 function handleHeartbeat(raft: Raft, m: Message): StepError | null {
   const { log } = raft;
   if (m.commit > log.lastIndex()) {
-    // A leader commits no further than this node acknowledged: entries it promised to keep are gone.
+    // A leader only sends a commit index that this node has acknowledged, so durable entries were lost.
     raft.trace({ kind: "logDiverged", index: m.commit, commit: log.committed, last: log.lastIndex() });
-    return { kind: "diverged", detail: `the leader counts on entry ${m.commit}, the log ends at ${log.lastIndex()}` };
+    return { kind: "diverged", detail: `the leader expects entry ${m.commit}, but the log ends at ${log.lastIndex()}` };
   }
   log.commitTo(m.commit);
   raft.send({ type: "heartbeatResp", to: m.from, context: m.context });

@@ -1,5 +1,4 @@
-// The rules of leaders: proposals, what followers answer, and the check that a quorum still listens
-// (Raft 5.3, 5.4; thesis 6.2).
+// Message handling for leaders: proposals, followers' responses and the quorum check (Raft 5.3, 5.4; thesis 6.2).
 
 import { NONE } from "../ids.ts";
 import type { Message } from "../message.ts";
@@ -32,7 +31,7 @@ export function stepLeader(raft: Raft, m: Message): StepError | null {
   }
 }
 
-/** What concerns one peer: its answers, and reports about it. */
+/** Handles a peer's responses and the driver's reports about that peer. */
 function stepPeer(raft: Raft, m: Message): StepError | null {
   const progress = raft.tracker.progress.get(m.from);
   if (progress === undefined) {
@@ -48,7 +47,7 @@ function stepPeer(raft: Raft, m: Message): StepError | null {
     case "heartbeatResp":
       progress.recentActive = true;
       progress.msgAppFlowPaused = false;
-      // One that lags, or whose place in the log is being probed, gets an append. With a full window it is empty.
+      // A peer that lags or is being probed gets an append, which is empty if its window is full.
       if (progress.match < raft.log.lastIndex() || progress.state === "probe") sendAppend(raft, m.from);
       confirmReads(raft, m);
       return null;
@@ -56,7 +55,7 @@ function stepPeer(raft: Raft, m: Message): StepError | null {
       handleSnapshotStatus(raft, m, progress);
       return null;
     case "unreachable":
-      // Appends sent ahead are probably lost: find the peer's place again.
+      // Pipelined appends were probably lost, so probe the peer again.
       if (progress.state === "replicate") progress.becomeProbe();
       raft.trace({ kind: "peerUnreachable", peer: m.from, progress: viewProgress(progress) });
       return null;
@@ -68,7 +67,7 @@ function stepPeer(raft: Raft, m: Message): StepError | null {
   }
 }
 
-/** Steps down unless a quorum was heard since the last check, then begins to listen anew. */
+/** Steps down unless a quorum responded since the last check, then resets the activity flags. */
 function checkQuorum(raft: Raft): void {
   if (!raft.tracker.quorumActive()) {
     raft.trace({ kind: "quorumInactive", term: raft.term });
@@ -82,7 +81,7 @@ function checkQuorum(raft: Raft): void {
 function handleRejection(raft: Raft, m: Message, progress: Progress): void {
   const hint = { term: m.logTerm, index: m.rejectHint };
   raft.trace({ kind: "rejectionReceived", from: m.from, hint, index: m.index });
-  // Everything of this log above the hint's term is not in the follower's: skip those terms in one step.
+  // Entries with a term above the hint's cannot be in the follower's log, so skip those terms in one step.
   const nextProbe = m.logTerm > 0 ? raft.log.findConflictByTerm(hint).index : m.rejectHint;
   if (!progress.maybeDecreaseTo({ rejected: m.index, matchHint: nextProbe })) return;
   raft.trace({ kind: "progressDecreased", peer: m.from, progress: viewProgress(progress) });
@@ -94,7 +93,7 @@ function handleAcknowledgement(raft: Raft, m: Message, progress: Progress): Step
   if (m.index > raft.log.lastIndex()) {
     return { kind: "malformed", detail: `${m.from} acknowledges entry ${m.index} beyond the leader's log` };
   }
-  // A probe that is acknowledged where it stands still lets the peer replicate again.
+  // An acknowledged probe resumes replication even if it does not advance the match index.
   const isProbed = progress.state === "probe" && progress.match === m.index;
   if (!progress.maybeUpdate(m.index) && !isProbed) return null;
   if (progress.state === "probe") {
@@ -102,12 +101,12 @@ function handleAcknowledgement(raft: Raft, m: Message, progress: Progress): Step
   } else if (progress.state === "replicate") {
     progress.inflights.freeUpTo(m.index);
   } else if (progress.match + 1 >= raft.log.firstIndex()) {
-    // However it got there, the log can take it on from here, whatever snapshot is pending.
+    // The peer can now be served from the log, regardless of any pending snapshot.
     raft.trace({ kind: "snapshotCaughtUp", peer: m.from, progress: viewProgress(progress) });
     progress.becomeProbe();
     progress.becomeReplicate();
   } else if (progress.match >= progress.pendingSnapshot) {
-    // The snapshot arrived, but the log has been compacted beyond it meanwhile: the next one is due.
+    // The snapshot arrived, but the log has since been compacted past it, so another one is needed.
     progress.becomeProbe();
     raft.trace({ kind: "snapshotReported", peer: m.from, progress: viewProgress(progress) });
   }
@@ -118,7 +117,7 @@ function handleAcknowledgement(raft: Raft, m: Message, progress: Progress): Step
     sendAppend(raft, m.from);
   }
   if (m.from === raft.id) return null;
-  // The acknowledgement may have opened the window for more than one append.
+  // The acknowledgement may have freed room for several appends.
   while (maybeSendAppend(raft, { to: m.from, evenIfEmpty: false }));
   finishTransfer(raft, m, progress);
   return null;
@@ -126,11 +125,11 @@ function handleAcknowledgement(raft: Raft, m: Message, progress: Progress): Step
 
 function handleSnapshotStatus(raft: Raft, m: Message, progress: Progress): void {
   if (progress.state !== "snapshot") return;
-  // After a failure the peer is probed from where it was before, not from the snapshot's index.
+  // After a failure, probe from the previous position instead of the snapshot's index.
   if (m.reject) progress.pendingSnapshot = 0;
   progress.becomeProbe();
   const kind = m.reject ? "snapshotFailed" : "snapshotReported";
   raft.trace({ kind, peer: m.from, progress: viewProgress(progress) });
-  // Wait for its own acknowledgement, or for a heartbeat's before trying again.
+  // Wait for the peer's acknowledgement or a heartbeat response before trying again.
   progress.msgAppFlowPaused = true;
 }

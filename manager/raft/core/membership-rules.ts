@@ -1,4 +1,4 @@
-// What a change would make of the present membership, without making it so.
+// Computes configurations from changes and stored state, without applying them.
 
 import type { ConfChange } from "../conf-change.ts";
 import type { ConfState } from "../conf-state.ts";
@@ -10,13 +10,13 @@ export function changeMembership(raft: Raft, change: ConfChange): ChangeOutcome 
   return changed({ tracker: raft.tracker, lastIndex: raft.log.lastIndex() }, change);
 }
 
-/** Why the change cannot be made of the present membership; null where it can. */
+/** Returns why the change is invalid for the current configuration, or null if it is valid. */
 export function checkConfChange(raft: Raft, change: ConfChange): string | null {
   const outcome = changeMembership(raft, change);
   return outcome.kind === "ok" ? null : outcome.reason;
 }
 
-/** The membership that was stored. */
+/** Rebuilds a stored configuration. */
 export function membershipOf(raft: Raft, conf: ConfState): Membership {
   return restored({ tracker: raft.tracker, lastIndex: raft.log.lastIndex() }, conf);
 }

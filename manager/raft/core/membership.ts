@@ -1,5 +1,6 @@
-// Membership: a change takes effect when its entry is applied, a snapshot brings the one of its index, and a leader
-// acts on what it means for the commit, for new members and for itself (thesis 4).
+// Applies configurations. A change takes effect when its entry is applied, and a snapshot carries the configuration of
+// its index. The leader then updates the commit index, contacts new members and steps down if it was removed (thesis
+// 4).
 
 import { invariant } from "../assert.ts";
 import type { ConfChange } from "../conf-change.ts";
@@ -14,12 +15,11 @@ import { becomeFollower } from "./roles.ts";
 import { type Raft, newTracker } from "./state.ts";
 
 /**
- * Applies a committed change; null where the membership is that of a later index already. Asserts that the change fits
- * the membership: the leader checked it when it was proposed.
+ * Applies a committed change. Returns null if the configuration is already that of a later index. Asserts that the
+ * change is valid, since the leader checked it when it was proposed.
  */
 export function applyConfChange(raft: Raft, change: ConfChange, index: Index): ConfState | null {
-  // A snapshot's membership holds from the moment it is received, while older entries may still be under way to the
-  // application.
+  // A snapshot's configuration takes effect on receipt, while older entries may still be waiting to be applied.
   if (index <= raft.confIndex) return null;
   const next = changeMembership(raft, change);
   invariant(
@@ -30,7 +30,7 @@ export function applyConfChange(raft: Raft, change: ConfChange, index: Index): C
   return switchTo(raft, next.membership);
 }
 
-/** Takes a membership as it is stored: at the start, and with a snapshot. */
+/** Loads a stored configuration, at startup or from a snapshot. */
 export function restoreMembership(raft: Raft, stored: { readonly conf: ConfState; readonly index: Index }): void {
   raft.tracker = newTracker(raft.config);
   raft.confIndex = stored.index;
@@ -50,16 +50,17 @@ function switchTo(
   raft.isLearner = self?.isLearner ?? false;
   if (raft.role !== "leader") return conf;
   if (self === undefined || raft.isLearner) {
-    // A leader that has no vote any more must not go on: it would commit and answer reads for others' quorums.
+    // A leader that is no longer a voter must step down, or it would commit and serve reads for a quorum it is not part
+    // of.
     if (raft.config.stepDownOnRemoval) becomeFollower(raft, { term: raft.term, leader: NONE });
     return conf;
   }
   if (conf.voters.length === 0) return conf;
   if (maybeCommit(raft)) {
-    // A smaller quorum may hold more than the former one did.
+    // A smaller quorum may commit more entries than the previous one.
     broadcastAppend(raft);
   } else {
-    // New members need not wait for the next heartbeat.
+    // Probe new members without waiting for the next heartbeat.
     for (const to of tracker.sortedIds()) {
       if (to !== raft.id) maybeSendAppend(raft, { to, evenIfEmpty: false });
     }
@@ -68,25 +69,28 @@ function switchTo(
   return conf;
 }
 
-/** Entries up to the index are applied. A leader leaves a joint membership that is to be left by itself. */
+/**
+ * Records that entries up to the index are applied. A leader then leaves a joint configuration that has autoLeave set.
+ */
 export function appliedTo(raft: Raft, applied: { readonly index: Index; readonly bytes: number }): void {
   const index = Math.max(applied.index, raft.log.applied);
   raft.log.appliedTo(index, applied.bytes);
   if (raft.role !== "leader" || !raft.tracker.config.autoLeave || index < raft.pendingConfIndex) return;
   const leave = encodeConfChange({ transition: "auto", changes: [], context: new Uint8Array(0) }, "batch");
-  // Dropped while leadership is handed over: then the next leader does it, or this one with the next applied entry.
+  // The proposal is dropped during a leadership transfer. The next leader retries, or this one on the next applied
+  // entry.
   const conf = raft.tracker.confState();
   const dropped = proposeAsLeader(raft, [leave]);
   raft.trace({ kind: dropped === null ? "autoLeaveStarted" : "autoLeavePostponed", conf });
 }
 
-/** A received snapshot is durable, and with it everything up to its index applied. */
+/** Records that a received snapshot is durable, which applies everything up to its index. */
 export function snapshotStored(raft: Raft, snapshot: SnapshotRef): void {
   raft.log.stableSnapshotTo(snapshot.index);
   appliedTo(raft, { index: snapshot.index, bytes: 0 });
 }
 
-/** Replaces the log by a leader's snapshot, unless the log holds as much already. Whether it did. */
+/** Replaces the log with the leader's snapshot unless the log already covers it. Returns whether it did. */
 export function restoreSnapshot(raft: Raft, snapshot: SnapshotRef): boolean {
   const id = { term: snapshot.term, index: snapshot.index };
   if (snapshot.index <= raft.log.committed) return false;
@@ -100,7 +104,7 @@ export function restoreSnapshot(raft: Raft, snapshot: SnapshotRef): boolean {
     return false;
   }
   if (raft.log.matches(id)) {
-    // The entries are here: only the commit was behind.
+    // The log has the entries, and only the commit index was behind.
     const last = raft.log.lastId();
     raft.trace({ kind: "snapshotSkipped", snapshot: id, commit: raft.log.committed, last });
     raft.log.commitTo(snapshot.index);

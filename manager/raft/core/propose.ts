@@ -1,4 +1,4 @@
-// Proposals: how a leader takes them into its log, and which membership changes it refuses (thesis 4.1, 4.3).
+// Appends proposals to the leader's log and validates configuration changes (thesis 4.1, 4.3).
 
 import type { ConfChange } from "../conf-change.ts";
 import { decodeConfChange } from "../conf-change-codec.ts";
@@ -9,7 +9,7 @@ import type { StepError } from "../ready.ts";
 import { broadcastAppend } from "./replicate.ts";
 import type { Raft } from "./state.ts";
 
-/** An entry that has no place in a log yet. */
+/** An entry without a term or index yet. */
 export interface Proposal {
   readonly type: EntryType;
   readonly data: Uint8Array;
@@ -17,7 +17,7 @@ export interface Proposal {
 
 export const DROPPED: StepError = { kind: "proposal-dropped" };
 
-/** Takes a batch of proposals into the leader's log and sends it on: all of it or none. */
+/** Atomically appends a batch of proposals to the leader's log and replicates it. */
 export function proposeAsLeader(raft: Raft, proposals: readonly Proposal[]): StepError | null {
   if (!raft.tracker.progress.has(raft.id)) return drop(raft, "not-member");
   if (raft.transferTo !== NONE) return drop(raft, "transferring");
@@ -40,7 +40,7 @@ export function proposeAsLeader(raft: Raft, proposals: readonly Proposal[]): Ste
   return null;
 }
 
-/** The proposal, or an empty one in place of a refused membership change; null where its bytes are no change. */
+/** Returns the proposal, an empty entry in place of a rejected configuration change, or null for a malformed change. */
 function checkProposal(raft: Raft, at: { readonly proposal: Proposal; readonly index: Index }): Proposal | null {
   const { proposal, index } = at;
   if (proposal.type === ENTRY_NORMAL) return proposal;
@@ -55,7 +55,7 @@ function checkProposal(raft: Raft, at: { readonly proposal: Proposal; readonly i
   return { type: ENTRY_NORMAL, data: new Uint8Array(0) };
 }
 
-/** Why the change must not enter the log now; null where it may. */
+/** Returns why the change must not be appended now, or null if it may be. */
 function refusal(raft: Raft, change: ConfChange): string | null {
   if (raft.pendingConfIndex > raft.log.applied) {
     return `possible unapplied conf change at index ${raft.pendingConfIndex} (applied to ${raft.log.applied})`;
@@ -68,8 +68,8 @@ function refusal(raft: Raft, change: ConfChange): string | null {
 }
 
 /**
- * Appends to the leader's own log, in its term. The leader acknowledges the entries to itself by a message that is
- * delivered once they are durable. False where the bytes that are not committed yet would exceed their limit.
+ * Appends to the leader's log in the current term. The leader acknowledges the entries to itself with a message that is
+ * delivered once they are durable. Returns false if the limit on uncommitted bytes would be exceeded.
  */
 export function appendEntries(raft: Raft, proposals: readonly Proposal[]): boolean {
   const last = raft.log.lastIndex();

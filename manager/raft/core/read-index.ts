@@ -1,4 +1,4 @@
-// Who answers a read request and when (thesis 6.4). What cannot be served is refused, never silently dropped here.
+// Handles ReadIndex requests (thesis 6.4). A request that cannot be served is rejected, never silently dropped.
 
 import { NONE, type RaftId } from "../ids.ts";
 import type { Message } from "../message.ts";
@@ -9,7 +9,7 @@ import { decodeRound } from "./reads.ts";
 import { broadcastHeartbeat } from "./replicate.ts";
 import type { Raft } from "./state.ts";
 
-/** A follower passes its callers' requests on; a request that another member passed to it has missed the leader. */
+/** A follower forwards its own requests to the leader and rejects requests that another member forwarded to it. */
 export function readAsFollower(raft: Raft, m: Message): StepError | null {
   if (m.type === "readIndexResp") {
     if (m.reject) raft.readStates.push({ kind: "refused", reason: "leadership-lost", context: m.context });
@@ -24,7 +24,7 @@ export function readAsFollower(raft: Raft, m: Message): StepError | null {
 
 export function readAsLeader(raft: Raft, m: Message): StepError | null {
   const request = { from: m.from, context: m.context };
-  // A leader that was removed, or an asker that was, may be behind whatever the members have committed since.
+  // A removed leader or requester may be behind what the members have since committed.
   if (!raft.isVoter || !raft.tracker.progress.has(m.from)) return refuse(raft, request, "not-member");
   if (raft.reads.isFull) return refuse(raft, request, "too-many");
   if (!raft.hasCommittedInTerm) {
@@ -36,7 +36,7 @@ export function readAsLeader(raft: Raft, m: Message): StepError | null {
   return null;
 }
 
-/** The leader has committed in its term: reads that waited for it begin their rounds. */
+/** Starts rounds for the reads that waited for the leader's first commit in its term. */
 export function releasePostponedReads(raft: Raft): void {
   if (!raft.hasCommittedInTerm) return;
   for (const request of raft.reads.takePostponed()) openRound(raft, request);
@@ -44,7 +44,7 @@ export function releasePostponedReads(raft: Raft): void {
 
 function openRound(raft: Raft, request: ReadRequest): void {
   const index = raft.log.committed;
-  // The only voter needs nobody's word; but that voter must be this node.
+  // A single voter needs no confirmation, provided that it is this node.
   if (raft.tracker.config.voters.isSingleton && raft.isVoter) {
     answer(raft, { request, index });
     return;
@@ -53,7 +53,7 @@ function openRound(raft: Raft, request: ReadRequest): void {
   broadcastHeartbeat(raft);
 }
 
-/** A member confirmed this leadership: answer what a quorum has confirmed by now. */
+/** Records a member's confirmation of leadership and answers the reads that a quorum has now confirmed. */
 export function confirmReads(raft: Raft, m: Message): void {
   const round = decodeRound(m.context);
   if (round === 0) return;
@@ -72,7 +72,7 @@ function answer(raft: Raft, read: ReadAnswer): void {
 function refuse(raft: Raft, request: ReadRequest, reason: ReadRefusal): StepError | null {
   raft.trace({ kind: "readRefused", term: raft.term, reason });
   if (request.from === raft.id) return { kind: "read-refused", reason };
-  // Before its first term a node has nothing to say.
+  // A node cannot send responses before its first term.
   if (raft.term > 0) raft.send({ type: "readIndexResp", to: request.from, context: request.context, reject: true });
   return null;
 }

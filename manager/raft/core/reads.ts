@@ -1,13 +1,12 @@
-// Linearizable reads by the read index (thesis 6.4): a leader notes its commit, asks a quorum in a heartbeat round
-// whether it still leads, and answers once they say so. Never by a lease: a paused process serves stale data.
-// Rounds are numbered within one leadership; a heartbeat carries the newest, and its answer covers all older ones.
-//
-// Bound: at most `max` reads wait, in rounds or for the leader's first commit of its term; further ones are refused.
+// Tracks ReadIndex rounds (thesis 6.4). The leader records its commit index, confirms its leadership with a heartbeat
+// round, and then responds. Leases are not used, because a paused process would serve stale data. Rounds are numbered
+// per term. A heartbeat carries the latest round, and its response also confirms all earlier ones. At most `max` reads
+// can wait.
 
 import type { Index, RaftId } from "../ids.ts";
 
 export interface ReadRequest {
-  /** Who asked; this node's own id for its own callers. */
+  /** The requesting node, which is this node for local reads. */
   readonly from: RaftId;
   readonly context: Uint8Array;
 }
@@ -21,7 +20,7 @@ export class ReadRounds {
   readonly #max: number;
   #round = 0;
   #waiting: { readonly round: number; readonly index: Index; readonly request: ReadRequest }[] = [];
-  /** Invariant: holds no member's answer to a round above #round. */
+  /** Invariant: no acknowledged round is above #round. */
   readonly #acked = new Map<RaftId, number>();
   #postponed: ReadRequest[] = [];
 
@@ -33,12 +32,12 @@ export class ReadRounds {
     return this.#waiting.length + this.#postponed.length >= this.#max;
   }
 
-  /** The round a heartbeat should carry; 0 while nobody waits. */
+  /** The round that a heartbeat should carry, or 0 if no reads are waiting. */
   get pendingRound(): number {
     return this.#waiting.length === 0 ? 0 : this.#round;
   }
 
-  /** Keeps a read until the leader has committed in its term. */
+  /** Holds a read until the leader has committed in its term. */
   postpone(request: ReadRequest): void {
     this.#postponed.push(request);
   }
@@ -49,31 +48,31 @@ export class ReadRounds {
     return postponed;
   }
 
-  /** Opens a round for a read at the commit index. Returns its number. */
+  /** Starts a round for a read at the commit index and returns its number. */
   open(request: ReadRequest, index: Index): number {
     this.#round++;
     this.#waiting.push({ round: this.#round, index, request });
     return this.#round;
   }
 
-  /** A member confirmed the leadership in the round, and so in all before it. */
+  /** Records that a member confirmed leadership in this round and all earlier ones. */
   ack(from: RaftId, round: number): void {
     if (round > this.#round || round <= (this.#acked.get(from) ?? 0)) return;
     this.#acked.set(from, round);
   }
 
-  /** The newest round the member confirmed. */
+  /** Returns the latest round that the member confirmed. */
   ackedBy(from: RaftId): number {
     return this.#acked.get(from) ?? 0;
   }
 
-  /** Takes out the reads of rounds up to the one a quorum confirmed. */
+  /** Removes and returns the reads of all rounds up to the confirmed one. */
   takeConfirmed(round: number): readonly ReadAnswer[] {
     const count = this.#waiting.findIndex((read) => read.round > round);
     return this.#waiting.splice(0, count === -1 ? this.#waiting.length : count);
   }
 
-  /** Takes out every read that is not answered, and starts anew. */
+  /** Removes and returns all pending reads, and resets the round number. */
   clear(): readonly ReadRequest[] {
     const lost = [...this.#waiting.map((read) => read.request), ...this.#postponed];
     this.#waiting = [];
@@ -86,7 +85,7 @@ export class ReadRounds {
 
 const NO_BYTES = new Uint8Array(0);
 
-/** A round as a heartbeat carries it. */
+/** Encodes a round as a heartbeat's context. */
 export function encodeRound(round: number): Uint8Array {
   if (round === 0) return NO_BYTES;
   const bytes = new Uint8Array(8);
@@ -94,7 +93,7 @@ export function encodeRound(round: number): Uint8Array {
   return bytes;
 }
 
-/** 0 for bytes that are no round. */
+/** Returns 0 if the bytes are not a valid round. */
 export function decodeRound(bytes: Uint8Array): number {
   if (bytes.length !== 8) return 0;
   const round = new DataView(bytes.buffer, bytes.byteOffset, 8).getBigUint64(0);

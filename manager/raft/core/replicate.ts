@@ -1,5 +1,5 @@
-// The leader's side of replication: what to send to whom (Raft 5.3), within each peer's window, and the commit that
-// follows from what they hold (Raft 5.4.2).
+// Log replication on the leader: sends appends within each peer's window (Raft 5.3) and advances the commit index (Raft
+// 5.4.2).
 
 import { invariant } from "../assert.ts";
 import { confStateHas } from "../conf-state.ts";
@@ -10,12 +10,12 @@ import { viewProgress } from "./view.ts";
 import { encodeRound } from "./reads.ts";
 import type { Raft } from "./state.ts";
 
-/** Sends the peer what it needs next, if it may be sent anything; an empty append where there is nothing new. */
+/** Sends the peer its next entries unless it is paused. Sends an empty append if there are none. */
 export function sendAppend(raft: Raft, to: RaftId): void {
   maybeSendAppend(raft, { to, evenIfEmpty: true });
 }
 
-/** Whether something was sent: an append or, where the log no longer holds what the peer needs, a snapshot. */
+/** Sends an append, or a snapshot if the entries were compacted. Returns whether anything was sent. */
 export function maybeSendAppend(raft: Raft, wish: { readonly to: RaftId; readonly evenIfEmpty: boolean }): boolean {
   const { to } = wish;
   const progress = progressOf(raft, to);
@@ -24,7 +24,7 @@ export function maybeSendAppend(raft: Raft, wish: { readonly to: RaftId; readonl
   const previousTerm = raft.log.term(previous);
   if (typeof previousTerm !== "number") return maybeSendSnapshot(raft, to, progress);
   let entries: readonly Entry[] | "compacted" = [];
-  // A full window still gets empty appends: if all of it was lost, the peer's answer opens it again.
+  // A peer with a full window still gets empty appends. If the entire window was lost, its response reopens it.
   if (progress.state !== "replicate" || !progress.inflights.full()) {
     entries = raft.log.entriesFrom(progress.next, raft.config.maxMessageBytes);
   }
@@ -41,8 +41,8 @@ function maybeSendSnapshot(raft: Raft, to: RaftId, progress: Progress): boolean 
   if (!progress.recentActive) return notSent(raft, to, "inactive");
   const snapshot = raft.log.snapshot(to);
   if (snapshot === "unavailable") return notSent(raft, to, "unavailable");
-  // A receiver outside the snapshot's membership would have to be told a newer one; that breaks safety with joint
-  // changes. Storage cuts a fresh snapshot, and the next heartbeat's answer asks again.
+  // The snapshot's configuration must include the receiver, and substituting a newer one is unsafe with joint
+  // consensus. Storage takes a new snapshot, and the next heartbeat response triggers a retry.
   if (!confStateHas(snapshot.conf, to)) return notSent(raft, to, "lacks-peer");
   raft.trace({
     kind: "snapshotSent",
@@ -63,33 +63,32 @@ function notSent(raft: Raft, peer: RaftId, reason: "inactive" | "unavailable" | 
   return false;
 }
 
-/** Sends every other member what it needs next. */
 export function broadcastAppend(raft: Raft): void {
   for (const id of raft.tracker.sortedIds()) {
     if (id !== raft.id) sendAppend(raft, id);
   }
 }
 
-/** Tells every other member that this node leads; carries the newest read round. */
+/** Sends heartbeats, which carry the latest read round. */
 export function broadcastHeartbeat(raft: Raft): void {
   const context = encodeRound(raft.reads.pendingRound);
   for (const to of raft.tracker.sortedIds()) {
     if (to === raft.id) continue;
     const progress = progressOf(raft, to);
-    // Never beyond what the peer is known to hold: what follows there may still be replaced.
+    // Never send a commit index beyond the peer's match index, because its later entries may still be replaced.
     const commit = Math.min(progress.match, raft.log.committed);
     raft.send({ type: "heartbeat", to, commit, context });
     progress.onCommitSent(commit);
   }
 }
 
-/** Commits what a quorum holds, if it ends in an entry of this term (Raft 5.4.2). */
+/** Commits the highest index that a quorum has stored, if that entry is from the current term (Raft 5.4.2). */
 export function maybeCommit(raft: Raft): boolean {
   return raft.log.maybeCommit({ term: raft.term, index: raft.tracker.committed() });
 }
 
 function progressOf(raft: Raft, id: RaftId): Progress {
   const progress = raft.tracker.progress.get(id);
-  invariant(progress !== undefined, `no progress is kept of ${id}`);
+  invariant(progress !== undefined, `no progress is tracked for ${id}`);
   return progress;
 }

@@ -1,4 +1,4 @@
-// The four roles and what each begins with (Raft 5.1, 5.2; thesis 9.6).
+// Transitions between the four roles (Raft 5.1, 5.2; thesis 9.6).
 
 import { invariant } from "../assert.ts";
 import { ENTRY_NORMAL } from "../entry.ts";
@@ -13,7 +13,7 @@ export function becomeFollower(raft: Raft, at: { readonly term: Term; readonly l
   raft.trace({ kind: "becameFollower", term: raft.term, leader: at.leader });
 }
 
-/** A new term and a vote for itself; the vote counts once it is durable. */
+/** Starts a new term and votes for itself. The vote counts once it is durable. */
 export function becomeCandidate(raft: Raft): void {
   invariant(raft.role !== "leader", "a leader does not campaign");
   raft.reset(raft.term + 1);
@@ -22,7 +22,7 @@ export function becomeCandidate(raft: Raft): void {
   raft.trace({ kind: "becameCandidate", term: raft.term });
 }
 
-/** Asks who would vote. Neither term nor vote changes, so that nothing need be stored. */
+/** Starts a pre-vote. Neither the term nor the vote changes, so nothing has to be stored. */
 export function becomePreCandidate(raft: Raft): void {
   invariant(raft.role !== "leader", "a leader does not campaign");
   raft.tracker.resetVotes();
@@ -31,7 +31,7 @@ export function becomePreCandidate(raft: Raft): void {
   raft.trace({ kind: "becamePreCandidate", term: raft.term });
 }
 
-/** An empty entry of the new term lets the leader commit what it inherited (Raft 5.4.2, 8). */
+/** The leader appends an empty entry in its term, which lets it commit entries from earlier terms (Raft 5.4.2, 8). */
 export function becomeLeader(raft: Raft): void {
   invariant(raft.role !== "follower", "a follower does not become leader without an election");
   raft.reset(raft.term);
@@ -41,7 +41,7 @@ export function becomeLeader(raft: Raft): void {
   invariant(self !== undefined, "a leader is a member");
   self.becomeReplicate();
   self.recentActive = true;
-  // Any entry of the log may be a membership change that is not applied yet.
+  // Any entry in the log may be an unapplied configuration change.
   raft.pendingConfIndex = raft.log.lastIndex();
   const appended = appendEntries(raft, [{ type: ENTRY_NORMAL, data: new Uint8Array(0) }]);
   invariant(appended, "an empty entry is within every limit");

@@ -1,8 +1,8 @@
-// The state of one member, and the few operations every role shares: sending, and starting anew in a term.
-// The rules live beside it, one file per concern, as functions over this state. Nothing here decides a role.
+// The state of one Raft node and the operations that all roles share. The protocol rules are functions over this state
+// in the neighboring files.
 //
-// Invariants: term never decreases; vote changes only with the term or from NONE; leader is NONE or the one member
-// that this node follows in its term; transferTo is NONE unless this node leads.
+// Invariants: the term never decreases. The vote changes only with the term or from NONE. `leader` is NONE or the one
+// leader of the current term. `transferTo` is NONE unless this node is the leader.
 
 import { invariant } from "../assert.ts";
 import type { ResolvedConfig } from "../config.ts";
@@ -26,30 +26,30 @@ export class Raft {
   vote: RaftId = NONE;
   leader: RaftId = NONE;
   role: Role = "follower";
-  /** Whether this node takes part without a vote. */
+  /** Whether this node is a non-voting member. */
   isLearner = false;
 
-  /** Messages that depend on nothing unsynced; they may leave at once. */
+  /** Messages that do not depend on unsynced state and can be sent immediately. */
   messages: Message[] = [];
-  /** Votes and acknowledgements; they leave only after what they promise is durable. */
+  /** Votes and acknowledgements, which are sent only after the state that they report is durable. */
   messagesAfterAppend: Message[] = [];
   readStates: ReadState[] = [];
   readonly reads: ReadRounds;
 
   transferTo: RaftId = NONE;
   /**
-   * The index of the last membership change that may be in the log and not applied; a further one is taken only when
-   * that is applied. A new leader assumes its whole log.
+   * The index of the last configuration change that may be unapplied. Another change is accepted only after it is
+   * applied. A new leader conservatively uses its last index.
    */
   pendingConfIndex: Index = 0;
-  /** The index up to which the membership is that of the log: of its last change, or of the snapshot that brought it. */
+  /** The index of the change or snapshot that produced the current configuration. */
   confIndex: Index = 0;
   uncommittedBytes = 0;
 
-  /** Ticks since the last word of the leader, or since the last check of the quorum on the leader itself. */
+  /** Ticks since the last message from the leader. On the leader, ticks since the last quorum check. */
   electionElapsed = 0;
   heartbeatElapsed = 0;
-  /** Ticks after which to campaign; drawn anew from [n, 2n) with every start in a term. */
+  /** Ticks before campaigning. Randomized in [n, 2n) on every reset. */
   electionTimeout = 0;
 
   constructor(config: ResolvedConfig) {
@@ -76,13 +76,13 @@ export class Raft {
     return { leader: this.leader, role: this.role };
   }
 
-  /** Queues a message. Its sender is this node; its term this node's, except for votes, which say their own. */
+  /** Queues a message from this node in the current term. Vote messages specify their own term. */
   send(fields: Partial<Message> & Pick<Message, "type" | "to">): void {
     const { type } = fields;
     let { term = 0 } = fields;
     const isVote = type === "vote" || type === "preVote" || type === "voteResp" || type === "preVoteResp";
     invariant(isVote === term > 0, `${type} is sent with term ${term}`);
-    // Proposals and reads are passed on to the leader of whatever term.
+    // Proposals and reads have no term, so that the leader of any term accepts them.
     if (!isVote && type !== "prop" && type !== "readIndex") term = this.term;
     const m = message({ ...fields, from: this.id, term });
     if (type === "appResp" || type === "voteResp" || type === "preVoteResp") {
@@ -93,7 +93,7 @@ export class Raft {
     }
   }
 
-  /** Begins a term, or the same one in a new role: nothing of the former role is kept but the log and the vote. */
+  /** Resets the state for a new term or role. The log is kept, and so is the vote if the term is the same. */
   reset(term: Term): void {
     if (this.term !== term) {
       this.term = term;
@@ -116,18 +116,21 @@ export class Raft {
     this.electionTimeout = electionTicks + random(electionTicks);
   }
 
-  /** Whether the node may campaign: a voter whose log is not about to be replaced by a snapshot. */
+  /** Whether the node may campaign: it is a voter and has no snapshot pending. */
   get isPromotable(): boolean {
     const progress = this.tracker.progress.get(this.id);
     return progress !== undefined && !progress.isLearner && !this.log.hasUnstableSnapshot;
   }
 
-  /** Whether the node has a vote, in either half of a joint membership. */
+  /** Whether the node is a voter in either half of the configuration. */
   get isVoter(): boolean {
     return this.tracker.config.voters.ids().has(this.id);
   }
 
-  /** Counts a proposal's bytes. False where it would exceed the limit; the first bytes and empty data always fit. */
+  /**
+   * Adds a proposal to the uncommitted bytes. Returns false if it exceeds the limit. The first proposal and empty ones
+   * always fit.
+   */
   takeUncommitted(bytes: number): boolean {
     const { maxUncommittedBytes } = this.config;
     if (this.uncommittedBytes > 0 && bytes > 0 && this.uncommittedBytes + bytes > maxUncommittedBytes) return false;
@@ -135,12 +138,12 @@ export class Raft {
     return true;
   }
 
-  /** Bytes of applied entries no longer count. They may stem from an earlier leader and never have counted. */
+  /** Subtracts applied entries, clamping at zero because entries from an earlier leader were never counted. */
   releaseUncommitted(bytes: number): void {
     this.uncommittedBytes = Math.max(0, this.uncommittedBytes - bytes);
   }
 
-  /** Whether the commit is of this term, so that everything committed before is known to be (Raft 8). */
+  /** Whether an entry of the current term is committed, which makes the commit index up to date (Raft 8). */
   get hasCommittedInTerm(): boolean {
     return this.log.termOrZero(this.log.committed) === this.term;
   }
@@ -161,7 +164,6 @@ export function newTracker(config: ResolvedConfig): ProgressTracker {
   });
 }
 
-/** Whether an entry changes the membership. */
 export function isConfChange(entry: Entry): boolean {
   return entry.type !== 0;
 }

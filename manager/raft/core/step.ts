@@ -1,4 +1,5 @@
-// The door every message goes through: terms first (Raft 5.1), then what every role answers alike, then the role.
+// The entry point for every message: checks the term (Raft 5.1), handles role-independent messages, then dispatches by
+// role.
 
 import { entriesBytes, payloadBytes } from "../entry.ts";
 import { NONE } from "../ids.ts";
@@ -11,7 +12,7 @@ import { appliedTo, snapshotStored } from "./membership.ts";
 import { becomeFollower } from "./roles.ts";
 import type { Raft } from "./state.ts";
 
-/** Takes one message. What the role refuses is the answer; null where it was taken or rightly ignored. */
+/** Processes one message. Returns an error if it was rejected, or null if it was handled or safely ignored. */
 export function step(raft: Raft, m: Message): StepError | null {
   if (m.term > raft.term) {
     if (!enterHigherTerm(raft, m)) return null;
@@ -41,10 +42,10 @@ export function step(raft: Raft, m: Message): StepError | null {
   return raft.role === "follower" ? stepFollower(raft, m) : stepCandidate(raft, m);
 }
 
-/** Adopts a higher term, except for what only asks about one. False where the message is to be ignored. */
+/** Adopts a higher term, except from pre-votes. Returns false if the message must be ignored. */
 function enterHigherTerm(raft: Raft, m: Message): boolean {
   if ((m.type === "vote" || m.type === "preVote") && ignoresVote(raft, m)) return false;
-  // A pre-vote asks about a term that nobody has entered, and so does the answer that grants it.
+  // A pre-vote and its grant refer to a term that no node has entered yet.
   if (m.type === "preVote" || (m.type === "preVoteResp" && !m.reject)) return true;
   raft.trace({ kind: "higherTermSeen", type: m.type, from: m.from, messageTerm: m.term, term: raft.term });
   const fromLeader = m.type === "app" || m.type === "heartbeat" || m.type === "snap";
@@ -55,13 +56,13 @@ function enterHigherTerm(raft: Raft, m: Message): boolean {
 function answerLowerTerm(raft: Raft, m: Message): void {
   const { term } = raft;
   if ((raft.config.checkQuorum || raft.config.preVote) && (m.type === "heartbeat" || m.type === "app")) {
-    // A leader of an older term would hear nobody's vote while others hear it: tell it the term, so that it steps
-    // down and this node comes back without unseating a leader that the rest follows.
+    // This node cannot win votes while the others follow the lower-term leader. Responding with the higher term makes
+    // that leader step down, which lets this node rejoin.
     raft.send({ type: "appResp", to: m.from });
   } else if (m.type === "preVote") {
     refuseOldPreVote(raft, m);
   } else if (m.type === "storageAppendResp") {
-    // The entries may have been replaced in a later term, by others of the same indices; a snapshot stays true.
+    // The entries may have been overwritten in a later term, but a stored snapshot remains valid.
     if (m.index !== 0) raft.trace({ kind: "staleAppendIgnored", messageTerm: m.term, term });
     if (m.snapshot !== null) snapshotStored(raft, m.snapshot);
   } else {

@@ -1,5 +1,5 @@
-// Asynchronous storage: the work for the append and apply threads as messages, with the answers they are to deliver.
-// The same answers, stepped by advance(), serve the synchronous mode.
+// Builds the messages for the append and apply threads in asynchronous mode, with the responses that they must deliver.
+// In synchronous mode, advance() steps the same responses.
 
 import type { Entry } from "../entry.ts";
 import { APPEND_THREAD, APPLY_THREAD } from "../ids.ts";
@@ -13,7 +13,7 @@ interface Writes {
   readonly snapshot: SnapshotRef | null;
 }
 
-/** The append thread's next work, or null where there is nothing to store and nothing waits for what is stored. */
+/** Returns the next message for the append thread, or null if there is nothing to store and no response is waiting. */
 export function storageAppend(raft: Raft, writes: Writes): Message | null {
   const { hardState, entries, snapshot } = writes;
   const isIdle = entries.length === 0 && hardState === null && snapshot === null;
@@ -26,18 +26,18 @@ export function storageAppend(raft: Raft, writes: Writes): Message | null {
     ...(hardState ?? {}),
     entries,
     snapshot,
-    // The node's own acknowledgement comes last: until then the entries' terms are answered from memory.
+    // The node's own acknowledgement comes last, so that the entries' terms are read from memory until then.
     responses: own === null ? raft.messagesAfterAppend : [...raft.messagesAfterAppend, own],
   });
 }
 
 /**
- * What tells the core that its writes are stable, or null where none is under way.
+ * Builds the response that marks writes as stable, or returns null if nothing is unstable.
  *
- * It names the last entry of the whole log, not of this write, and this node's term. With entries still in progress a
- * later write may replace some of them by others of the same index and, after two changes of leader, the same term as
- * an earlier write had; the term lets the core drop an answer from before a change of leader, and naming the end again
- * with every write while anything is in progress makes up for it.
+ * It carries this node's term and the last entry of the entire log, not of this write. While writes are in progress,
+ * two leader changes can replace entries with ones of the same index and term as in an earlier write. The term lets the
+ * core drop responses from before a leader change, and repeating the last entry with every write makes up for the
+ * dropped ones.
  */
 export function storageAppendResp(raft: Raft, snapshot: SnapshotRef | null): Message | null {
   const hasEntries = raft.log.hasUnstable;
@@ -64,7 +64,9 @@ export function storageApply(raft: Raft, committed: readonly Entry[]): Message {
   });
 }
 
-/** Says that the entries are applied. It has no term: what is committed is so in every term. */
+/**
+ * Builds the response that marks entries as applied. It has no term, because committed entries are final in every term.
+ */
 export function storageApplyResp(raft: Raft, committed: readonly Entry[]): Message {
   return message({ type: "storageApplyResp", to: raft.id, from: APPLY_THREAD, entries: committed });
 }

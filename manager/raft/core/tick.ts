@@ -1,4 +1,4 @@
-// What the passing of time does, counted in ticks: elections, heartbeats, checks (Raft 5.2; thesis 6.2, 3.10).
+// Tick handling: election timeouts, heartbeats and quorum checks (Raft 5.2; thesis 6.2, 3.10).
 
 import { NONE } from "../ids.ts";
 import { message } from "../message.ts";
@@ -23,7 +23,7 @@ function tickLeader(raft: Raft): void {
   if (raft.electionElapsed >= raft.config.electionTicks) {
     raft.electionElapsed = 0;
     if (raft.config.checkQuorum) step(raft, message({ type: "checkQuorum", from: raft.id }));
-    // A transfer that has not happened by now may never: take proposals again.
+    // Abort a transfer that has not finished within an election timeout, and accept proposals again.
     if (isLeader(raft)) raft.transferTo = NONE;
   }
   if (!isLeader(raft) || raft.heartbeatElapsed < raft.config.heartbeatTicks) return;
@@ -31,7 +31,7 @@ function tickLeader(raft: Raft): void {
   step(raft, message({ type: "beat", from: raft.id }));
 }
 
-/** Asked anew after each step: a step may end the leadership. */
+/** Must be rechecked after each step, because a step may end leadership. */
 function isLeader(raft: Raft): boolean {
   return raft.role === "leader";
 }

@@ -1,5 +1,5 @@
-// Handing leadership to another voter (thesis 3.10): bring it up to date, then tell it to campaign at once. Proposals
-// are dropped meanwhile; a transfer that takes longer than an election timeout is given up (see tick.ts).
+// Leadership transfer (thesis 3.10): the leader brings the target up to date and then tells it to campaign. Proposals
+// are dropped meanwhile. tick.ts aborts a transfer that takes longer than an election timeout.
 
 import { NONE, type RaftId } from "../ids.ts";
 import type { Message } from "../message.ts";
@@ -7,7 +7,7 @@ import type { Progress } from "../tracker/progress.ts";
 import { sendAppend } from "./replicate.ts";
 import type { Raft } from "./state.ts";
 
-/** The message's sender is the node that shall lead. */
+/** The message's sender is the transfer target. */
 export function beginTransfer(raft: Raft, m: Message, progress: Progress): void {
   const to = m.from;
   const { term } = raft;
@@ -34,7 +34,7 @@ export function beginTransfer(raft: Raft, m: Message, progress: Progress): void 
   else sendAppend(raft, to);
 }
 
-/** The peer acknowledged entries: if it is the one that shall lead and now has them all, it may. */
+/** Tells the transfer target to campaign once it has acknowledged all entries. */
 export function finishTransfer(raft: Raft, m: Message, progress: Progress): void {
   if (m.from !== raft.transferTo || progress.match !== raft.log.lastIndex()) return;
   sendTimeoutNow(raft, { to: m.from, caughtUp: "just" });

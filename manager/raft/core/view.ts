@@ -1,4 +1,4 @@
-// Copies of the core's state for trace events and onlookers.
+// Copies the core's state for trace events and status queries.
 
 import type { Progress } from "../tracker/progress.ts";
 import type { BasicStatus, ProgressView, Status } from "../status.ts";

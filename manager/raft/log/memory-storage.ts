@@ -1,5 +1,5 @@
-// A LogReader in memory with the writes a driver makes to its own storage: for tests, and an example of the contract.
-// A snapshot replaces the log up to its index; one dummy entry keeps the term just before the first.
+// An in-memory LogReader with the write methods that a driver needs, for tests and as a reference implementation. A
+// snapshot replaces the log up to its index.
 
 import { invariant } from "../assert.ts";
 import { EMPTY_CONF_STATE, type ConfState } from "../conf-state.ts";
@@ -12,7 +12,7 @@ const EMPTY_SNAPSHOT: SnapshotRef = { index: 0, term: 0, conf: EMPTY_CONF_STATE,
 export class MemoryStorage implements LogReader {
   #hard: HardState = EMPTY_HARD_STATE;
   #snapshot: SnapshotRef = EMPTY_SNAPSHOT;
-  /** The index and term before the first entry. */
+  /** The index and term of the entry before the first one. */
   #before: { readonly index: Index; readonly term: Term } = { index: 0, term: 0 };
   #entries: Entry[] = [];
 
@@ -49,7 +49,7 @@ export class MemoryStorage implements LogReader {
     this.#hard = hard;
   }
 
-  /** Replaces everything by the snapshot. One that is not newer than the present one is refused. */
+  /** Replaces the entire log with the snapshot. Throws unless it is newer than the current one. */
   applySnapshot(snapshot: SnapshotRef): void {
     invariant(snapshot.index > this.#snapshot.index, `snapshot ${snapshot.index} is out of date`);
     this.#snapshot = snapshot;
@@ -57,12 +57,12 @@ export class MemoryStorage implements LogReader {
     this.#entries = [];
   }
 
-  /** Records a snapshot of this node's own state at an index it holds; the log stays. */
+  /** Records a local snapshot at an index in the log, without compacting the log. */
   setSnapshot(snapshot: SnapshotRef): void {
     this.#snapshot = snapshot;
   }
 
-  /** Drops entries up to and with the index. */
+  /** Drops entries up to and including the index. */
   compact(index: Index): void {
     const term = this.term(index);
     invariant(typeof term === "number", `cannot compact the log at ${index}`);
@@ -70,7 +70,7 @@ export class MemoryStorage implements LogReader {
     this.#before = { index, term };
   }
 
-  /** Writes entries that follow each other, replacing what stands at and after the first one's index. */
+  /** Appends consecutive entries, replacing existing ones from the first entry's index on. */
   append(entries: readonly Entry[]): void {
     const kept = entries.filter((entry) => entry.index > this.#before.index);
     const from = kept[0]?.index;

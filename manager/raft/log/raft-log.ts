@@ -1,7 +1,6 @@
-// The log as the core sees it: stable storage and the unstable tail as one sequence, what of it is committed, what is
-// being applied, and what has been applied (Raft 5.3). Knows nothing of roles, peers or current terms.
-//
-// Invariants: applied <= applying <= committed <= lastIndex().
+// The core's view of the log: stable storage and the unstable tail as one sequence, with the commit and apply indexes
+// (Raft 5.3).
+// Invariant: applied <= applying <= committed <= lastIndex().
 
 import { invariant } from "../assert.ts";
 import { type Entry, type EntryId, entriesBytes, limitEntries } from "../entry.ts";
@@ -10,7 +9,7 @@ import type { LogReader, SnapshotRef } from "../log-reader.ts";
 import type { TraceSink } from "../trace.ts";
 import { Unstable } from "./unstable.ts";
 
-/** What became of an append: `conflict` names an index at or below the commit, which no honest leader disputes. */
+/** "diverged" reports a conflict at or below the commit index, which a correct leader never causes. */
 export type AppendOutcome =
   | { readonly kind: "appended"; readonly lastNew: Index }
   | { readonly kind: "mismatch" }
@@ -24,9 +23,9 @@ export class RaftLog {
   #committed: Index;
   #applying: Index;
   #applied: Index;
-  /** Bytes of entries handed over for applying and not yet applied. */
+  /** Bytes of entries that were delivered but are not yet applied. */
   #applyingBytes = 0;
-  /** No more entries are handed over until some of those in progress are applied. */
+  /** While true, no more entries are delivered until some pending ones are applied. */
   #applyingPaused = false;
 
   constructor(options: { readonly storage: LogReader; readonly maxApplyingBytes: number; readonly trace: TraceSink }) {
@@ -34,7 +33,7 @@ export class RaftLog {
     this.#maxApplyingBytes = options.maxApplyingBytes;
     this.#trace = options.trace;
     this.#unstable = new Unstable(options.storage.lastIndex() + 1, options.trace);
-    // What precedes the first entry is a snapshot, and so committed and applied.
+    // Everything before the first entry is in a snapshot, and therefore committed and applied.
     this.#committed = options.storage.firstIndex() - 1;
     this.#applying = this.#committed;
     this.#applied = this.#committed;
@@ -66,13 +65,13 @@ export class RaftLog {
   term(index: Index): Term | "compacted" | "unavailable" {
     const unstable = this.#unstable.term(index);
     if (unstable !== null) return unstable;
-    // The term just before the first entry is known: appends are matched against it.
+    // The term of the entry before the first is retained, because appends are matched against it.
     if (index + 1 < this.firstIndex()) return "compacted";
     if (index > this.lastIndex()) return "unavailable";
     return this.#storage.term(index);
   }
 
-  /** The term, or 0 where the log has none. */
+  /** Returns 0 if the log does not have the index. */
   termOrZero(index: Index): Term {
     const term = this.term(index);
     return typeof term === "number" ? term : 0;
@@ -82,13 +81,15 @@ export class RaftLog {
     return this.term(id.index) === id.term;
   }
 
-  /** Whether a log that ends with the id holds all that this one may have committed (Raft 5.4.1). */
+  /** Whether a log that ends with this id is at least as up to date as this one (Raft 5.4.1). */
   isUpToDate(id: EntryId): boolean {
     const last = this.lastId();
     return id.term > last.term || (id.term === last.term && id.index >= last.index);
   }
 
-  /** Appends what follows `previous` where the log holds `previous`, and commits up to `commit` of it (Raft 5.3). */
+  /**
+   * Appends the entries if the log contains `previous`, and commits up to `commit` or the last new entry (Raft 5.3).
+   */
   maybeAppend(append: {
     readonly previous: EntryId;
     readonly entries: readonly Entry[];
@@ -103,7 +104,7 @@ export class RaftLog {
     return { kind: "appended", lastNew };
   }
 
-  /** Appends unconditionally; the entries follow each other. Returns the new last index. */
+  /** Appends consecutive entries unconditionally and returns the new last index. */
   append(entries: readonly Entry[]): Index {
     const first = entries[0];
     if (first === undefined) return this.lastIndex();
@@ -112,7 +113,7 @@ export class RaftLog {
     return this.lastIndex();
   }
 
-  /** The first of the entries that the log lacks or contradicts. */
+  /** Returns the index of the first entry that is missing from the log or conflicts with it. */
   #findConflict(entries: readonly Entry[]): Index | null {
     for (const entry of entries) {
       if (this.matches(entry)) continue;
@@ -126,8 +127,8 @@ export class RaftLog {
   }
 
   /**
-   * The largest index at or below the id's whose term is at most the id's: nothing above it can be common with a log
-   * that has the id's term there. Term 0 where the log no longer knows. Lets one rejection skip whole terms.
+   * Returns the largest index at or below `id.index` whose term is at most `id.term`, with term 0 if it is unknown. No
+   * later entry can match the other log, so one rejection can skip entire terms.
    */
   findConflictByTerm(id: EntryId): EntryId {
     for (let index = id.index; index > 0; index--) {
@@ -138,21 +139,21 @@ export class RaftLog {
     return { term: 0, index: 0 };
   }
 
-  /** Commits up to the entry, if it is ahead of the commit and the log holds it with that term (Raft 5.4.2). */
+  /** Commits up to the entry if it is past the commit index and the log has it with that term (Raft 5.4.2). */
   maybeCommit(id: EntryId): boolean {
     if (id.term === 0 || id.index <= this.#committed || !this.matches(id)) return false;
     this.commitTo(id.index);
     return true;
   }
 
-  /** Never goes back. The index is within the log. */
+  /** Never lowers the commit index. The index must be within the log. */
   commitTo(index: Index): void {
     if (index <= this.#committed) return;
     invariant(index <= this.lastIndex(), `commit ${index} is beyond the last entry ${this.lastIndex()}`);
     this.#committed = index;
   }
 
-  /** Entries up to the index are applied; `bytes` of them no longer count as in progress. */
+  /** Records that entries up to the index are applied and releases `bytes` from the in-progress total. */
   appliedTo(index: Index, bytes: number): void {
     invariant(
       this.#applied <= index && index <= this.#committed,
@@ -164,14 +165,14 @@ export class RaftLog {
     this.#applyingPaused = this.#applyingBytes >= this.#maxApplyingBytes;
   }
 
-  /** Committed entries were handed over for applying. */
+  /** Records that committed entries were delivered to the application. */
   acceptApplying(entries: readonly Entry[], allowUnstable: boolean): void {
     const last = entries.at(-1);
     if (last === undefined) return;
     invariant(last.index <= this.#committed, `entry ${last.index} is not committed and cannot be applied`);
     this.#applying = last.index;
     this.#applyingBytes += entriesBytes(entries);
-    // Where the limit cut the batch short, the rest waits although some bytes may be left.
+    // Also pause if the limit truncated the batch, even though some of the budget may remain.
     this.#applyingPaused =
       this.#applyingBytes >= this.#maxApplyingBytes || last.index < this.#maxAppliable(allowUnstable);
   }
@@ -185,7 +186,7 @@ export class RaftLog {
     return this.#applying < this.#maxAppliable(allowUnstable);
   }
 
-  /** Committed entries to apply next. Unstable ones are held back where storage works asynchronously. */
+  /** Returns the next committed entries to apply. Unstable ones are held back in asynchronous mode. */
   nextCommitted(allowUnstable: boolean): readonly Entry[] {
     if (!this.hasNextCommitted(allowUnstable)) return [];
     const budget = this.#maxApplyingBytes - this.#applyingBytes;
@@ -194,12 +195,12 @@ export class RaftLog {
     return next;
   }
 
-  /** Whether entries are unstable, handed to storage or not. */
+  /** Whether any entries are unstable, including those being written. */
   get hasUnstable(): boolean {
     return this.#unstable.count > 0;
   }
 
-  /** Whether a snapshot waits for storage, handed to it or not. */
+  /** Whether a snapshot is unstable, including one being written. */
   get hasUnstableSnapshot(): boolean {
     return this.#unstable.snapshot !== null;
   }
@@ -228,12 +229,12 @@ export class RaftLog {
     this.#unstable.stableSnapshotTo(index);
   }
 
-  /** A snapshot for the peer: the one just received, where storage does not have it yet. */
+  /** Returns a snapshot for the peer, preferring a received one that is not stored yet. */
   snapshot(forPeer: RaftId): SnapshotRef | "unavailable" {
     return this.#unstable.snapshot ?? this.#storage.snapshot(forPeer);
   }
 
-  /** The log becomes the snapshot. */
+  /** Replaces the log with the snapshot. */
   restore(snapshot: SnapshotRef): void {
     this.#trace({
       kind: "snapshotRestoring",
@@ -249,12 +250,12 @@ export class RaftLog {
     this.#unstable.restore(snapshot);
   }
 
-  /** Entries from the index on, cut to maxBytes but at least one. */
+  /** Returns entries from the index on, limited to maxBytes but at least one. */
   entriesFrom(index: Index, maxBytes: number): readonly Entry[] | "compacted" {
     return index > this.lastIndex() ? [] : this.slice(index, this.lastIndex() + 1, maxBytes);
   }
 
-  /** Entries in [lo, hi), cut to maxBytes but at least one where there is one. */
+  /** Returns entries in [lo, hi), limited to maxBytes but at least one if the range is not empty. */
   slice(lo: Index, hi: Index, maxBytes: number): readonly Entry[] | "compacted" {
     if (lo < this.firstIndex()) return "compacted";
     invariant(lo <= hi && hi <= this.lastIndex() + 1, `entries [${lo}, ${hi}) are outside the log`);
@@ -266,7 +267,7 @@ export class RaftLog {
     if (stable === "compacted" || hi <= offset || stable.length < cut - lo) return stable;
     const room = maxBytes - entriesBytes(stable);
     const rest = limitEntries(this.#unstable.slice(offset, hi), room);
-    // The limit's "at least one" is met by the stable part already.
+    // The stable part already satisfies "at least one".
     if (rest.length === 1 && entriesBytes(rest) > room) return stable;
     return [...stable, ...rest];
   }

@@ -1,8 +1,7 @@
-// The tail of the log that is not yet known to be durable: a snapshot, entries, or both, and how much of it has been
-// handed to storage already ("in progress"). Knows nothing of terms being current or of commitment.
+// The tail of the log that is not yet known to be durable: a snapshot, entries, or both. It tracks how much has been
+// handed to storage ("in progress").
 //
-// entries[i] has index offset + i. Entries below `offset` are in stable storage, except that the snapshot, where there
-// is one, stands for all up to its index.
+// entries[i] has index offset + i. Entries below `offset` are in stable storage or covered by the snapshot.
 // Invariant: offset <= offsetInProgress <= offset + entries.length.
 
 import { invariant } from "../assert.ts";
@@ -19,7 +18,7 @@ export class Unstable {
   #offset: Index;
   #offsetInProgress: Index;
 
-  /** Offset: the index after the last stable entry. */
+  /** `offset` is the index after the last stable entry. */
   constructor(offset: Index, trace: TraceSink) {
     this.#offset = offset;
     this.#offsetInProgress = offset;
@@ -42,7 +41,7 @@ export class Unstable {
     return this.#snapshot;
   }
 
-  /** The first index, where a snapshot decides it. */
+  /** Returns the index after the snapshot, or null if there is no snapshot. */
   firstIndex(): Index | null {
     return this.#snapshot === null ? null : this.#snapshot.index + 1;
   }
@@ -52,19 +51,19 @@ export class Unstable {
     return this.#snapshot?.index ?? null;
   }
 
-  /** The term at the index, or null where only stable storage can tell. */
+  /** Returns the term at the index, or null if the unstable tail does not have it. */
   term(index: Index): Term | null {
     if (index < this.#offset) return this.#snapshot?.index === index ? this.#snapshot.term : null;
     return this.#entries[index - this.#offset]?.term ?? null;
   }
 
-  /** Entries not yet handed to storage. */
+  /** Returns the entries not yet handed to storage. */
   nextEntries(): readonly Entry[] {
     const from = this.#offsetInProgress - this.#offset;
     return from >= this.#entries.length ? [] : this.#entries.slice(from);
   }
 
-  /** The snapshot, unless it was handed to storage. */
+  /** Returns the snapshot unless it was already handed to storage. */
   nextSnapshot(): SnapshotRef | null {
     return this.#snapshotInProgress ? null : this.#snapshot;
   }
@@ -75,7 +74,7 @@ export class Unstable {
     if (this.#snapshot !== null) this.#snapshotInProgress = true;
   }
 
-  /** Storage holds everything up to the id. Late answers, about entries replaced meanwhile, change nothing. */
+  /** Marks entries up to the id as stable. Late responses for entries that were since replaced are ignored. */
   stableTo(id: EntryId): void {
     const existingTerm = this.term(id.index);
     if (existingTerm === null) {
@@ -101,7 +100,7 @@ export class Unstable {
     this.#snapshotInProgress = false;
   }
 
-  /** The log becomes the snapshot and nothing after it. */
+  /** Replaces the log with the snapshot. */
   restore(snapshot: SnapshotRef): void {
     this.#offset = snapshot.index + 1;
     this.#offsetInProgress = this.#offset;
@@ -110,7 +109,7 @@ export class Unstable {
     this.#snapshotInProgress = false;
   }
 
-  /** Appends, dropping what conflicts. The entries follow each other and begin at or before the log's end. */
+  /** Appends consecutive entries, truncating any that conflict. They must not leave a gap. */
   truncateAndAppend(entries: readonly Entry[]): void {
     const from = entries[0]?.index;
     if (from === undefined) return;
@@ -129,11 +128,11 @@ export class Unstable {
     }
     this.#trace({ kind: "unstableTruncated", from });
     this.#entries = [...this.#entries.slice(0, from - this.#offset), ...entries];
-    // What was handed over and then replaced must be handed over again.
+    // Entries that were handed to storage and then replaced must be written again.
     this.#offsetInProgress = Math.min(this.#offsetInProgress, from);
   }
 
-  /** Entries in [lo, hi), which the caller knows to be here. */
+  /** Returns entries in [lo, hi), which must be within the tail. */
   slice(lo: Index, hi: Index): readonly Entry[] {
     invariant(lo >= this.#offset && lo <= hi && hi <= this.#offset + this.#entries.length, "a slice outside the tail");
     return this.#entries.slice(lo - this.#offset, hi - this.#offset);

@@ -1,12 +1,12 @@
-// A quorum in two halves: while the membership is joint, everything needs a majority of the incoming voters and a
-// majority of the outgoing ones (Raft 6; thesis 4.3). Otherwise the outgoing half is empty and agrees to everything.
+// A joint quorum, which needs a majority of both the incoming and the outgoing voters (Raft 6; thesis 4.3). Outside
+// joint consensus the outgoing set is empty and always agrees.
 
 import type { Index, RaftId } from "../ids.ts";
 import { type Acknowledged, type VoteResult, majorityCommitted, majorityVote } from "./majority.ts";
 
 export class JointQuorum {
   readonly incoming: ReadonlySet<RaftId>;
-  /** Empty unless the membership is joint. */
+  /** Empty unless the configuration is joint. */
   readonly outgoing: ReadonlySet<RaftId>;
 
   constructor(halves: { readonly incoming: Iterable<RaftId>; readonly outgoing: Iterable<RaftId> }) {
@@ -18,22 +18,22 @@ export class JointQuorum {
     return this.outgoing.size > 0;
   }
 
-  /** Whether one voter decides alone. Who that is must be asked too: it need not be this node. */
+  /** Whether there is only one voter, which is not necessarily this node. */
   get isSingleton(): boolean {
     return this.incoming.size === 1 && !this.isJoint;
   }
 
-  /** The voters of both halves. */
+  /** Returns the voters of both sets. */
   ids(): ReadonlySet<RaftId> {
     return new Set([...this.incoming, ...this.outgoing]);
   }
 
-  /** The largest index that both halves have acknowledged; Infinity where there are no voters. */
+  /** Returns the largest index that both majorities have acknowledged, or Infinity if there are no voters. */
   committedIndex(acknowledged: Acknowledged): Index {
     return Math.min(majorityCommitted(this.incoming, acknowledged), majorityCommitted(this.outgoing, acknowledged));
   }
 
-  /** Won only where both halves are won, lost as soon as one is. */
+  /** A vote is won if both sets win it, and lost as soon as either loses it. */
   voteResult(votes: ReadonlyMap<RaftId, boolean>): VoteResult {
     const halves = [majorityVote(this.incoming, votes), majorityVote(this.outgoing, votes)];
     if (halves.includes("lost")) return "lost";

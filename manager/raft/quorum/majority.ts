@@ -1,26 +1,25 @@
-// What a majority of one set of voters holds or says (Raft 5.2, 5.4.2). Pure functions over ids: nothing here knows
-// of logs, messages or roles. An empty set agrees to everything, so that it is neutral as half of a joint quorum.
+// Majority calculations over one set of voters (Raft 5.2, 5.4.2). An empty set always agrees, which makes it neutral in
+// a joint quorum.
 
 import type { Index, RaftId } from "../ids.ts";
 
-/** pending: the votes that are still out decide. */
+/** "pending" means that the outstanding votes will decide. */
 export type VoteResult = "won" | "lost" | "pending";
 
-/** What a member has acknowledged; 0 where it has not said. */
+/** Returns the index that a member has acknowledged, or 0 if none. */
 export type Acknowledged = (id: RaftId) => Index;
 
-/** How many of the voters are a majority. */
 export function majorityOf(voters: ReadonlySet<RaftId>): number {
   return Math.floor(voters.size / 2) + 1;
 }
 
-/** The largest index that a majority has acknowledged; Infinity for no voters. */
+/** Returns the largest index that a majority has acknowledged, or Infinity if there are no voters. */
 export function majorityCommitted(voters: ReadonlySet<RaftId>, acknowledged: Acknowledged): Index {
   const descending = [...voters].map(acknowledged).sort((a, b) => b - a);
   return descending[majorityOf(voters) - 1] ?? Infinity;
 }
 
-/** Whether a majority said yes, cannot say yes any more, or neither. Votes of others than the voters do not count. */
+/** Tallies the votes, ignoring those of non-voters. */
 export function majorityVote(voters: ReadonlySet<RaftId>, votes: ReadonlyMap<RaftId, boolean>): VoteResult {
   if (voters.size === 0) return "won";
   let granted = 0;

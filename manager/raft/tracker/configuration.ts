@@ -1,5 +1,4 @@
-// The membership in force, as the core computes with it: who votes, who only learns, who will only learn.
-// The stored form of the same is ConfState.
+// The active configuration of voters and learners. ConfState is its stored form.
 
 import { invariant } from "../assert.ts";
 import type { ConfState } from "../conf-state.ts";
@@ -7,15 +6,15 @@ import type { RaftId } from "../ids.ts";
 import { JointQuorum } from "../quorum/joint.ts";
 
 /**
- * Invariants: learners vote in neither half; learnersNext are voters of the outgoing half, and of no other kind;
- * learnersNext is empty and autoLeave false unless the voters are joint.
+ * Invariants: learners are in neither voter set. learnersNext are outgoing voters only. Unless the configuration is
+ * joint, learnersNext is empty and autoLeave is false.
  */
 export interface Configuration {
   readonly voters: JointQuorum;
   readonly learners: ReadonlySet<RaftId>;
-  /** Voters of the outgoing half that become learners when the joint membership is left: nobody is both at a time. */
+  /** Outgoing voters that become learners when the joint configuration is left, since no node can be both at once. */
   readonly learnersNext: ReadonlySet<RaftId>;
-  /** Whether the leader leaves the joint membership by itself. */
+  /** Whether the leader leaves the joint configuration automatically. */
   readonly autoLeave: boolean;
 }
 
@@ -33,10 +32,10 @@ export function checkConfiguration(config: Configuration): void {
     invariant(!voters.incoming.has(id) && !voters.outgoing.has(id), `${id} is a learner and a voter`);
   }
   for (const id of learnersNext) {
-    invariant(voters.outgoing.has(id), `${id} is to become a learner and is no outgoing voter`);
-    invariant(!voters.incoming.has(id), `${id} is to become a learner and an incoming voter`);
+    invariant(voters.outgoing.has(id), `${id} is in learnersNext but is not an outgoing voter`);
+    invariant(!voters.incoming.has(id), `${id} is in learnersNext and is an incoming voter`);
   }
-  invariant(voters.isJoint || !autoLeave, "only a joint membership is left by itself");
+  invariant(voters.isJoint || !autoLeave, "autoLeave requires a joint configuration");
 }
 
 export function toConfState(config: Configuration): ConfState {

@@ -1,19 +1,18 @@
-// The window of one peer: appends that were sent ahead and are not acknowledged, oldest first. It bounds what a slow
-// or silent peer costs, in messages and in bytes (thesis 10.2.1).
-//
-// Invariants: indices never decrease; count <= maxMessages, as nothing is sent while the window is full.
+// One peer's window of unacknowledged appends, oldest first. It limits the messages and bytes that a slow or
+// unresponsive peer can cost (thesis 10.2.1).
+// Invariants: indexes never decrease, and count <= maxMessages.
 
 import { invariant } from "../assert.ts";
 import type { Index } from "../ids.ts";
 
 export interface WindowSize {
   readonly maxMessages: number;
-  /** 0 where bytes are not limited. The message that reaches the limit still fits: one is always sent. */
+  /** 0 means unlimited. The message that reaches the limit is still sent. */
   readonly maxBytes: number;
 }
 
 interface Inflight {
-  /** Of the message's last entry. */
+  /** The index of the message's last entry. */
   readonly index: Index;
   readonly bytes: number;
 }
@@ -36,7 +35,7 @@ export class Inflights {
     return this.#sent.length >= maxMessages || (maxBytes !== 0 && this.#bytes >= maxBytes);
   }
 
-  /** A message was sent whose last entry has the index. Asserts that the window had room. */
+  /** Records a sent message. Asserts that the window had room. */
   add(message: Inflight): void {
     invariant(!this.full(), `an append up to ${message.index} is sent into a full window`);
     invariant(message.index >= (this.#sent.at(-1)?.index ?? 0), `appends are sent out of order at ${message.index}`);
@@ -44,7 +43,7 @@ export class Inflights {
     this.#bytes += message.bytes;
   }
 
-  /** The peer holds everything up to the index. */
+  /** Frees the messages that the peer has acknowledged up to the index. */
   freeUpTo(index: Index): void {
     let count = 0;
     for (const message of this.#sent) {

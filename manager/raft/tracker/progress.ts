@@ -1,8 +1,7 @@
-// What a leader knows of one member's log, and from that what it may send (thesis 10.2.1). Three states: `probe` looks
-// for the place where the logs agree, one append at a time; `replicate` sends ahead within a window; `snapshot` waits
-// for a snapshot to arrive. Followers keep one per member too, so that they can lead; only leaders change it.
-//
-// Invariants: match < next; sentCommit < next wherever the peer could act on it.
+// The leader's view of one member's log, which determines what it may send (thesis 10.2.1). In state `probe` it
+// searches for the last matching index, one append at a time. In `replicate` it pipelines appends within a window. In
+// `snapshot` it waits for a snapshot to arrive. Followers also keep a Progress per member, but only leaders update it.
+// Invariants: match < next, and sentCommit < next whenever the peer could act on it.
 
 import type { Index } from "../ids.ts";
 import type { Inflights } from "./inflights.ts";
@@ -18,18 +17,18 @@ export interface ProgressStart {
 }
 
 export class Progress {
-  /** The largest index the peer is known to hold as this leader does. */
+  /** The highest index known to be replicated on the peer. */
   match: Index;
   /** The index of the next entry to send. */
   next: Index;
-  /** The largest commit index in anything sent to the peer. */
+  /** The highest commit index sent to the peer. */
   sentCommit: Index = 0;
   state: ProgressState = "probe";
-  /** In state snapshot: the index of the snapshot that is on its way; otherwise 0. */
+  /** The index of the snapshot in flight, or 0 outside the snapshot state. */
   pendingSnapshot: Index = 0;
-  /** Whether the peer was heard from since the last check of the quorum. */
+  /** Whether the peer has responded since the last quorum check. */
   recentActive: boolean;
-  /** No more appends with entries until the peer answers: a probe is out, or the window is full. */
+  /** While true, no entries are sent until the peer responds, because a probe is outstanding or the window is full. */
   msgAppFlowPaused = false;
   readonly isLearner: boolean;
   readonly inflights: Inflights;
@@ -42,7 +41,7 @@ export class Progress {
     this.inflights = start.inflights;
   }
 
-  /** The same peer, promoted or demoted: what is known of its log stays true. */
+  /** Returns a copy for a promoted or demoted peer, keeping what is known about its log. */
   as(kind: { readonly isLearner: boolean }): Progress {
     const { match, next, recentActive, inflights } = this;
     const copy = new Progress({ match, next, recentActive, inflights, isLearner: kind.isLearner });
@@ -60,7 +59,7 @@ export class Progress {
     this.inflights.reset();
   }
 
-  /** Looks for the common place again, from what the peer is known to hold or was sent as a snapshot. */
+  /** Restarts probing from the match index or the index of the snapshot that was sent. */
   becomeProbe(): void {
     const received = this.state === "snapshot" ? this.pendingSnapshot : 0;
     this.#enter("probe");
@@ -73,7 +72,7 @@ export class Progress {
     this.next = this.match + 1;
   }
 
-  /** A snapshot of the index was sent: nothing but heartbeats until it is reported or overtaken. */
+  /** Records that a snapshot was sent. Only heartbeats follow until it is reported or superseded. */
   becomeSnapshot(index: Index): void {
     this.#enter("snapshot");
     this.pendingSnapshot = index;
@@ -81,11 +80,11 @@ export class Progress {
     this.sentCommit = index;
   }
 
-  /** An append was sent: so many entries from `next` on, of so many bytes. */
+  /** Records that `count` entries, starting at `next`, were sent. */
   onEntriesSent(count: number, bytes: number): void {
     if (this.state === "replicate") {
       if (count > 0) {
-        // Ahead of the answer; a rejection or a report takes it back.
+        // Advance optimistically. A rejection or an unreachable report resets it.
         this.next += count;
         this.inflights.add({ index: this.next - 1, bytes });
       }
@@ -95,7 +94,7 @@ export class Progress {
     }
   }
 
-  /** Whether telling the peer this commit tells it something it can use: it has not heard it, and was sent entries. */
+  /** Whether sending this commit index would let the peer commit more of the entries that it was sent. */
   canBumpCommit(commit: Index): boolean {
     return commit > this.sentCommit && this.sentCommit < this.next - 1;
   }
@@ -104,7 +103,7 @@ export class Progress {
     this.sentCommit = commit;
   }
 
-  /** The peer acknowledged everything up to the index. False where that is not news. */
+  /** Records an acknowledgement up to the index. Returns false if it is stale. */
   maybeUpdate(index: Index): boolean {
     if (index <= this.match) return false;
     this.match = index;
@@ -114,8 +113,8 @@ export class Progress {
   }
 
   /**
-   * The peer refused the append that followed `rejected`; its log may agree up to `matchHint`. Goes back where that
-   * append is the one awaited; false for an answer that was overtaken.
+   * Lowers `next` after the peer rejected the append that followed `rejected`. The logs may match up to `matchHint`.
+   * Returns false if the rejection is stale.
    */
   maybeDecreaseTo(answer: { readonly rejected: Index; readonly matchHint: Index }): boolean {
     const { rejected, matchHint } = answer;

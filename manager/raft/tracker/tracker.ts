@@ -1,7 +1,6 @@
-// The membership in force with what is known of each member: its progress, and its vote in the present election.
-// Answers what a quorum has, says or does. Who changes the membership is confchange/; who acts on it is core/.
-//
-// Invariant: progress holds exactly the members of the configuration.
+// Tracks the active configuration, each member's progress, and the votes of the current election, and computes quorum
+// results from them.
+// Invariant: `progress` has exactly the members of the configuration.
 
 import type { ConfState } from "../conf-state.ts";
 import type { Index, RaftId } from "../ids.ts";
@@ -20,7 +19,7 @@ export class ProgressTracker {
     this.window = window;
   }
 
-  /** The first answers of this election, by voter. */
+  /** Each voter's first response in this election. */
   get votes(): ReadonlyMap<RaftId, boolean> {
     return this.#votes;
   }
@@ -29,12 +28,12 @@ export class ProgressTracker {
     this.#votes = new Map();
   }
 
-  /** The first answer counts: nobody votes twice in a term. */
+  /** Only the first response counts, because a node votes once per term. */
   recordVote(id: RaftId, granted: boolean): void {
     if (!this.#votes.has(id)) this.#votes.set(id, granted);
   }
 
-  /** The answers of voters, and what follows from them. */
+  /** Counts the voters' responses and returns the result. */
   tallyVotes(): { readonly granted: number; readonly rejected: number; readonly result: VoteResult } {
     let granted = 0;
     let rejected = 0;
@@ -47,7 +46,7 @@ export class ProgressTracker {
     return { granted, rejected, result: this.config.voters.voteResult(this.#votes) };
   }
 
-  /** Forgets what was known of every member's log but this node's own: a new leader probes. */
+  /** Resets the progress of all other members, so that a new leader probes them. */
   resetProgress(own: { readonly self: RaftId; readonly lastIndex: Index }): void {
     const fresh = new Map<RaftId, Progress>();
     for (const [id, { isLearner }] of this.progress) {
@@ -58,17 +57,17 @@ export class ProgressTracker {
     this.progress = fresh;
   }
 
-  /** The members of every kind, ascending. */
+  /** Returns all voters and learners in ascending order. */
   sortedIds(): readonly RaftId[] {
     return ascending(this.progress.keys());
   }
 
-  /** The largest index that a quorum holds; Infinity where there are no voters. */
+  /** Returns the largest index that a quorum has stored, or Infinity if there are no voters. */
   committed(): Index {
     return this.config.voters.committedIndex((id) => this.progress.get(id)?.match ?? 0);
   }
 
-  /** Whether a quorum was heard from since the last time this was asked and reset. */
+  /** Whether a quorum has responded since the activity flags were last reset. */
   quorumActive(): boolean {
     const heard = new Map<RaftId, boolean>();
     for (const [id, progress] of this.progress) if (!progress.isLearner) heard.set(id, progress.recentActive);

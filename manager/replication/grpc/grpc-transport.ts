@@ -1,5 +1,5 @@
-// Raft's messages over gRPC: a stream to each peer, kept open, and a connection apart for each snapshot. Both ends prove who they are by
-// their certificates before a message is taken.
+// The gRPC transport for Raft: one long-lived stream per peer, and a separate connection for each snapshot. Both ends
+// authenticate with certificates before any message is accepted.
 
 import type { Message, RaftId } from "raft-ts";
 import type { Clock } from "../../../proto/base/clock.ts";
@@ -16,7 +16,7 @@ import { sendSnapshot } from "./snapshot-stream.ts";
 export interface GrpcTransportOptions {
   readonly self: Member & { readonly clusterId: string };
   readonly receiver: TransportReceiver;
-  /** With this node's certificate of now. */
+  /** Uses this node's current certificate. */
   readonly dial: (addr: string) => RpcChannel;
   readonly clock: Clock;
   readonly random: Random;
@@ -26,10 +26,10 @@ export interface GrpcTransportOptions {
 export class GrpcTransport implements Transport {
   readonly #options: GrpcTransportOptions;
   readonly #peers = new Map<RaftId, PeerStream>();
-  /** Streams from peers that are open, and when each was last heard. */
+  /** Open incoming streams, and when each peer last sent a frame. */
   readonly #heard = new Map<RaftId, { streams: number; atMs: number }>();
   readonly #lost = new Set<RaftId>();
-  /** What each peer said last, also of one that is not connected any more. */
+  /** The version that each peer last reported, kept after it disconnects. */
   readonly #programs = new Map<RaftId, Program>();
   #isClosed = false;
 
@@ -65,7 +65,7 @@ export class GrpcTransport implements Transport {
       await sendSnapshot(snapshot, { channel, clock, signal });
       return true;
     } catch (error) {
-      logger.warn("a snapshot did not reach a manager", { peer: peer.addr, error: errorText(error) });
+      logger.warn("failed to send a snapshot to a manager", { peer: peer.addr, error: errorText(error) });
       return false;
     } finally {
       channel?.close();
@@ -80,7 +80,7 @@ export class GrpcTransport implements Transport {
     return this.#programs.get(id);
   }
 
-  /** The peer that a stream to this member comes from. Throws when it is no peer, and tells a removed one so. */
+  /** Validates the hello of an incoming stream. Throws if the sender cannot be a peer. */
   admit(
     hello: Member & { readonly clusterId: string; readonly to: RaftId; readonly program: Program | undefined },
   ): void {
@@ -97,17 +97,20 @@ export class GrpcTransport implements Transport {
     this.#programs.set(hello.raftId, programOf(hello.program));
   }
 
-  /** Throws when the node is known not to be this member, or speaks to another one than this: who was at this address before. */
+  /**
+   * Throws if the node is known not to be the member that it claims, or is addressing a previous member at this
+   * address.
+   */
   prove({ raftId, nodeId, to }: Pick<Member, "raftId" | "nodeId"> & { readonly to: RaftId }): void {
     const { self } = this.#options;
     if (to !== self.raftId)
-      throw new SwarmError("FailedPrecondition", `raft member ${to} is not, or no longer, at ${self.addr}`);
+      throw new SwarmError("FailedPrecondition", `raft member ${to} is not, or is no longer, at ${self.addr}`);
     const known = this.#peers.get(raftId)?.peer.nodeId ?? "";
     if (raftId === self.raftId || (known !== "" && known !== nodeId))
       throw new SwarmError("PermissionDenied", `node ${nodeId} is not raft member ${raftId}`);
   }
 
-  /** A stream of the peer is open from now until the answer is called. */
+  /** Records an open stream from the peer. Call the returned function when it closes. */
   opened(id: RaftId): () => void {
     const heard = this.#heard.get(id) ?? { streams: 0, atMs: 0 };
     heard.streams += 1;
@@ -124,7 +127,7 @@ export class GrpcTransport implements Transport {
     if (heard !== undefined) heard.atMs = this.#options.clock.monotonicMs();
   }
 
-  /** Streams are opened anew, with the certificate of now. */
+  /** Reopens the streams with the current certificate. */
   reconnect(): void {
     for (const stream of this.#peers.values()) stream.reconnect();
   }
@@ -146,7 +149,7 @@ export class GrpcTransport implements Transport {
     });
   }
 
-  /** Later, once for many: the driver may be in the midst of sending. */
+  /** Reports asynchronously and coalesces reports, because the driver may be in the middle of sending. */
   #reportLost(id: RaftId): void {
     if (this.#lost.has(id)) return;
     this.#lost.add(id);

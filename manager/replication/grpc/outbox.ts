@@ -1,12 +1,12 @@
-// What waits to be sent to one peer: messages in order, bounded in number and bytes. Full, it takes no more; Raft tries again. An
-// append that carries no entries only tells how far the leader has committed: the next append tells that too, and takes its place.
+// The send queue for one peer, limited in messages and bytes. When it is full, messages are dropped and Raft retries.
+// An append without entries only carries the commit index, so the next append replaces it.
 
 import type { Message } from "raft-ts";
 import { messageBytes } from "./raft-wire.ts";
 
 const MESSAGES_MAX = 4_096;
 const BYTES_MAX = 64 * 1_048_576;
-/** Of one frame; a single message may be larger, and gRPC takes up to 4 MiB. */
+/** Per frame. A single message may be larger, and gRPC accepts up to 4 MiB. */
 const FRAME_BYTES_MAX = 1_048_576;
 
 export class Outbox {
@@ -17,12 +17,12 @@ export class Outbox {
     return this.#messages.length === 0;
   }
 
-  /** Whether nothing is lost by waiting a moment for an append that carries more. */
+  /** Whether the queue holds only empty appends, which can briefly wait for one with entries. */
   get canWait(): boolean {
     return this.#messages.length > 0 && this.#messages.every(({ message }) => isBare(message));
   }
 
-  /** False: it is full. */
+  /** Returns false if the queue is full. */
   add(message: Message): boolean {
     this.#dropBare(message);
     const bytes = messageBytes(message);
@@ -32,7 +32,7 @@ export class Outbox {
     return true;
   }
 
-  /** The oldest messages that fit one frame, at least one where there are any. */
+  /** Removes and returns the oldest messages that fit in one frame, and at least one if there are any. */
   take(): readonly Message[] {
     let count = 0;
     let bytes = 0;
@@ -45,7 +45,7 @@ export class Outbox {
     return this.#messages.splice(0, count).map((each) => each.message);
   }
 
-  /** Takes the newest message out where the coming one says all that it says. */
+  /** Drops the last queued message if the incoming one supersedes it. */
   #dropBare(coming: Message): void {
     const newest = this.#messages.at(-1);
     if (newest === undefined || !isBare(newest.message) || coming.type !== "app") return;

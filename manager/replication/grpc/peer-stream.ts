@@ -1,5 +1,5 @@
-// The stream to one peer: opened again and again until it is closed, with a hello first and a frame at least every second. A peer that
-// acknowledges nothing for a while is given up and dialled anew: a connection that was cut may take much longer to notice.
+// The outgoing stream to one peer. It reconnects until it is closed, starts with a hello, and sends a frame at least
+// every second. If acknowledgements stop, it redials, because a broken connection can take much longer to detect.
 
 import type { Message } from "raft-ts";
 import { type ChildAbort, childOf } from "../../../proto/base/abort.ts";
@@ -17,16 +17,16 @@ import type { Member } from "../membership.ts";
 import { Outbox } from "./outbox.ts";
 import { messageToWire } from "./raft-wire.ts";
 
-/** Said to a member that was removed; the dialer knows it by these words. */
+/** Sent to a removed member, which matches this exact text. */
 export const REMOVED = "this manager was removed from the cluster's managers";
 
 const RETRY_FIRST_MS = 100;
 const RETRY_MAX_MS = 2_000;
-/** Longest silence of ours on an open stream. */
+/** Keepalive interval. */
 const IDLE_FRAME_MS = 1_000;
-/** How long a frame waits that would only say how far the leader has committed. */
+/** How long to delay a frame that would only carry the commit index. */
 const BARE_MS = 20;
-/** Longest wait for the peer's next acknowledgement. */
+/** Timeout for the peer's next acknowledgement. */
 const SILENCE_MS_MAX = 4_000;
 
 export interface PeerStreamOptions {
@@ -36,11 +36,11 @@ export interface PeerStreamOptions {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
-  /** Messages to the peer were lost. */
+  /** Called when messages to the peer were lost. */
   readonly onLost: () => void;
-  /** The peer says that this member was removed. */
+  /** Called when the peer reports that this member was removed. */
   readonly onRemoved: () => void;
-  /** The peer answers, with what it says of its program. Called before anything else is sent to it. */
+  /** Called with the version in the peer's first response, before anything else is sent to it. */
   readonly onProgram: (said: Program | undefined) => void;
 }
 
@@ -60,20 +60,19 @@ export class PeerStream {
     void this.#run();
   }
 
-  /** False: it was dropped. */
+  /** Returns false if the message was dropped. */
   send(message: Message): boolean {
     if (!this.#isOpen || !this.#outbox.add(message)) return false;
     this.#news.raise();
     return true;
   }
 
-  /** Opens the stream anew. */
   reconnect(): void {
-    this.#exchange?.abort(new SwarmError("Cancelled", "the stream is opened anew"));
+    this.#exchange?.abort(new SwarmError("Cancelled", "the stream is being reopened"));
   }
 
   close(): void {
-    this.#closing.abort(new SwarmError("Cancelled", "the peer is none any more"));
+    this.#closing.abort(new SwarmError("Cancelled", "the peer was removed"));
   }
 
   async #run(): Promise<void> {
@@ -104,7 +103,7 @@ export class PeerStream {
       disarm();
       const silent = new SwarmError(
         "Unavailable",
-        `${this.peer.addr} has not answered for ${SILENCE_MS_MAX / 1_000} s`,
+        `${this.peer.addr} has not responded for ${SILENCE_MS_MAX / 1_000} s`,
       );
       disarm = clock.after(SILENCE_MS_MAX, () => exchange.abort(silent));
     };
@@ -145,7 +144,7 @@ export class PeerStream {
     }
   }
 
-  /** Settles at the next message, at the latest after so long. */
+  /** Resolves when a message is queued or after `ms`. */
   async #untilNews(ms: number, signal: AbortSignal): Promise<void> {
     const cancel = this.#options.clock.after(ms, () => this.#news.raise());
     try {

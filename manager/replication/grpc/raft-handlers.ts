@@ -1,4 +1,4 @@
-// The end of Raft's streams that takes: each begins with who is there, and ends when that member is removed.
+// The receiving side of Raft streams. A stream starts with the sender's identity and ends when that member is removed.
 
 import { abortable } from "../../../proto/base/abort.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
@@ -26,7 +26,7 @@ import { readSnapshot } from "./snapshot-stream.ts";
 export interface RaftHandlersOptions {
   readonly transport: Pick<GrpcTransport, "admit" | "prove" | "opened" | "heard">;
   readonly receiver: TransportReceiver;
-  /** Throws for who is no manager any more, whatever its certificate says. */
+  /** Throws if the caller is no longer a manager, regardless of its certificate. */
   readonly checkPeer: (caller: Caller) => void;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -53,7 +53,7 @@ async function* takeMessages(
   try {
     for await (const { part } of untilAborted(frames, context.signal)) {
       if (raftId === undefined) {
-        if (part?.$case !== "hello") throw new SwarmError("InvalidArgument", "a stream of Raft begins with a hello");
+        if (part?.$case !== "hello") throw new SwarmError("InvalidArgument", "a Raft stream must begin with a hello");
         raftId = part.value.raftId;
         admit({ transport, receiver, checkPeer }, part.value, context);
         closed = transport.opened(raftId);
@@ -79,7 +79,7 @@ function admit(
   context: CallContext,
 ): void {
   if (hello.addr.length > ADDR_LENGTH_MAX)
-    throw new SwarmError("InvalidArgument", `an address of ${hello.addr.length} letters is none`);
+    throw new SwarmError("InvalidArgument", `invalid address: ${hello.addr.length} characters is too long`);
   const nodeId = nodeOf(context);
   if (receiver.isRemoved(hello.raftId)) throw new SwarmError("PermissionDenied", REMOVED);
   checkPeer(context.caller);
@@ -93,7 +93,7 @@ function receive(
   const read = from.messages.messages.map((wire) => messageFromWire(wire)?.message);
   const taken = read.filter((each) => each !== undefined && each.from === from.raftId && each.type !== "snap");
   if (taken.length < read.length)
-    logger.warn("messages of a manager make no sense and are dropped", {
+    logger.warn("dropped invalid messages from a manager", {
       member: from.raftId,
       count: read.length - taken.length,
     });
@@ -115,7 +115,7 @@ async function* takeSnapshot(
   yield {};
 }
 
-/** What arrives until the caller goes away or the daemon stops: it then throws at once, however quiet the stream is. */
+/** Yields items until the signal aborts, then throws immediately, even if the stream is idle. */
 async function* untilAborted<T>(items: AsyncIterable<T>, signal: AbortSignal): AsyncGenerator<T, void, undefined> {
   const iterator = items[Symbol.asyncIterator]();
   for (;;) {
@@ -128,6 +128,6 @@ async function* untilAborted<T>(items: AsyncIterable<T>, signal: AbortSignal): A
 function nodeOf(context: CallContext): string {
   mustBeOwn(context);
   const { caller } = context;
-  if (caller.kind !== "node") throw new SwarmError("PermissionDenied", "only managers speak Raft");
+  if (caller.kind !== "node") throw new SwarmError("PermissionDenied", "only managers can send Raft messages");
   return caller.nodeId;
 }

@@ -1,4 +1,5 @@
-// Raft's messages on the wire, both ways. What comes from the wire is checked and bounded here; what it means is the core's to judge.
+// Converts Raft messages to and from the wire format. This file checks the bounds of incoming messages, and the core
+// checks their meaning.
 
 import { type Entry, type EntryType, type Message, type MessageType, isRaftId, message } from "raft-ts";
 import { type RaftEntry, RaftMessage, RaftMessage_Type } from "../../../proto/gen/raft.ts";
@@ -25,13 +26,13 @@ const TO_WIRE: ReadonlyMap<MessageType, RaftMessage_Type> = new Map(TYPES);
 const FROM_WIRE: ReadonlyMap<RaftMessage_Type, MessageType> = new Map(TYPES.map(([type, wire]) => [wire, type]));
 
 const CONTEXT_BYTES_MAX = 1_024;
-/** The core fills an append with entries up to its own bound; a hundred thousand empty ones is beyond any. */
+/** Far more than the core ever puts in one append, even with empty entries. */
 const ENTRIES_MAX = 100_000;
-/** Far above any group that could still agree on something, and what is kept of removed ids. */
+/** Far more than any working group has, and equal to the number of removed ids that are retained. */
 const MEMBERS_MAX = 1_000;
 const NAME_LENGTH_MAX = 300;
 
-/** Undefined for what is never said to a peer. `membership` is that of a snapshot's index. */
+/** Returns undefined for local message types. `membership` is the one at the snapshot's index. */
 export function messageToWire(m: Message, membership: Membership = NO_MEMBERSHIP): RaftMessage | undefined {
   const type = TO_WIRE.get(m.type);
   if (type === undefined) return undefined;
@@ -45,12 +46,14 @@ export function messageToWire(m: Message, membership: Membership = NO_MEMBERSHIP
   };
 }
 
-/** Bytes that the message takes in a frame, about. */
+/** Returns the approximate size of the message in a frame. */
 export function messageBytes(m: Message): number {
   return m.entries.reduce((sum, entry) => sum + entry.data.length + 24, 64 + m.context.length);
 }
 
-/** The message, and of a snapshot the membership at its index. Undefined when it makes no sense. */
+/**
+ * Returns the message and, for a snapshot, the membership at its index. Returns undefined if the message is invalid.
+ */
 export function messageFromWire(
   wire: RaftMessage,
 ): { readonly message: Message; readonly membership: Membership } | undefined {
@@ -80,7 +83,7 @@ function membershipOf({ snapshot }: RaftMessage): Membership {
   return snapshot?.membership === undefined ? NO_MEMBERSHIP : membershipFromWire(snapshot.membership);
 }
 
-/** Whether its ids can be ids, and each list is one that can be kept. Who may be in which list is the core's to judge. */
+/** Checks that ids are valid and lists are within bounds. The core checks which ids may be in which list. */
 function isMembership({ conf, members, removed }: Membership): boolean {
   const places = [conf.voters, conf.learners, conf.votersOutgoing, conf.learnersNext, removed];
   const ids = [...places, members.map((each) => each.raftId)];

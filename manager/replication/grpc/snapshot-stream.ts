@@ -1,5 +1,5 @@
-// A snapshot to one peer, on a connection of its own so that messages do not wait behind it: the message first, then the state in
-// chunks, then the peer's word that it is durable.
+// Streams a snapshot to one peer on a separate connection, so that it does not block other messages. The Raft message
+// goes first, then the state in chunks, and the peer confirms once it is durable.
 
 import type { Clock } from "../../../proto/base/clock.ts";
 import { childOf } from "../../../proto/base/abort.ts";
@@ -10,10 +10,10 @@ import type { RpcChannel } from "../../../proto/rpc/channel.ts";
 import type { IncomingSnapshot, OutgoingSnapshot } from "../transport.ts";
 import { messageFromWire, messageToWire } from "./raft-wire.ts";
 
-/** Longest wait for the peer to take the next chunk, and for its answer at the end. */
+/** Timeout for the peer to accept the next chunk, and for its final response. */
 const PROGRESS_MS_MAX = 30_000;
 
-/** Settles when the peer has stored it; rejects with why it did not. */
+/** Resolves when the peer has stored the snapshot. */
 export async function sendSnapshot(
   snapshot: OutgoingSnapshot,
   options: { readonly channel: RpcChannel; readonly clock: Clock; readonly signal: AbortSignal },
@@ -23,16 +23,16 @@ export async function sendSnapshot(
   let disarm = (): void => undefined;
   const progress = (): void => {
     disarm();
-    // The producer may be asked for one more chunk when all is over.
+    // The generator may be asked for one more chunk after the call has ended.
     if (child.signal.aborted) return;
-    const stuck = new SwarmError("Unavailable", `${channel.peer} takes nothing of a snapshot`);
+    const stuck = new SwarmError("Unavailable", `timed out sending a snapshot to ${channel.peer}`);
     disarm = clock.after(PROGRESS_MS_MAX, () => child.abort(stuck));
   };
   try {
     progress();
     const results = createClient(RaftService, channel).snapshot(chunksOf(snapshot, progress), { signal: child.signal });
     for await (const _ of results) return;
-    throw new SwarmError("Unavailable", `${channel.peer} did not say that it has stored the snapshot`);
+    throw new SwarmError("Unavailable", `${channel.peer} did not confirm that it stored the snapshot`);
   } finally {
     child.abort();
     disarm();
@@ -45,7 +45,7 @@ async function* chunksOf(
   progress: () => void,
 ): AsyncGenerator<RaftSnapshotChunk, void, undefined> {
   const message = messageToWire(snapshot.message, snapshot.membership);
-  if (message === undefined) throw new SwarmError("Internal", "a snapshot goes with a message of Raft");
+  if (message === undefined) throw new SwarmError("Internal", "a snapshot must be sent with a Raft message");
   yield { part: { $case: "message", value: message } };
   for await (const chunk of snapshot.chunks) {
     progress();
@@ -54,14 +54,17 @@ async function* chunksOf(
   progress();
 }
 
-/** The snapshot that comes in these parts. Throws InvalidArgument when they do not begin with its message. */
+/** Reads an incoming snapshot. Throws InvalidArgument unless the first part is its Raft message. */
 export async function readSnapshot(parts: AsyncIterable<RaftSnapshotChunk>): Promise<IncomingSnapshot> {
   const iterator = parts[Symbol.asyncIterator]();
   const first = await iterator.next();
   const part = first.done === true ? undefined : first.value.part;
   const read = part?.$case === "message" ? messageFromWire(part.value) : undefined;
   if (read?.message.type !== "snap")
-    throw new SwarmError("InvalidArgument", "a snapshot begins with its message; are all managers of one version?");
+    throw new SwarmError(
+      "InvalidArgument",
+      "a snapshot must begin with its message; check that all managers run the same version",
+    );
   return { ...read, chunks: chunks(iterator) };
 }
 
@@ -69,7 +72,7 @@ async function* chunks(iterator: AsyncIterator<RaftSnapshotChunk>): AsyncGenerat
   for (let next = await iterator.next(); next.done !== true; next = await iterator.next()) {
     const { part } = next.value;
     if (part?.$case !== "chunk")
-      throw new SwarmError("InvalidArgument", "after its message a snapshot has chunks only");
+      throw new SwarmError("InvalidArgument", "a snapshot must contain only chunks after its message");
     yield part.value;
   }
 }

@@ -116,7 +116,7 @@ test("three failures in ten minutes are a crash loop until tasks keep running; r
 });
 
 for (const [delayMs, wanted] of [
-  [5_000, ["[FIRING] service `web` is in a crash loop: `it exits with 0 right after its start`"]],
+  [5_000, ["[FIRING] service `web` is in a crash loop: `it exits with code 0 right after starting`"]],
   [60_000, []],
 ] as const)
   test(`a program that exits with 0 at once, every ${delayMs} ms, makes ${wanted.length} alerts`, async () => {

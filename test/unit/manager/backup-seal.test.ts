@@ -21,12 +21,12 @@ test("it shows nothing, and opens however the accents of its passphrase were sav
 });
 
 test("a passphrase that is missing, wrong or needless is named", async () => {
-  await assert.rejects(open(sealed, ""), /it is sealed; give its passphrase/);
+  await assert.rejects(open(sealed, ""), /it is encrypted; provide its passphrase/);
   await assert.rejects(open(sealed, "barley"), /the passphrase is wrong/);
-  await assert.rejects(open(plain), /not a sealed backup/);
+  await assert.rejects(open(plain), /it is not encrypted/);
 });
 
 test("one that lacks a chunk is refused", async () => {
-  await assert.rejects(open(sealed.slice(0, -1)), /cut short/);
-  await assert.rejects(open(sealed.toSpliced(2, 1)), /used: it is damaged$/);
+  await assert.rejects(open(sealed.slice(0, -1)), /is truncated/);
+  await assert.rejects(open(sealed.toSpliced(2, 1)), /used: it is corrupt$/);
 });

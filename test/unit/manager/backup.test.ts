@@ -46,12 +46,12 @@ test("no cut and no flipped bit makes another backup of a backup", async () => {
     broken.writeUInt8(broken.readUInt8(at) ^ (1 << (at % 8)), at);
     await assert.rejects(decodeBackup(inPieces(broken, 64)), refused, `byte ${at}`);
   }
-  await assert.rejects(decodeBackup(inPieces(Buffer.concat([whole, whole]), 64)), /more after its end/);
+  await assert.rejects(decodeBackup(inPieces(Buffer.concat([whole, whole]), 64)), /has trailing data/);
 });
 
 test("what is no backup, and one of a later version, are told apart", async () => {
   const tar = Buffer.alloc(1_000, "some other file ");
-  await assert.rejects(decodeBackup(inPieces(tar, 100)), /it is not a backup of tsswarm/);
+  await assert.rejects(decodeBackup(inPieces(tar, 100)), /it is not a tsswarm backup/);
   const later = Buffer.from(encoded([]).toString("latin1").replace('"version":1', '"version":2'), "latin1");
   await assert.rejects(decodeBackup(inPieces(later, 100)), /version 2.*reads version 1/);
 });

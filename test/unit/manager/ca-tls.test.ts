@@ -109,7 +109,7 @@ test("a caller without a certificate is nobody: it may fetch the root and not re
   await withServer(async (server, ca) => {
     const security = anonymousCredentials({ caPem: ca.root.certPem });
     assert.equal(await fetchRoot(server, security), ca.root.certPem);
-    await assert.rejects(renew(server, security), refusedWith("Unauthenticated", /a join token is needed/));
+    await assert.rejects(renew(server, security), refusedWith("Unauthenticated", /a join token is required/));
   });
 });
 

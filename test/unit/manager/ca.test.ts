@@ -78,8 +78,11 @@ test("requests that are none, changed, too long or with another kind of key are 
     ).toString("pem");
   const p384 = { name: "ECDSA", namedCurve: "P-384" };
   const cases: readonly (readonly [string, RegExp])[] = [
-    ["", /cannot be used/],
-    ["-----BEGIN CERTIFICATE REQUEST-----\nAAAA\n-----END CERTIFICATE REQUEST-----", /cannot be used/],
+    ["", /invalid certificate signing request/],
+    [
+      "-----BEGIN CERTIFICATE REQUEST-----\nAAAA\n-----END CERTIFICATE REQUEST-----",
+      /invalid certificate signing request/,
+    ],
     [x509.PemConverter.encode(der, "CERTIFICATE REQUEST"), /not signed by its own key/],
     [`${csrPem}${" ".repeat(9_000)}`, /longer than/],
     [
@@ -95,7 +98,7 @@ test("requests that are none, changed, too long or with another kind of key are 
     ],
     [
       generateKeyPairSync("ec", { namedCurve: "P-256" }).publicKey.export({ format: "pem", type: "spki" }).toString(),
-      /cannot be used/,
+      /invalid certificate signing request/,
     ],
   ];
   for (const [request, message] of cases) {

@@ -32,7 +32,7 @@ test("each field of a node's description has its bounds, and the one that is wro
   };
   assert.ok(checkDescription(NodeDescription.create(good as never)));
   const bad: readonly (readonly [Said, RegExp])[] = [
-    [{ hostname: "a b" }, /reports "a b" as its host name/],
+    [{ hostname: "a b" }, /reports "a b" as its hostname/],
     [{ dataPath: { mtu: 1 } }, /reports 1 as its MTU/],
     [{ dataPath: { mtu: 4_294_967_295 } }, /MTU/],
     [{ dataPath: { addr: "nowhere" } }, /reports "nowhere" as its data path address/],
@@ -85,6 +85,6 @@ test("a status has real addresses and ports, and its error nothing that a termin
     container: { addresses: ["10.0.0.2/16"] },
   });
   assert.equal(update?.status.error, 'exec: "\\x1b]0;owned\\x07\\x1b[2Jx": not found');
-  assert.throws(() => report({ container: { addresses: ["here"] } }), /"here" as an address/);
-  assert.throws(() => report({ ports: [{ publishedPort: 70_000 }] }), /port over 65535/);
+  assert.throws(() => report({ container: { addresses: ["here"] } }), /invalid address "here"/);
+  assert.throws(() => report({ ports: [{ publishedPort: 70_000 }] }), /port greater than 65535/);
 });

@@ -167,7 +167,7 @@ test("a silent node is down after three periods and its session is over", async 
   const { message, downAtMs } = w.store.view().nodes.get("n1")?.status ?? {};
   assert.equal(message, "heartbeat failure");
   assert.ok(downAtMs !== undefined && downAtMs > w.clock.now() - 3_200 && downAtMs <= w.clock.now());
-  assert.match(String(await session.end()), /no heartbeat of node n1 came in time/);
+  assert.match(String(await session.end()), /heartbeat of node n1 timed out/);
   await assert.rejects(w.dispatcher.handlers.heartbeat({ sessionId: first.sessionId }, as("n1")), {
     code: "FailedPrecondition",
   });
@@ -215,7 +215,7 @@ test("a newer session takes the place of the one before, and an agent may go on 
 test("a node that registers too often has to wait", async () => {
   const w = await world();
   for (let times = 0; times < 3; times += 1) await register(w);
-  await assert.rejects(register(w), { code: "Unavailable", message: /registers too often/ });
+  await assert.rejects(register(w), { code: "Unavailable", message: /is registering too often/ });
   await w.clock.advance(8_000);
   await register(w);
   await w.finish();

@@ -116,7 +116,7 @@ test("a node whose host lost power is down within six seconds, with the reason, 
   const ms = await w.untilDown("n2");
   assert.ok(ms >= 4_500 && ms <= 6_000, `${ms} ms`);
   const { message, downAtMs } = w.store.view().nodes.get("n2")?.status ?? {};
-  assert.equal(message, "the host has not answered for 4.5 s");
+  assert.equal(message, "the host has not responded for 4.5 s");
   assert.ok(downAtMs !== undefined);
   for (const id of ["leader", "n1", "n3"]) assert.equal(w.state(id), NodeStatus_State.READY);
   w.dark.clear();

@@ -188,7 +188,7 @@ test("a node is given the files of tasks that it is to run and no others; one of
     ["n1", "n1", "n1"],
   );
   const taskId = site.running(id)[0]?.id ?? "";
-  const denied = refusal("PermissionDenied", /is not to run this task/);
+  const denied = refusal("PermissionDenied", /is not assigned to run this task/);
   assert.throws(() => taskFiles(site.view, { nodeId: "old", taskId }), denied);
   assert.throws(() => taskFiles(site.view, { nodeId: "n1", taskId: "none" }), denied);
   site.scale(id, 0);

@@ -126,7 +126,7 @@ test("a leader that is there and takes nothing is told apart from none", async (
     members: () => [],
     status: () => ({ role: "follower", term: 3, leader }),
   } as unknown as GroupLog;
-  const refuse = (): Promise<never> => Promise.reject(new SwarmError("NotLeader", "the manager's disk takes nothing"));
+  const refuse = (): Promise<never> => Promise.reject(new SwarmError("NotLeader", "the manager's disk is full"));
   const link = { client: () => ({ createService: refuse }), ready: () => Promise.resolve(), close: () => undefined };
   const door = leaderDoor({
     service: ControlService,
@@ -139,7 +139,7 @@ test("a leader that is there and takes nothing is told apart from none", async (
   });
   const outcome = assert.rejects(door.createService({ spec: webSpec() }, LOCAL), {
     code: "Unavailable",
-    message: "the leader at 10.0.0.1:2377 does not take the call: the manager's disk takes nothing",
+    message: "the leader at 10.0.0.1:2377 rejected the call: the manager's disk is full",
   });
   await clock.advance(5_000);
   await outcome;
@@ -161,11 +161,11 @@ test("who cannot be reached is named, and a group that is about to elect is told
   const lost = noLeader([view("m1", true), view("m2", false), view("m3", false)], name);
   assert.equal(
     lost.message,
-    "the cluster has no leader: 1 of 3 managers is reachable (m1; m2 and m3 are not); start or heal them, or `tsswarm swarm init --force-new-cluster` on m1 if they are lost for good",
+    "the cluster has no leader: 1 of 3 managers is reachable (m1; m2 and m3 are not); start or reconnect them, or run `tsswarm swarm init --force-new-cluster` on m1 if they are permanently lost",
   );
   const learning = noLeader([{ ...view("m1", true), isLearner: true }, view("m2", false)], name);
-  assert.match(learning.message, /`tsswarm swarm init --force-new-cluster` on m1 if they are lost for good$/);
+  assert.match(learning.message, /`tsswarm swarm init --force-new-cluster` on m1 if they are permanently lost$/);
   const electing = noLeader([view("m1", true), view("m2", true), view("m3", false)], name);
   assert.match(electing.message, /2 of 3 managers are reachable \(m1 and m2; m3 is not\).*about to be elected/);
-  assert.match(noLeader([], name).message, /^this manager is joining the others and knows nothing of the cluster yet/);
+  assert.match(noLeader([], name).message, /^this manager is still joining and has no cluster state yet/);
 });

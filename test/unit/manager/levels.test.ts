@@ -62,7 +62,7 @@ async function refusesToJoin(group: LogGroup, { self }: GroupMember): Promise<vo
   const caller = { kind: "node", nodeId, role: "manager", clusterId: "c", addr } as const;
   await assert.rejects(members.join({ addr, raftId: 0, program: undefined }, { caller, signal: group.never }), {
     code: "FailedPrecondition",
-    message: `this cluster has stored what only tsswarm 0.2.0 and later know, and this manager runs 0.1.0: install ${VERSION} on it`,
+    message: `this cluster's state requires tsswarm 0.2.0 or later, but this manager runs 0.1.0: install ${VERSION} on it`,
   });
 }
 
@@ -127,7 +127,7 @@ test("no older manager joins while a restore is held, though the way back stays 
   const { addr, nodeId } = old.self;
   const caller = { kind: "node", nodeId, role: "manager", clusterId: "c", addr } as const;
   await assert.rejects(members.join({ addr, raftId: 0, program: undefined }, { caller, signal: group.never }), {
-    message: /^a restore is held, and a manager that runs 0\.1\.0 would not keep it/,
+    message: /^a restore is on hold, which a manager running 0\.1\.0 does not support/,
   });
   await group.close();
 });
@@ -152,7 +152,7 @@ test("a new leader takes an absent manager for what the store says of it, and on
   await group.settle(lead.log.transferLeadership(undefined, group.never));
   await group.until("another one leads", () => group.leader !== undefined && group.leader !== lead);
   const { store } = group.lead();
-  await assert.rejects(group.settle(add(store, "new", "h")), { message: /10\.0\.0\.\d:2377 runs an older one/ });
+  await assert.rejects(group.settle(add(store, "new", "h")), { message: /10\.0\.0\.\d:2377 runs an older version/ });
   const stored = { id: old.self.nodeId, description: { hostname: "m2", engineVersion: "0.2.1" } };
   await group.settle(store.update((tx) => tx.nodes.create(wholeNode(Node.create(stored)))));
   await group.settle(add(store, "new", "h"));

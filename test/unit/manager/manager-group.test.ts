@@ -98,7 +98,7 @@ test("without a quorum the answer says who can be reached and what to do, and co
     await assert.rejects(group.settle(call()), (error: Error) => {
       assert.match(
         error.message,
-        /^the cluster has no leader: 1 of 3 managers is reachable \(.*are not\); start or heal/,
+        /^the cluster has no leader: 1 of 3 managers is reachable \(.*are not\); start or reconnect/,
       );
       assert.match(error.message, /`tsswarm swarm init --force-new-cluster`/);
       return true;
@@ -136,7 +136,7 @@ test("a worker is promoted, takes part, and is demoted again", async () => {
   const machine = group.addMachine();
   const cluster = await group.settle(group.leader().control.getCluster({}, LOCAL));
   assert.equal(await group.certify(machine, cluster.rootCa?.joinTokenWorker ?? ""), NodeRole.WORKER);
-  await assert.rejects(group.join(machine), { code: "FailedPrecondition", message: /is to be a worker/ });
+  await assert.rejects(group.join(machine), { code: "FailedPrecondition", message: /has the worker role/ });
   await group.setRole(group.leader(), { nodeId: machine.nodeId, role: NodeRole.MANAGER });
   const roleOf = async (): Promise<unknown> =>
     (await group.settle(group.leader().control.getNode({ ref: machine.nodeId }, LOCAL))).role;
@@ -151,7 +151,7 @@ test("a worker is promoted, takes part, and is demoted again", async () => {
   const askedMs = group.clock.monotonicMs();
   await assert.rejects(group.settle(promoted.control.getCluster({}, LOCAL)), {
     code: "Unavailable",
-    message: "this node is no swarm manager any more; run the command on another manager",
+    message: "this node is no longer a swarm manager; run the command on another manager",
   });
   assert.ok(group.clock.monotonicMs() - askedMs < 100, "nobody will answer it again");
   await group.clock.advance(1_000);

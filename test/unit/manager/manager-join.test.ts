@@ -65,7 +65,7 @@ test("only a manager's certificate of a node that is to be a manager joins, at a
   });
   await assert.rejects(group.settle(membership.join({ ...asked, raftId: 77 }, caller)), {
     code: "PermissionDenied",
-    message: /was removed from the group/,
+    message: /was removed from the Raft group/,
   });
   assert.equal(group.leader().status().members.length, 1);
   await group.close();

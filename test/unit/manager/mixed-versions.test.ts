@@ -42,7 +42,7 @@ test("what a leader of an older release would lose is not passed on to it", () =
   assert.throws(() => checkKnown({ name: "updateService", request: spec(true) }, old, finder), {
     code: "FailedPrecondition",
     message:
-      /^service create --tty needs every manager at tsswarm 0\.2\.0 or later; the one at 10\.0\.0\.1:2377, which leads, runs 0\.1\.0/,
+      /^service create --tty needs every manager at tsswarm 0\.2\.0 or later; the leader at 10\.0\.0\.1:2377 runs 0\.1\.0/,
   });
 });
 

@@ -176,7 +176,7 @@ test("diff across a gap has every difference, and says that edits are missing", 
   assert.deepEqual(out.match(/(?<=\+ labels\[)\w/g), ["a", "b", "c", "d"]);
   assert.deepEqual(out.match(/(?<=m1: labels\[)\w/g), ["a", "b", "d"]);
   assert.match(err, /WARNING: history has a gap from/);
-  assert.match((await cluster.command("diff --since 90m")).err, /has nothing between/);
+  assert.match((await cluster.command("diff --since 90m")).err, /has a gap between/);
 });
 
 test("diff tells of Redis, webhooks and logins, without their secrets", async () => {

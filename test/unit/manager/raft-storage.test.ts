@@ -72,7 +72,7 @@ test("a folder without a log opens as none, and a log is begun once", async () =
   assert.deepEqual(texts(storage), ["1.1 a", "2.1 b"]);
   assert.deepEqual(storage.initialState(), { hard: ZERO, conf: EMPTY_CONF_STATE });
   await storage.close();
-  await assert.rejects(RaftStorage.create(optionsFor(disk), first, signal), /there is a manager's log/);
+  await assert.rejects(RaftStorage.create(optionsFor(disk), first, signal), /a manager's log already exists/);
 });
 
 test("entries, replaced suffixes and the hard state come back over restarts and new segments", async () => {
@@ -209,7 +209,7 @@ test("a snapshot that was cut short or flipped is left out where the one before 
     await opened.close();
   }
   disk.poke(older, whole.subarray(0, 60));
-  assert.match(await refusal(reopen(disk)), /there is no good snapshot of entry \d+ or a later one/);
+  assert.match(await refusal(reopen(disk)), /there is no intact snapshot of entry \d+ or later/);
 });
 
 test("a snapshot whose chunks stop or that is aborted leaves nothing", async () => {
@@ -227,7 +227,7 @@ test("a snapshot whose chunks stop or that is aborted leaves nothing", async () 
     disk.paths.filter((path) => path.includes("/snap/")),
     [],
   );
-  await assert.rejects(storage.installSnapshot({ meta, hard: null, entries: [] }), /is not stored here/);
+  await assert.rejects(storage.installSnapshot({ meta, hard: null, entries: [] }), /is not stored on this manager/);
   await storage.close();
 });
 
@@ -252,7 +252,7 @@ test("a sealed record that was changed and its checksum with it is refused, as i
     );
     assert.match(
       await refusal(reopen(disk)),
-      /does not open with key \d+: the key is another one, or the record was changed/,
+      /cannot be decrypted with key \d+: the key is wrong or the record was modified/,
     );
   }
   disk.poke(path, whole);
@@ -265,10 +265,10 @@ test("a sealed record that was changed and its checksum with it is refused, as i
         .replaceAll(/"key": "../g, (start) => `${start.slice(0, -2)}${start.endsWith("00") ? "11" : "00"}`),
     ),
   );
-  assert.match(await refusal(reopen(disk)), /does not open with key 1/);
+  assert.match(await refusal(reopen(disk)), /cannot be decrypted with key 1/);
   for (const text of ["", "{}", '{"keys":[{"id":1,"key":"00","noncePrefix":"00"}]}', '{"keys":[]}']) {
     disk.poke(`${DIR}/keys.json`, Buffer.from(text));
-    assert.match(await refusal(reopen(disk)), /does not hold the keys/);
+    assert.match(await refusal(reopen(disk)), /does not hold the log's encryption keys/);
   }
   disk.poke(`${DIR}/keys.json`, keys);
   await (await reopen(disk)).close();
@@ -307,7 +307,7 @@ test("lost keys are refused", async () => {
   const disk = new SimDisk();
   await (await begin(disk)).close();
   await disk.remove(`${DIR}/keys.json`);
-  assert.match(await refusal(reopen(disk)), /it is sealed with key 1, and \/state\/manager\/keys.json is missing/);
+  assert.match(await refusal(reopen(disk)), /it is encrypted with key 1, but \/state\/manager\/keys.json is missing/);
 });
 
 test("a log that a full or failing disk does not open is refused with what to do", async () => {

@@ -56,7 +56,10 @@ test("a snapshot that a full disk cannot take is refused with what to do, and se
   t.mock.method(away.storage, "receiveSnapshot", () => Promise.reject(full), { times: 1 });
   group.network.heal();
   await group.until("all agree", () => converged(group));
-  assert.match(JSON.stringify(info.mock.calls.map((call) => call.arguments)), /cannot be stored: full; make room/);
+  assert.match(
+    JSON.stringify(info.mock.calls.map((call) => call.arguments)),
+    /cannot be stored: full; free some disk space/,
+  );
 });
 
 test("a new member gets a snapshot that was cut after it was added, and becomes a voter", () =>

@@ -63,7 +63,7 @@ test("a leader hands over for a slow loop, a slow or a full disk, and not again 
   const judge = new HandOver(clock);
   assert.equal(judge.check(well), undefined);
   for (let tick = 0; tick < 4; tick += 1) assert.equal(judge.check({ ...well, loopDelayMs: 400 }), undefined);
-  assert.match(judge.check({ ...well, loopDelayMs: 400 }) ?? "", /event loop is held up for 400 ms/);
+  assert.match(judge.check({ ...well, loopDelayMs: 400 }) ?? "", /event loop is delayed by 400 ms/);
   assert.equal(judge.check(well), undefined, "once it runs again, it may lead");
   assert.match(judge.check({ ...well, full: "no space left" }) ?? "", /no space left/);
   const since = clock.monotonicMs();
@@ -145,7 +145,7 @@ test("after proposals were given up in a term that goes on, nothing is taken unt
   assert.equal((await late).kind, "ambiguous");
   await clock.advance(1);
   const during = await proposals.propose(CHANGES, () => undefined);
-  assert.ok(during.kind === "dropped" && /not known yet what became/.test(during.reason));
+  assert.ok(during.kind === "dropped" && /outcome of earlier changes is still unknown/.test(during.reason));
   assert.ok(!proposals.committed(entryAt(5, 2)), "it is applied as anybody's");
   proposals.advance({ applied: 5, term: 2 });
   await clock.advance(1);

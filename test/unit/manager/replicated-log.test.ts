@@ -45,7 +45,7 @@ test("three members commit what the leader proposes, and all of them apply it", 
     for (const follower of group.followers) {
       const refused = await follower.log.propose({ changes: [], atMs: 1, needsLevel: 0 }, () => undefined);
       assert.equal(refused.kind, "dropped");
-      assert.match(refused.reason, /10\.0\.0\.1:2377 does; ask that one/);
+      assert.match(refused.reason, /not the leader; send the request to 10\.0\.0\.1:2377/);
     }
   } finally {
     await group.close();

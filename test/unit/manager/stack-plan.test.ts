@@ -222,7 +222,7 @@ test("a deploy that was stored by half changes nothing, and is in nobody's way",
   const { fake } = cluster;
   const configs = ["a", "b"].map((name) => file(name, Buffer.alloc(1_000_000)));
   const unsubscribe = fake.store.subscribe(() => fake.store.attach(undefined));
-  await assert.rejects(cluster.send({ ...stack(), configs }), /does not take changes/);
+  await assert.rejects(cluster.send({ ...stack(), configs }), /is not accepting changes/);
   unsubscribe();
   fake.store.attach(fake.proposer);
   assert.equal((await cluster.deploy(stack(service("a")))).state, DeploymentState.COMPLETE);

@@ -144,7 +144,7 @@ test("an agent that goes away in the middle is an error with the node's name", a
     assert.equal((await frames.next()).done, false);
     const rest = frames.next();
     agent.abort(new SwarmError("Cancelled", "power cut"));
-    await assert.rejects(rest, { code: "Unavailable", message: /node host-n1 went away before the stream ended/ });
+    await assert.rejects(rest, { code: "Unavailable", message: /node host-n1 disconnected before the stream ended/ });
   });
 });
 

@@ -128,7 +128,10 @@ test("an agent that goes away in the middle leaves the client a clear error", as
     if (how === "ends") fromAgent.end();
     else if (how === "breaks") fromAgent.end({ error: new Error("reset") });
     else gone.abort(new SwarmError("Cancelled", "the caller has gone away"));
-    await assert.rejects(client, { code: "Unavailable", message: /node worker-1 went away before the stream ended/ });
+    await assert.rejects(client, {
+      code: "Unavailable",
+      message: /node worker-1 disconnected before the stream ended/,
+    });
     await agent;
   }
 });

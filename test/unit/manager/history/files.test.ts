@@ -53,7 +53,7 @@ for (const [name, harm] of Object.entries(HARMS)) {
     disk.poke(path, harm(disk.peek(path)));
     const own = await log.open({ disk });
     log.snapshot(own);
-    await assert.rejects(own.history.stateAt(log.timeOf(7) - 1, never), /has nothing between/);
+    await assert.rejects(own.history.stateAt(log.timeOf(7) - 1, never), /has a gap between/);
     assert.deepEqual(
       (await indexesIn(own.history)).filter((index) => index < 5 || index > 6),
       [1, 2, 3, 4, 8, 9],
