@@ -12,7 +12,8 @@ import { Durations, type MetricFamily, counter } from "../proto/model/metrics.ts
 import { AnnouncePass } from "./alerts/announce.ts";
 import { EpisodePass } from "./alerts/episodes.ts";
 import { AllocatePass } from "./allocator/allocate.ts";
-import { type RollbackDeps, whyNoRollback } from "./control/rollback-checks.ts";
+import { whyNoRollback } from "./control/rollback-checks.ts";
+import type { RollbackDeps } from "./control/service-image.ts";
 import { FileRollPass } from "./files/roll.ts";
 import { FileSweepPass } from "./files/sweep.ts";
 import { DrainPass } from "./orchestrator/drain.ts";

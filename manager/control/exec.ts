@@ -10,7 +10,8 @@ import type { CallContext } from "../../proto/rpc/caller.ts";
 import { taskName } from "../../proto/model/task-name.ts";
 import type { Store } from "../store/store.ts";
 import { findTask } from "./tasks.ts";
-import { checkArguments, checkDirectory, checkEnv, checkUser } from "./validate-container.ts";
+import { checkArguments } from "./validate-arguments.ts";
+import { checkDirectory, checkEnv, checkUser } from "./validate-container.ts";
 import { checkList, checkNumber, refused } from "./validate.ts";
 
 /** Opens streams to agents. The dispatcher's broker implements it. */

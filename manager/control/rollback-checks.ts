@@ -4,12 +4,9 @@ import { SwarmError, isSwarmError } from "../../proto/base/errors.ts";
 import type { WholeService, WholeServiceSpec } from "../../proto/model/objects.ts";
 import { workingSpecOf } from "../../proto/model/working-spec.ts";
 import type { ReadTx } from "../store/tx.ts";
-import { checkRollbackImage } from "./service-image.ts";
+import { type RollbackDeps, checkRollbackImage } from "./service-image.ts";
 import { checkConflicts } from "./service-networks.ts";
 import { resolved } from "./service-references.ts";
-import type { ServiceDeps } from "./services.ts";
-
-export type RollbackDeps = Pick<ServiceDeps, "whyImageIsLost">;
 
 interface Rollback {
   readonly service: WholeService;

@@ -6,7 +6,11 @@ import { IMAGE_DIGEST } from "../../proto/model/features.ts";
 import type { WholeServiceSpec } from "../../proto/model/objects.ts";
 import { imageDigestOf, imageText } from "../../proto/model/service-image.ts";
 import type { WriteTx } from "../store/tx.ts";
-import type { ServiceDeps } from "./services.ts";
+
+export interface RollbackDeps {
+  /** Returns the reason if it is certain that no node can get the image. */
+  readonly whyImageIsLost?: (container: WholeServiceSpec["task"]["container"]) => string | undefined;
+}
 
 /**
  * Keeps the digest of `before` for an unchanged image and drops a stale one. `isResolved` means that the client looked
@@ -35,7 +39,7 @@ export function withKnownDigest(tx: WriteTx, spec: WholeServiceSpec): WholeServi
 
 /** Throws FailedPrecondition if the rollback would start tasks that cannot get their image. */
 export function checkRollbackImage(
-  { whyImageIsLost }: Pick<ServiceDeps, "whyImageIsLost">,
+  { whyImageIsLost }: RollbackDeps,
   { from, to }: { readonly from: WholeServiceSpec; readonly to: WholeServiceSpec },
 ): void {
   const { container } = to.task;

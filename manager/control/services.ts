@@ -36,7 +36,7 @@ import type { MemberFacts } from "./members.ts";
 import { pagesOf } from "../../proto/rpc/pages.ts";
 import { resolve } from "./resolve.ts";
 import { checkConflicts, networkWarnings, withNetworkIds } from "./service-networks.ts";
-import { withKeptDigest, withKnownDigest } from "./service-image.ts";
+import { type RollbackDeps, withKeptDigest, withKnownDigest } from "./service-image.ts";
 import { addServiceLogin, checkedLogins } from "./service-logins.ts";
 import { serviceWithCounts } from "./service-counts.ts";
 import { checkImageVolumes, storageWarnings } from "./storage-warnings.ts";
@@ -44,13 +44,11 @@ import { compareText } from "./text.ts";
 import { validateServiceSpec } from "./validate-service.ts";
 import { refused } from "./validate.ts";
 
-export interface ServiceDeps {
+export interface ServiceDeps extends RollbackDeps {
   readonly store: Store;
   readonly random: Random;
   /** The current Raft members. */
   readonly members: () => readonly MemberFacts[];
-  /** Returns the reason if it is certain that no node can get the image. */
-  readonly whyImageIsLost?: (container: WholeServiceSpec["task"]["container"]) => string | undefined;
 }
 
 /** Throws InvalidArgument for an invalid spec and AlreadyExists for a duplicate name. */

@@ -11,6 +11,7 @@ import { isTemplate } from "../../proto/model/task-template.ts";
 import { signalNumber } from "../../proto/base/signals.ts";
 import { ULIMIT_NAMES } from "../../proto/model/ulimit.ts";
 import type { ContainerSpec, Ulimit } from "../../proto/gen/specs.ts";
+import { ARG_LENGTH_MAX, checkArguments } from "./validate-arguments.ts";
 import { type Field, checkForm, checkList, checkNumber, checkText, checkUnique, invalid, refused } from "./validate.ts";
 import { validateReferences } from "./files/validate.ts";
 import { checkHealth } from "./validate-health.ts";
@@ -18,8 +19,6 @@ import { checkMounts } from "./validate-mounts.ts";
 import { checkLabels } from "./validate-names.ts";
 import { checkFilledIn } from "./validate-template.ts";
 
-const ARGS_MAX = 1_024;
-const ARG_LENGTH_MAX = 65_536;
 const ENV_MAX = 1_024;
 const LINES_MAX = 256;
 const GRACE_MS_MAX = 7 * 86_400_000;
@@ -95,14 +94,6 @@ function checkDigest({ path, value = "" }: Field<string | undefined>, spec: Cont
       path,
       `${path} ${value} does not match the digest in the image name ${spec.image}; remove one of them`,
     );
-}
-
-export function checkArguments(field: Field<readonly string[]>): void {
-  checkList(field, ARGS_MAX, (argument) => {
-    checkText(argument, ARG_LENGTH_MAX);
-  });
-  if (field.value[0] === "")
-    throw invalid({ path: `${field.path}[0]`, value: "" }, "the first argument must not be empty");
 }
 
 function checkLog({ path }: Field<string>, spec: ContainerSpec): void {

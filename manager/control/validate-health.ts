@@ -1,8 +1,8 @@
 // Validates a health check.
 
 import type { HealthConfig } from "../../proto/gen/specs.ts";
+import { checkArguments } from "./validate-arguments.ts";
 import { type Field, checkNumber, invalid } from "./validate.ts";
-import { checkArguments } from "./validate-container.ts";
 
 const DURATION_MS_MAX = 7 * 86_400_000;
 const RETRIES_MAX = 1_000_000;

@@ -6,7 +6,7 @@
 import type { PlacementPreference } from "../../proto/gen/specs.ts";
 import { Placement_Strategy } from "../../proto/gen/specs.ts";
 import { type Subject, parseSpread, valueOf } from "../../proto/model/constraint.ts";
-import type { Choice, Chooser } from "./choose.ts";
+import type { Choice, Chooser } from "./chooser.ts";
 import { acceptsAll } from "./filters.ts";
 import { Heap } from "./heap.ts";
 import type { NodeLoad } from "./node-load.ts";

@@ -7,29 +7,11 @@ import type { UnixMs } from "../../proto/base/clock.ts";
 import type { GenericResource } from "../../proto/gen/specs.ts";
 import { Placement_Strategy } from "../../proto/gen/specs.ts";
 import { Branches } from "./branches.ts";
+import type { Choice, Chooser } from "./chooser.ts";
 import { type Filter, type Wish, acceptsAll, explain, filtersFor } from "./filters.ts";
 import { LevelSpread } from "./level-spread.ts";
 import type { LoadBook } from "./load-book.ts";
 import type { NodeLoad } from "./node-load.ts";
-
-export interface Chooser {
-  /** Nodes examined so far. */
-  readonly looks: number;
-  /**
-   * Returns the node for the next task, or undefined if none is left. Returns the same node until `taken` is called.
-   */
-  next(): NodeLoad | undefined;
-  /** Signals that a task was counted on the node that `next` returned. */
-  taken(): void;
-}
-
-/** The input of every chooser. */
-export interface Choice {
-  readonly book: LoadBook;
-  readonly wish: Wish;
-  readonly filters: readonly Filter[];
-  readonly now: UnixMs;
-}
 
 export function chooserFor(choice: Choice): Chooser {
   const { book, wish, filters } = choice;

@@ -2,7 +2,7 @@
 // with the fewest tasks of this service. Filters run only on likely candidates, and a rejected node is never revisited,
 // because placing more identical tasks cannot free any room.
 
-import type { Choice, Chooser } from "./choose.ts";
+import type { Choice, Chooser } from "./chooser.ts";
 import { acceptsAll } from "./filters.ts";
 import type { NodeLoad } from "./node-load.ts";
 
