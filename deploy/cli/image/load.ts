@@ -50,10 +50,13 @@ export function addImport(command: Command, context: Context): void {
     .argument("[name]", "REPOSITORY[:TAG]", "")
     .action(async (file: string, reference: string, options: { change?: readonly string[]; message: string }) => {
       const header = { reference, changes: options.change ?? [], message: options.message };
-      if (/^https?:\/\//.test(file)) return print(context, await (await context.system()).importImage(file, header));
+      if (/^https?:\/\//.test(file)) {
+        print(context, await (await context.system()).importImage(file, header));
+        return;
+      }
       const local = await context.local();
       const upload = await uploadOf(context, { file: file === "-" ? undefined : file, header });
-      return showProgress(new LayerScreen(context), local.importImage(upload, { signal }), false);
+      await showProgress(new LayerScreen(context), local.importImage(upload, { signal }), false);
     });
   addAbsentFlags(command, { "--platform <string>": "an imported image is for this machine's" });
 }
