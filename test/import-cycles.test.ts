@@ -6,8 +6,6 @@ import { readSources } from "./support/source-tree.ts";
 
 /** Areas that still have cycles. Remove a line once its area has none. */
 const NOT_YET_ENFORCED = [
-  /^deploy\//,
-
   /^agent\/(?!network\/)/,
 
   /^manager\//,
