@@ -28,7 +28,7 @@ export { EMPTY_HARD_STATE, type HardState, type LogReader, type SnapshotRef } fr
 export { MemoryStorage } from "./log/memory-storage.ts";
 export { type Message, type MessageType, isForSelf, message } from "./message.ts";
 export { RawNode } from "./raw-node.ts";
-export type { ReadState, Ready, Role, SoftState, StepError } from "./ready.ts";
+export type { ReadRefusal, ReadState, Ready, Role, SoftState, StepError } from "./ready.ts";
 export type { BasicStatus, ProgressView, Status } from "./status.ts";
-export type { ReadRefusal, TraceEvent, TraceSink } from "./trace.ts";
+export type { TraceEvent, TraceSink } from "./trace.ts";
 export { RaftInvariantError } from "./assert.ts";

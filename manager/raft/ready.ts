@@ -4,7 +4,6 @@ import type { Entry } from "./entry.ts";
 import type { Index, RaftId } from "./ids.ts";
 import type { HardState, SnapshotRef } from "./log-reader.ts";
 import type { Message } from "./message.ts";
-import type { ReadRefusal } from "./trace.ts";
 
 export type Role = "follower" | "preCandidate" | "candidate" | "leader";
 
@@ -14,6 +13,8 @@ export interface SoftState {
   readonly leader: RaftId;
   readonly role: Role;
 }
+
+export type ReadRefusal = "no-leader" | "not-member" | "leadership-lost" | "too-many";
 
 /** The result of one readIndex call, identified by its context. */
 export type ReadState =

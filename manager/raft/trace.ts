@@ -7,7 +7,7 @@ import type { ConfState } from "./conf-state.ts";
 import type { EntryId } from "./entry.ts";
 import type { Index, RaftId, Term } from "./ids.ts";
 import type { MessageType } from "./message.ts";
-import type { Role } from "./ready.ts";
+import type { ReadRefusal, Role } from "./ready.ts";
 import type { ProgressView } from "./status.ts";
 
 export type TraceSink = (event: TraceEvent) => void;
@@ -219,5 +219,3 @@ export type TransferEvent =
 export type ReadEvent =
   | { readonly kind: "readPostponed"; readonly term: Term }
   | { readonly kind: "readRefused"; readonly term: Term; readonly reason: ReadRefusal };
-
-export type ReadRefusal = "no-leader" | "not-member" | "leadership-lost" | "too-many";

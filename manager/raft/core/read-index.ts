@@ -2,8 +2,7 @@
 
 import { NONE, type RaftId } from "../ids.ts";
 import type { Message } from "../message.ts";
-import type { StepError } from "../ready.ts";
-import type { ReadRefusal } from "../trace.ts";
+import type { ReadRefusal, StepError } from "../ready.ts";
 import type { ReadAnswer, ReadRequest } from "./reads.ts";
 import { decodeRound } from "./reads.ts";
 import { broadcastHeartbeat } from "./replicate.ts";
