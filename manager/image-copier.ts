@@ -183,9 +183,9 @@ export class ImageCopier {
       if (!isSwarmError(failure)) throw failure;
       error = errorText(failure);
     }
-    const facts = { image: image.name, node: nodeName(node) };
-    if (error === "") logger.info("copied an image that is not in a registry to a second node", facts);
+    const fields = { image: image.name, node: nodeName(node) };
+    if (error === "") logger.info("copied an image that is not in a registry to a second node", fields);
     else
-      logger.warn("failed to copy an image that is not in a registry to a second node; retrying", { ...facts, error });
+      logger.warn("failed to copy an image that is not in a registry to a second node; retrying", { ...fields, error });
   }
 }

@@ -38,12 +38,12 @@ type Call = (input: unknown, options: CallOptions) => unknown;
 type Handler = (input: unknown, context: CallContext) => unknown;
 
 export function leaderDoor<S extends Service>(options: LeaderDoorOptions<S>): Handlers<S> {
-  const door = new LeaderDoor(options);
+  const proxy = new LeaderDoor(options);
   const entries = Object.entries(options.service).map(([name, method]) => [
     name,
     method.requestStream || method.responseStream
-      ? (input: unknown, context: CallContext) => door.stream(name, input, context)
-      : (input: unknown, context: CallContext) => door.unary(name, input, context),
+      ? (input: unknown, context: CallContext) => proxy.stream(name, input, context)
+      : (input: unknown, context: CallContext) => proxy.unary(name, input, context),
   ]);
   return Object.fromEntries(entries) as Handlers<S>;
 }
@@ -61,7 +61,7 @@ class LeaderDoor<S extends Service> {
       const found = this.#here(context) ?? (await patience.find(context.signal));
       try {
         if (found.kind === "here") return await this.#handler(name, found.leading)(request, context);
-        return await this.#ask(name, { request, context, member: found.member });
+        return await this.#forward(name, { request, context, member: found.member });
       } catch (error) {
         await this.#afterFailure(error, { name, context, patience });
       }
@@ -111,24 +111,24 @@ class LeaderDoor<S extends Service> {
     const safe = isNotTaken(error) || (this.#isRepeatable(name) && isSwarmError(error, "Unavailable"));
     if (context.signal.aborted || !safe) throw error;
     if (context.forwardedBy !== undefined) throw new SwarmError("NotLeader", errorText(error), { cause: error });
-    await patience.afterFailure(isSwarmError(error, "NotLeader") ? this.#refusal(error) : error, context.signal);
+    await patience.afterFailure(isSwarmError(error, "NotLeader") ? this.#rejection(error) : error, context.signal);
   }
 
   /** Builds the error for when retries run out, distinguishing a leader that rejects calls from having no leader. */
-  #refusal(error: SwarmError): SwarmError {
+  #rejection(error: SwarmError): SwarmError {
     const where = this.#options.leadership.where();
     if (where.kind !== "there") return this.#options.leadership.problem();
     const message = `the leader at ${where.member.addr} rejected the call: ${errorText(error)}`;
     return new SwarmError("Unavailable", message, { cause: error });
   }
 
-  async #ask(
+  async #forward(
     name: string,
     call: { readonly request: unknown; readonly context: CallContext; readonly member: Member },
   ): Promise<unknown> {
     const { context, member, request } = call;
     this.#options.checkPassed?.({ name, request }, member);
-    const link = await this.#reach(member, context.signal);
+    const link = await this.#connect(member, context.signal);
     const leads = this.#options.leadership.whileLeads(member, { parent: context.signal, graceMs: LATE_ANSWER_MS });
     try {
       return await this.#client(name, link)(request, { signal: leads.signal, forwardedFor: context.caller });
@@ -166,7 +166,7 @@ class LeaderDoor<S extends Service> {
       }
       return;
     }
-    const link = await this.#reach(found.member, context.signal);
+    const link = await this.#connect(found.member, context.signal);
     const { leadership } = this.#options;
     const leads = leadership.whileLeads(found.member, { parent: context.signal, graceMs: LATE_ANSWER_MS });
     try {
@@ -197,7 +197,7 @@ class LeaderDoor<S extends Service> {
   }
 
   /** Waits for a ready connection. A failure up to this point cannot have changed anything. */
-  async #reach(member: Member, parent: AbortSignal): Promise<ManagerLink> {
+  async #connect(member: Member, parent: AbortSignal): Promise<ManagerLink> {
     const link = this.#options.peers.to(member.addr);
     const leads = this.#options.leadership.whileLeads(member, { parent, graceMs: 0 });
     try {

@@ -31,12 +31,12 @@ export class Leadership {
   readonly #waiting = new Set<() => void>();
   #leading: Leading | undefined;
   /** When the leader was lost, or undefined while there is one. */
-  #nobodySinceMs: number | undefined;
+  #leaderlessSinceMs: number | undefined;
 
   constructor(options: { readonly log: GroupLog; readonly store: Store; readonly clock: Clock }) {
     this.#options = options;
-    this.#nobodySinceMs = options.clock.monotonicMs();
-    options.log.subscribe(() => this.#tell());
+    this.#leaderlessSinceMs = options.clock.monotonicMs();
+    options.log.subscribe(() => this.#notify());
   }
 
   /** The leader's services, or undefined if this manager is not the leader. */
@@ -46,7 +46,7 @@ export class Leadership {
 
   set leading(leading: Leading | undefined) {
     this.#leading = leading;
-    this.#tell();
+    this.#notify();
   }
 
   where(): Where {
@@ -62,7 +62,7 @@ export class Leadership {
   get isLost(): boolean {
     const { clock, log } = this.#options;
     if (log.isRemoved) return true;
-    if (this.#nobodySinceMs === undefined || clock.monotonicMs() - this.#nobodySinceMs < LOST_MS) return false;
+    if (this.#leaderlessSinceMs === undefined || clock.monotonicMs() - this.#leaderlessSinceMs < LOST_MS) return false;
     const voters = log.members().filter((member) => !member.isLearner);
     return voters.length > 0 && !hasQuorum(voters);
   }
@@ -91,7 +91,7 @@ export class Leadership {
   whileLeads(member: Member, options: { readonly parent: AbortSignal; readonly graceMs: number }): ChildAbort {
     const child = childOf(options.parent);
     let cancel: (() => void) | undefined;
-    const look = (): void => {
+    const check = (): void => {
       const where = this.where();
       const leads = where.kind === "there" && where.member.raftId === member.raftId;
       if (leads) {
@@ -103,13 +103,13 @@ export class Leadership {
       if (options.graceMs === 0) end();
       else cancel ??= this.#options.clock.after(options.graceMs, end);
     };
-    this.#waiting.add(look);
-    look();
+    this.#waiting.add(check);
+    check();
     return {
       signal: child.signal,
       abort: (reason) => child.abort(reason),
       release: () => {
-        this.#waiting.delete(look);
+        this.#waiting.delete(check);
         cancel?.();
         child.release();
       },
@@ -130,9 +130,9 @@ export class Leadership {
     }
   }
 
-  #tell(): void {
-    if (this.where().kind !== "nowhere") this.#nobodySinceMs = undefined;
-    else this.#nobodySinceMs ??= this.#options.clock.monotonicMs();
+  #notify(): void {
+    if (this.where().kind !== "nowhere") this.#leaderlessSinceMs = undefined;
+    else this.#leaderlessSinceMs ??= this.#options.clock.monotonicMs();
     for (const wake of [...this.#waiting]) wake();
   }
 }

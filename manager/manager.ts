@@ -79,7 +79,7 @@ export class Manager implements GroupManager {
   readonly #store: Store;
   readonly #log: ReplicatedLog;
   readonly #lastIndexAtStart: number;
-  readonly #keeper: HistoryKeeper;
+  readonly #historyStore: HistoryKeeper;
   readonly #live: LiveEvents;
   readonly #raft: RaftTransport;
   readonly #peers: Peers;
@@ -98,7 +98,7 @@ export class Manager implements GroupManager {
     this.#store = store;
     this.#log = log;
     this.#lastIndexAtStart = parts.lastIndex;
-    this.#keeper = parts.keeper;
+    this.#historyStore = parts.keeper;
     this.history = parts.keeper.history;
     this.#live = new LiveEvents(this.history, store, options.clock);
     this.#raft = parts.raft;
@@ -173,7 +173,7 @@ export class Manager implements GroupManager {
    */
   static async open(options: GroupManagerOptions, signal: AbortSignal): Promise<Manager | undefined> {
     const storage = await usedStorage(options, signal);
-    return storage === undefined ? undefined : Manager.#over(storage, { options, contacts: [] }, signal);
+    return storage === undefined ? undefined : Manager.#openOn(storage, { options, contacts: [] }, signal);
   }
 
   /**
@@ -188,13 +188,13 @@ export class Manager implements GroupManager {
     const { clock, random } = options;
     const draft = draftStore(clock, undefined);
     const made = await bootstrap({ store: draft, clock, random }, request);
-    return { manager: await Manager.#found(options, { draft, made }, signal), made };
+    return { manager: await Manager.#createFrom(options, { draft, made }, signal), made };
   }
 
   /** Joins the Raft group with a new manager certificate. Throws Unavailable if no manager accepts within a minute. */
   static async join(options: GroupManagerOptions, request: JoinGroup, signal: AbortSignal): Promise<Manager> {
     const { storage, contacts } = await joinedStorage({ ...options, network: networkOf(options) }, request, signal);
-    return Manager.#over(storage, { options, contacts }, signal);
+    return Manager.#openOn(storage, { options, contacts }, signal);
   }
 
   /**
@@ -203,7 +203,7 @@ export class Manager implements GroupManager {
    */
   static async forceNewCluster(options: GroupManagerOptions, signal: AbortSignal): Promise<Manager> {
     const storage = await forcedStorage(options, signal);
-    return Manager.#over(storage, { options, contacts: [] }, signal);
+    return Manager.#openOn(storage, { options, contacts: [] }, signal);
   }
 
   /**
@@ -216,19 +216,19 @@ export class Manager implements GroupManager {
   ): Promise<{ readonly manager: Manager; readonly made: Bootstrapped }> {
     const { advertiseAddr, clock, random } = options;
     const { draft, made } = await restoreGroup({ clock, random, advertiseAddr }, request);
-    return { manager: await Manager.#found(options, { draft, made }, signal), made };
+    return { manager: await Manager.#createFrom(options, { draft, made }, signal), made };
   }
 
-  static async #found(
+  static async #createFrom(
     options: GroupManagerOptions,
     founded: { readonly draft: Store; readonly made: Bootstrapped },
     signal: AbortSignal,
   ): Promise<Manager> {
     const storage = await foundedStorage(options, founded, signal);
-    return Manager.#over(storage, { options, contacts: [] }, signal);
+    return Manager.#openOn(storage, { options, contacts: [] }, signal);
   }
 
-  static async #over(
+  static async #openOn(
     storage: RaftStorage,
     group: { readonly options: GroupManagerOptions; readonly contacts: readonly Member[] },
     signal: AbortSignal,
@@ -332,7 +332,7 @@ export class Manager implements GroupManager {
     server.add(ImageSourcesService, this.#imageSources, ACCESS.imageSources);
     server.add(NodeCaService, this.#nodeCa, ACCESS.nodeCa);
     server.add(RaftMembershipService, this.#membership, ACCESS.raftMembership);
-    server.add(HistorySegmentsService, segmentHandlers(this.#keeper, this.#store), ACCESS.historySegments);
+    server.add(HistorySegmentsService, segmentHandlers(this.#historyStore, this.#store), ACCESS.historySegments);
     this.#raft.register(server);
   }
 
@@ -348,7 +348,7 @@ export class Manager implements GroupManager {
     const self = { log: this.#log, membership: this.#membership, caller: this.#self };
     const group = new Group(signal);
     group.spawn((stop) => this.#log.run(stop));
-    group.spawn((stop) => this.#keeper.run(() => segmentSources(this.#log, this.#peers), stop));
+    group.spawn((stop) => this.#historyStore.run(() => segmentSources(this.#log, this.#peers), stop));
     group.spawn((stop) =>
       lead({ ...parts, alerts: this.alerts, advertiseAddr, archive, clock, logger, random, strict }, stop),
     );
@@ -408,7 +408,7 @@ export class Manager implements GroupManager {
     this.#peers.close();
     this.#raft.close();
     await this.#log.close();
-    await this.#keeper.close();
+    await this.#historyStore.close();
     this.#store.attach(undefined);
   }
 

@@ -37,8 +37,8 @@ export class PassRunner {
   /** Retry times of failed passes, by name. */
   readonly #retries = new Map<string, UnixMs>();
   /** Pending resyncs: one for all passes at the start of a term, and one for each failed pass. */
-  #showings: { readonly passes: readonly Pass[]; readonly showing: Showing }[] = [];
-  #runsSinceShown = SHOWN_EVERY;
+  #resyncs: { readonly passes: readonly Pass[]; readonly resync: Showing }[] = [];
+  #runsSinceBatch = SHOWN_EVERY;
   #failures = 0;
 
   constructor(options: PassRunnerOptions) {
@@ -59,13 +59,13 @@ export class PassRunner {
    * passes read the current state.
    */
   showAll(view: ReadTx): void {
-    this.#showings.push({ passes: this.#options.passes, showing: new Showing(view) });
+    this.#resyncs.push({ passes: this.#options.passes, resync: new Showing(view) });
   }
 
   run(tx: WriteTx, now: UnixMs): RunResult {
     const { passes } = this.#options;
     for (const pass of passes) this.#retry(pass, { tx, now });
-    this.#show(tx);
+    this.#feedResync(tx);
     const times = passes.map((pass, position) => {
       const mark = tx.mark();
       const next = this.#runPass(pass, { tx, now });
@@ -75,8 +75,8 @@ export class PassRunner {
     });
     const next = earlier(times);
     // No pass has immediate work, so the next run gets another resync batch.
-    if (next === null || next > now) this.#runsSinceShown = SHOWN_EVERY;
-    return { changed: tx.eventsSince(0).length > 0, next: this.#showings.length > 0 ? now : next };
+    if (next === null || next > now) this.#runsSinceBatch = SHOWN_EVERY;
+    return { changed: tx.eventsSince(0).length > 0, next: this.#resyncs.length > 0 ? now : next };
   }
 
   /** Starts the resync of a failed pass once its retry is due. */
@@ -84,18 +84,18 @@ export class PassRunner {
     const retryAt = this.#retries.get(pass.name);
     if (retryAt === undefined || retryAt > now) return;
     this.#retries.delete(pass.name);
-    const others = this.#showings.filter(({ passes }) => passes.length !== 1 || passes[0] !== pass);
-    this.#showings = [...others, { passes: [pass], showing: new Showing(tx) }];
+    const others = this.#resyncs.filter(({ passes }) => passes.length !== 1 || passes[0] !== pass);
+    this.#resyncs = [...others, { passes: [pass], resync: new Showing(tx) }];
   }
 
-  #show(tx: WriteTx): void {
-    this.#runsSinceShown += 1;
-    const [first] = this.#showings;
-    if (first === undefined || this.#runsSinceShown <= SHOWN_EVERY) return;
-    this.#runsSinceShown = 0;
-    const events = first.showing.next(tx, SHOWN_AT_ONCE);
+  #feedResync(tx: WriteTx): void {
+    this.#runsSinceBatch += 1;
+    const [first] = this.#resyncs;
+    if (first === undefined || this.#runsSinceBatch <= SHOWN_EVERY) return;
+    this.#runsSinceBatch = 0;
+    const events = first.resync.next(tx, SHOWN_AT_ONCE);
     for (const pass of first.passes) observeAll(pass, events);
-    if (first.showing.isOver) this.#showings.shift();
+    if (first.resync.isOver) this.#resyncs.shift();
   }
 
   #runPass(pass: Pass, run: { readonly tx: WriteTx; readonly now: UnixMs }): UnixMs | null {

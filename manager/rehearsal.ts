@@ -35,10 +35,10 @@ export async function rehearse(
   service: WholeService,
   signal: AbortSignal,
 ): Promise<readonly WholeTask[]> {
-  const stage = new Stage(options, new Set([service.id]));
-  await stage.fill(signal);
-  stage.putService(service);
-  return stage.play(signal);
+  const simulation = new Stage(options, new Set([service.id]));
+  await simulation.fill(signal);
+  simulation.putService(service);
+  return simulation.play(signal);
 }
 
 /** Returns the desired tasks of the services that have tasks on `nodes`, after `nodes` replace the stored ones. */
@@ -48,10 +48,10 @@ export async function rehearseDrain(
   signal: AbortSignal,
 ): Promise<readonly WholeTask[]> {
   const tasks = nodes.flatMap(({ id }) => options.view.tasks.byNode(id)).filter(({ status }) => !isEnded(status.state));
-  const stage = new Stage(options, new Set(tasks.map(({ serviceId }) => serviceId)));
-  await stage.fill(signal);
-  for (const node of nodes) stage.putNode(node);
-  return stage.play(signal);
+  const simulation = new Stage(options, new Set(tasks.map(({ serviceId }) => serviceId)));
+  await simulation.fill(signal);
+  for (const node of nodes) simulation.putNode(node);
+  return simulation.play(signal);
 }
 
 class Stage {
@@ -73,8 +73,8 @@ class Stage {
     this.#runner = new PassRunner({ passes: this.#passes, logger, strict: true });
   }
 
-  #wanted(): readonly WholeTask[] {
-    return this.#playedTasks()
+  #desiredTasks(): readonly WholeTask[] {
+    return this.#simulatedTasks()
       .filter(({ desiredState }) => wantsToRun(desiredState))
       .sort((a, b) => a.generation - b.generation);
   }
@@ -86,13 +86,13 @@ class Stage {
     for (const cluster of view.clusters.all()) rows.cluster.put(cluster.id, cluster);
     for (const network of view.networks.all()) rows.network.put(network.id, network);
     for (const other of view.services.all()) rows.service.put(other.id, other);
-    await this.#inPieces(view.volumes.all(), signal, (copy) => rows.volume.put(copy.id, copy));
+    await this.#inBatches(view.volumes.all(), signal, (copy) => rows.volume.put(copy.id, copy));
     const tasks = view.tasks.all();
     const nodes = view.nodes.all();
-    await this.#inPieces(tasks, signal, (task) => {
+    await this.#inBatches(tasks, signal, (task) => {
       if (!isEnded(task.status.state) || this.#serviceIds.has(task.serviceId)) rows.task.put(task.id, task);
     });
-    await this.#inPieces(nodes, signal, (node) => {
+    await this.#inBatches(nodes, signal, (node) => {
       rows.node.put(node.id, node);
       // Only the scheduler observes all nodes, because their existing tasks must not be reconciled here.
       const event: StoreEvent = { kind: "node", action: "create", object: node, old: undefined };
@@ -102,7 +102,7 @@ class Stage {
     for (const { id } of view.services.byState("removing"))
       for (const task of this.#tasksOf(id)) rows.task.put(task.id, undefined);
     this.#runner.observe(
-      this.#playedTasks().map((object): StoreEvent => ({ kind: "task", action: "create", object, old: undefined })),
+      this.#simulatedTasks().map((object): StoreEvent => ({ kind: "task", action: "create", object, old: undefined })),
     );
   }
 
@@ -136,20 +136,20 @@ class Stage {
       }
       await this.#options.clock.sleep(0, signal);
     }
-    return this.#wanted();
+    return this.#desiredTasks();
   }
 
   /** Whether an update or a task is waiting for a timer. */
   #isUnderWay(): boolean {
     if (this.#serviceIds.values().some((id) => isUnderWay(this.#tables.rows.service.get(id)?.updateStatus)))
       return true;
-    return this.#wanted().some(({ desiredState }) => desiredState === TaskState.READY);
+    return this.#desiredTasks().some(({ desiredState }) => desiredState === TaskState.READY);
   }
 
   /** Moves each task to its desired state, as its agent would. Returns true if any task moved. */
   #step(tx: WriteTx): boolean {
     let moved = false;
-    for (const task of this.#playedTasks()) {
+    for (const task of this.#simulatedTasks()) {
       const state = reached(task);
       if (state === undefined || !tx.fits(AT_ONCE, [task])) continue;
       const status = { ...task.status, state, atMs: this.#now, message: "", error: "" };
@@ -159,7 +159,7 @@ class Stage {
     return moved;
   }
 
-  #playedTasks(): WholeTask[] {
+  #simulatedTasks(): WholeTask[] {
     return [...this.#serviceIds].flatMap((id) => this.#tasksOf(id));
   }
 
@@ -173,7 +173,7 @@ class Stage {
     return answer;
   }
 
-  async #inPieces<T>(items: readonly T[], signal: AbortSignal, each: (item: T) => void): Promise<void> {
+  async #inBatches<T>(items: readonly T[], signal: AbortSignal, each: (item: T) => void): Promise<void> {
     for (const [index, item] of items.entries()) {
       if (index > 0 && index % AT_ONCE === 0) await this.#options.clock.sleep(0, signal);
       each(item);

@@ -22,7 +22,7 @@ export class EpisodePass implements Pass {
   /** Keys have the form "<check index>/<object id>". */
   readonly #dirty = new Set<string>();
   readonly #wakes = new Map<string, UnixMs>();
-  readonly #wellSince = new Map<string, UnixMs>();
+  readonly #healthySince = new Map<string, UnixMs>();
   #isOn = false;
 
   constructor(newId: NewId) {
@@ -43,7 +43,7 @@ export class EpisodePass implements Pass {
     const isDone = visit(tx, this.#dirty, (key) => {
       const [position, id = ""] = key.split("/");
       const check = CHECKS[Number(position)];
-      if (check !== undefined && !this.#look(tx, { check, id, key }, { now, limit })) return "full";
+      if (check !== undefined && !this.#evaluate(tx, { check, id, key }, { now, limit })) return "full";
       return check?.event === "crash-loop" ? tx.tasks.byService(id).length : 1;
     });
     return isDone ? earlier([...this.#wakes.values()]) : now;
@@ -62,7 +62,7 @@ export class EpisodePass implements Pass {
   }
 
   /** Returns false if the transaction is full. */
-  #look(
+  #evaluate(
     tx: WriteTx,
     { check, id, key }: { readonly check: Check; readonly id: string; readonly key: string },
     { limit, now }: { readonly now: UnixMs; readonly limit: number },
@@ -77,13 +77,13 @@ export class EpisodePass implements Pass {
       return true;
     };
     const finding = check.find(tx, id, now);
-    const wellSince = Math.min(now, this.#wellSince.get(key) ?? now);
+    const wellSince = Math.min(now, this.#healthySince.get(key) ?? now);
     this.#wakes.delete(key);
-    this.#wellSince.delete(key);
+    this.#healthySince.delete(key);
     if (finding === "undecided") return true;
     if (finding === "well") {
       if (stored === undefined || stored.resolved) return true;
-      this.#wellSince.set(key, wellSince);
+      this.#healthySince.set(key, wellSince);
       this.#wakes.set(key, wellSince + CALM_MS);
       return now < wellSince + CALM_MS || write({ resolved: true });
     }

@@ -109,7 +109,7 @@ export class Sender {
       const [message, ...behind] = outbox.waiting().filter((each) => each.webhookId === webhookId);
       if (message === undefined) return;
       const webhook = store.view().webhooks.get(webhookId);
-      const facts = { webhook: webhookId, message: `msg_${message.id}` };
+      const fields = { webhook: webhookId, message: `msg_${message.id}` };
       let outcome: Attempt;
       if (webhook === undefined) outcome = { result: "dropped", error: "the webhook was removed" };
       else if (behind.length >= WAITING_MAX) outcome = { result: "dropped", error: "too many messages are queued" };
@@ -120,11 +120,11 @@ export class Sender {
       const { error, retryAfterMs = 0 } = outcome;
       if (outcome.result === "delivered") backoff.reset();
       if (outcome.result === "failed") {
-        if (backoff.tries === 0) logger.warn("failed to deliver an alert; retrying", { ...facts, error });
+        if (backoff.tries === 0) logger.warn("failed to deliver an alert; retrying", { ...fields, error });
         waitMs = Math.max(backoff.nextMs(), Math.min(retryAfterMs, RETRY_AFTER_MAX_MS));
         if (clock.now() - message.meta.createdAtMs > AGE_MAX_MS) outcome = { result: "dropped", error };
       }
-      if (outcome.result === "dropped") logger.warn("dropped an alert", { ...facts, error });
+      if (outcome.result === "dropped") logger.warn("dropped an alert", { ...fields, error });
       this.counts[outcome.result] += 1;
       await this.#persist(() => outbox.record(message, outcome), signal);
     }

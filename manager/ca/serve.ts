@@ -48,7 +48,7 @@ class NodeCa {
   readonly #options: NodeCaOptions;
   /** Cached until the root key changes. */
   #authority: { readonly keyPem: Uint8Array; readonly opened: Promise<Authority> } | undefined;
-  #underWay = 0;
+  #inProgress = 0;
 
   constructor(options: NodeCaOptions) {
     this.#options = options;
@@ -60,15 +60,15 @@ class NodeCa {
   }
 
   async issue(request: IssueNodeCertificateRequest, caller: Caller): Promise<IssueNodeCertificateResponse> {
-    if (this.#underWay >= UNDER_WAY_MAX)
+    if (this.#inProgress >= UNDER_WAY_MAX)
       throw new SwarmError("ResourceExhausted", "too many concurrent certificate requests; try again");
     if (request.csrPem.length > CSR_LENGTH_MAX)
       throw new SwarmError("InvalidArgument", `the certificate signing request is longer than ${CSR_LENGTH_MAX} bytes`);
-    this.#underWay += 1;
+    this.#inProgress += 1;
     try {
       return request.token === "" ? await this.#renew(request, caller) : await this.#join(request, caller);
     } finally {
-      this.#underWay -= 1;
+      this.#inProgress -= 1;
     }
   }
 
@@ -166,10 +166,10 @@ function checkSettled({ id, role, spec }: WholeNode): void {
     throw notTaken(`node ${id} is being demoted; try again shortly`);
 }
 
-function availability(asked: NodeSpec_Availability): NodeSpec_Availability {
+function availability(requested: NodeSpec_Availability): NodeSpec_Availability {
   const known: readonly number[] = Object.values(NodeSpec_Availability);
-  if (known.includes(asked)) return asked;
-  throw new SwarmError("InvalidArgument", `invalid availability ${asked}: use active, pause or drain`);
+  if (known.includes(requested)) return requested;
+  throw new SwarmError("InvalidArgument", `invalid availability ${requested}: use active, pause or drain`);
 }
 
 function removed(nodeId: string): SwarmError {

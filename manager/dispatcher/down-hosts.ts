@@ -22,7 +22,7 @@ export interface DownHostsOptions {
 export class DownHosts {
   readonly #options: DownHostsOptions;
   /** Consecutive failed probes by node, in probe order. */
-  readonly #silences = new Map<string, number>();
+  readonly #failures = new Map<string, number>();
   readonly #added = new Notice();
 
   constructor(options: DownHostsOptions) {
@@ -30,26 +30,26 @@ export class DownHosts {
   }
 
   follow(nodeId: string): void {
-    this.#silences.set(nodeId, 0);
+    this.#failures.set(nodeId, 0);
     this.#added.raise();
   }
 
   /** Probes until the signal aborts. */
   async run(signal: AbortSignal): Promise<void> {
     for (;;) {
-      while (this.#silences.size === 0) await this.#added.wait(signal);
-      const turn = [...this.#silences.keys().take(ASKED_AT_ONCE)];
-      await Promise.all([this.#options.clock.sleep(PROBE_MS, signal), ...turn.map((id) => this.#ask(id, signal))]);
+      while (this.#failures.size === 0) await this.#added.wait(signal);
+      const turn = [...this.#failures.keys().take(ASKED_AT_ONCE)];
+      await Promise.all([this.#options.clock.sleep(PROBE_MS, signal), ...turn.map((id) => this.#probe(id, signal))]);
     }
   }
 
-  async #ask(nodeId: string, signal: AbortSignal): Promise<void> {
+  async #probe(nodeId: string, signal: AbortSignal): Promise<void> {
     const { addressOf, onSilence, probe } = this.#options;
     const addr = addressOf(nodeId);
     const answer = addr === undefined ? undefined : await probe(addr, { timeoutMs: PROBE_MS, signal });
-    const silences = answer === "silent" ? (this.#silences.get(nodeId) ?? 0) + 1 : 0;
-    this.#silences.delete(nodeId);
-    if (answer !== undefined) this.#silences.set(nodeId, silences);
-    if (silences >= SILENT_PROBES) onSilence(nodeId);
+    const failures = answer === "silent" ? (this.#failures.get(nodeId) ?? 0) + 1 : 0;
+    this.#failures.delete(nodeId);
+    if (answer !== undefined) this.#failures.set(nodeId, failures);
+    if (failures >= SILENT_PROBES) onSilence(nodeId);
   }
 }

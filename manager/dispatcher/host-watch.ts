@@ -48,7 +48,7 @@ interface Host {
   readonly over: AbortController;
   /** Whether it has ever responded. If not, a failed probe means nothing. */
   answers: boolean;
-  isAsked: boolean;
+  isProbing: boolean;
   /** Both are monotonic times. */
   heardMs: number;
   dueMs: number;
@@ -58,8 +58,8 @@ export class HostWatch {
   readonly #options: HostWatchOptions;
   /** By node id, in probe order. */
   readonly #hosts = new Map<string, Host>();
-  readonly #news = new Notice();
-  readonly #questions = new Set<string>();
+  readonly #added = new Notice();
+  readonly #probing = new Set<string>();
   #group: Group | undefined;
   /** Start time of the latest successful probe. */
   #answeredMs = -Infinity;
@@ -76,12 +76,12 @@ export class HostWatch {
     this.forget(nodeId);
     const nowMs = this.#options.clock.monotonicMs();
     const over = new AbortController();
-    const host = { nodeId, addr, over, answers: false, isAsked: false, heardMs: nowMs, dueMs: Infinity };
+    const host = { nodeId, addr, over, answers: false, isProbing: false, heardMs: nowMs, dueMs: Infinity };
     this.#hosts.set(nodeId, host);
-    this.#news.raise();
+    this.#added.raise();
     if (nowMs < this.#nextArrivalMs) return;
     this.#nextArrivalMs = nowMs + PACE_MS;
-    this.#ask(host);
+    this.#probe(host);
   }
 
   /** Records a heartbeat. The next one is due after `periodMs`. */
@@ -95,7 +95,7 @@ export class HostWatch {
   /** Probes the host immediately, because one of the node's connections closed. */
   suspect(nodeId: string): void {
     const host = this.#hosts.get(nodeId);
-    if (host !== undefined) this.#ask(host);
+    if (host !== undefined) this.#probe(host);
   }
 
   forget(nodeId: string): void {
@@ -116,10 +116,10 @@ export class HostWatch {
     try {
       group.spawn(async (stop) => {
         for (;;) {
-          while (this.#hosts.size === 0) await this.#news.wait(stop);
+          while (this.#hosts.size === 0) await this.#added.wait(stop);
           await clock.sleep(Math.max(PERIOD_MS / this.#hosts.size, PACE_MS), stop);
-          this.#askNext();
-          this.#askOverdue();
+          this.#probeNext();
+          this.#probeOverdue();
         }
       });
       await group.join();
@@ -129,25 +129,25 @@ export class HostWatch {
     }
   }
 
-  #askNext(): void {
+  #probeNext(): void {
     const [host] = this.#hosts.values();
     if (host === undefined) return;
     this.#hosts.delete(host.nodeId);
     this.#hosts.set(host.nodeId, host);
-    this.#ask(host);
+    this.#probe(host);
   }
 
-  #askOverdue(): void {
+  #probeOverdue(): void {
     const nowMs = this.#options.clock.monotonicMs();
     if (nowMs < this.#nextSweepMs) return;
     this.#nextSweepMs = nowMs + PERIOD_MS;
-    for (const host of this.#hosts.values()) if (host.dueMs < nowMs) this.#ask(host);
+    for (const host of this.#hosts.values()) if (host.dueMs < nowMs) this.#probe(host);
   }
 
-  #ask(host: Host): void {
-    if (host.isAsked || this.#questions.size >= ASKED_AT_ONCE_MAX || this.#group === undefined) return;
-    host.isAsked = true;
-    this.#questions.add(host.nodeId);
+  #probe(host: Host): void {
+    if (host.isProbing || this.#probing.size >= ASKED_AT_ONCE_MAX || this.#group === undefined) return;
+    host.isProbing = true;
+    this.#probing.add(host.nodeId);
     const { signal } = host.over;
     this.#group.spawn(async () => {
       try {
@@ -155,8 +155,8 @@ export class HostWatch {
       } catch (error) {
         if (!signal.aborted) throw error;
       } finally {
-        host.isAsked = false;
-        this.#questions.delete(host.nodeId);
+        host.isProbing = false;
+        this.#probing.delete(host.nodeId);
       }
     });
   }
@@ -166,21 +166,21 @@ export class HostWatch {
     const { clock, probe, onDead } = this.#options;
     let silentSinceMs = clock.monotonicMs();
     for (;;) {
-      const askedMs = clock.monotonicMs();
+      const probedMs = clock.monotonicMs();
       const answer = await probe(host.addr, { timeoutMs: PROBE_MS, signal });
       if (answer === "answered") {
         host.answers = true;
-        this.#answeredMs = Math.max(this.#answeredMs, askedMs);
+        this.#answeredMs = Math.max(this.#answeredMs, probedMs);
         return;
       }
       if (!host.answers) return;
-      const restMs = askedMs + PROBE_MS - clock.monotonicMs();
+      const restMs = probedMs + PROBE_MS - clock.monotonicMs();
       if (restMs > 0) await clock.sleep(restMs, signal);
       const nowMs = clock.monotonicMs();
       if (host.heardMs >= silentSinceMs) return;
       // Do not count time during which this process was stalled, or during which no host responded, since this host may
       // be the one that is cut off.
-      if (nowMs - askedMs > PROBE_MS + LATE_MS) silentSinceMs += nowMs - askedMs;
+      if (nowMs - probedMs > PROBE_MS + LATE_MS) silentSinceMs += nowMs - probedMs;
       else if (this.#answeredMs < nowMs - WITNESS_MS) silentSinceMs = nowMs;
       if (nowMs - silentSinceMs < SILENCE_MS) continue;
       onDead(host.nodeId);

@@ -43,7 +43,7 @@ export class ImageSources {
   readonly #inventories = new ImageInventories();
   readonly #directory = new ImageDirectory();
   /** By node id. */
-  readonly #gates = new Map<string, Gate>();
+  readonly #endpoints = new Map<string, Gate>();
   /** Reference counts, keyed by "node digest", of images being sent to nodes that have no task for them. */
   readonly #sent = new Map<string, number>();
 
@@ -88,17 +88,17 @@ export class ImageSources {
 
   /** Whether the node takes part in image sharing. Older versions do not. */
   takesPart(nodeId: string): boolean {
-    return this.#gates.has(nodeId);
+    return this.#endpoints.has(nodeId);
   }
 
   /** Returns the reasons why nodes cannot serve images, by node id. */
   problems(): ReadonlyMap<string, string> {
-    return new Map([...this.#gates].flatMap(([id, { problem }]) => (problem === "" ? [] : [[id, problem]])));
+    return new Map([...this.#endpoints].flatMap(([id, { problem }]) => (problem === "" ? [] : [[id, problem]])));
   }
 
   /** Returns the host:port at which the node serves images, or undefined if it has reported none. */
   addressOf({ id, status }: WholeNode): string | undefined {
-    const port = this.#gates.get(id)?.port ?? 0;
+    const port = this.#endpoints.get(id)?.port ?? 0;
     if (port === 0 || status.addr === "") return undefined;
     return isIPv6(status.addr) ? `[${status.addr}]:${port}` : `${status.addr}:${port}`;
   }
@@ -113,7 +113,7 @@ export class ImageSources {
     for (const { digest } of [...(inventory?.images ?? []), ...(inventory?.tags ?? [])]) checkDigest(digest);
     if (port > PORT_MAX) throw new SwarmError("InvalidArgument", `port ${port} is greater than ${PORT_MAX}`);
     if (complete) this.#forgetRemoved();
-    this.#gates.set(id, { port, problem: plainLine(problem.slice(0, PROBLEM_LENGTH_MAX)) });
+    this.#endpoints.set(id, { port, problem: plainLine(problem.slice(0, PROBLEM_LENGTH_MAX)) });
     this.#directory.tell(id, { complete, fetching, gone, has });
     if (inventory !== undefined) this.#inventories.replace(id, inventory);
     else if (complete) this.#inventories.forget(id);
@@ -166,9 +166,9 @@ export class ImageSources {
 
   #forgetRemoved(): void {
     const { nodes } = this.#store.view();
-    for (const nodeId of [...this.#gates.keys()]) {
+    for (const nodeId of [...this.#endpoints.keys()]) {
       if (nodes.get(nodeId) !== undefined) continue;
-      this.#gates.delete(nodeId);
+      this.#endpoints.delete(nodeId);
       this.#directory.forget(nodeId);
       this.#inventories.forget(nodeId);
     }

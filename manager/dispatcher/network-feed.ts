@@ -51,7 +51,7 @@ export class NetworkFeed {
   readonly #catalog: NetworkCatalog;
   readonly #kept: KeptEntries;
   /** By node id. */
-  readonly #followers = new Map<string, Follower>();
+  readonly #subscribers = new Map<string, Follower>();
   /** Callers waiting for acknowledgements. */
   readonly #waiting = new Set<Notice>();
 
@@ -62,51 +62,51 @@ export class NetworkFeed {
   }
 
   observe({ events }: StoreCommit): void {
-    for (const event of events) this.#tell(this.#catalog.observe(event));
-    this.#tell(this.#kept.observe(events));
+    for (const event of events) this.#invalidate(this.#catalog.observe(event));
+    this.#invalidate(this.#kept.observe(events));
   }
 
   noteHost(nodeId: string, isGone: boolean): void {
-    this.#tell(this.#catalog.noteHost(nodeId, isGone));
+    this.#invalidate(this.#catalog.noteHost(nodeId, isGone));
   }
 
   /** Streams one node's table until the signal aborts. A new stream for the same node replaces the old one. */
   async *table(nodeId: string, signal: AbortSignal): AsyncGenerator<NetworkTableMessage, void, undefined> {
     const subscription = new NetworkSubscription(nodeId, this.#kept);
-    const follower: Follower = { subscription, news: new Notice(), isLate: false, isStuck: false, programPorts: [] };
+    const subscriber: Follower = { subscription, news: new Notice(), isLate: false, isStuck: false, programPorts: [] };
     const window = new BatchWindow({ clock: this.#options.clock, windowMs: WINDOW_MS, burst: BURST });
-    this.#followers.set(nodeId, follower);
+    this.#subscribers.set(nodeId, subscriber);
     try {
       for (;;) {
         signal.throwIfAborted();
-        if (!follower.subscription.hasNews) {
-          await follower.news.wait(signal);
+        if (!subscriber.subscription.hasNews) {
+          await subscriber.news.wait(signal);
           continue;
         }
         await window.turn(signal);
-        const message = follower.subscription.next();
+        const message = subscriber.subscription.next();
         if (message !== undefined) yield message;
         // The marked entries did not change, so the node has nothing to acknowledge.
         else this.#wake();
       }
     } finally {
-      if (this.#followers.get(nodeId) === follower) this.#followers.delete(nodeId);
+      if (this.#subscribers.get(nodeId) === subscriber) this.#subscribers.delete(nodeId);
       this.#wake();
     }
   }
 
   /** Returns the published ports that other processes occupy, by node id. */
   programPorts(): ReadonlyMap<string, readonly string[]> {
-    return new Map([...this.#followers].map(([nodeId, { programPorts }]) => [nodeId, programPorts]));
+    return new Map([...this.#subscribers].map(([nodeId, { programPorts }]) => [nodeId, programPorts]));
   }
 
   acknowledge(nodeId: string, sequence: number, programPorts: readonly string[] = []): void {
-    const follower = this.#followers.get(nodeId);
-    if (follower !== undefined) {
-      follower.subscription.acknowledge(sequence);
-      follower.isLate = false;
-      follower.isStuck = false;
-      follower.programPorts = programPorts;
+    const subscriber = this.#subscribers.get(nodeId);
+    if (subscriber !== undefined) {
+      subscriber.subscription.acknowledge(sequence);
+      subscriber.isLate = false;
+      subscriber.isStuck = false;
+      subscriber.programPorts = programPorts;
     }
     this.#wake();
   }
@@ -120,7 +120,7 @@ export class NetworkFeed {
     const begun = taskIds.flatMap((id) => tasks.get(id) ?? []).filter(({ status }) => status.state < TaskState.RUNNING);
     const concerns = begun.flatMap(({ id }) => this.#catalog.announce(id));
     if (concerns.length === 0) return;
-    this.#tell(concerns);
+    this.#invalidate(concerns);
     const keys = begun.flatMap(({ id, serviceId }): EntryKey[] => [`endpoint/${id}`, `service/${serviceId}`]);
     const late = await this.untilKnown(keys, signal);
     if (late.length === 0) return;
@@ -140,8 +140,8 @@ export class NetworkFeed {
       { ms: CONFIRM_MS_MAX, signal },
     );
     for (const nodeId of late) {
-      const follower = this.#followers.get(nodeId);
-      if (follower !== undefined) follower.isLate = true;
+      const subscriber = this.#subscribers.get(nodeId);
+      if (subscriber !== undefined) subscriber.isLate = true;
     }
     return late;
   }
@@ -151,14 +151,14 @@ export class NetworkFeed {
    * the ids of nodes that have not acknowledged.
    */
   async withdraw(taskId: string, signal: AbortSignal): Promise<readonly string[]> {
-    this.#tell(this.#catalog.withdraw(taskId));
+    this.#invalidate(this.#catalog.withdraw(taskId));
     const hasConfirmed = ({ subscription }: Follower): boolean => !subscription.mayLeadTo(taskId);
     let late = await this.#confirmed(hasConfirmed, { ms: CONFIRM_MS_MAX, signal });
     if (late.length > 0 && this.#hasRunningPeer(taskId)) {
       const bound = { ms: HANDOVER_MS_MAX - CONFIRM_MS_MAX, signal };
-      await this.#confirmed((follower) => follower.isStuck || hasConfirmed(follower), bound);
+      await this.#confirmed((subscriber) => subscriber.isStuck || hasConfirmed(subscriber), bound);
       late = this.#unconfirmed(hasConfirmed);
-      for (const follower of this.#followers.values()) follower.isStuck ||= !hasConfirmed(follower);
+      for (const subscriber of this.#subscribers.values()) subscriber.isStuck ||= !hasConfirmed(subscriber);
     }
     if (late.length > 0)
       this.#options.logger.warn("timed out waiting for nodes to stop routing to a task", {
@@ -174,13 +174,13 @@ export class NetworkFeed {
     return serviceId !== undefined && tasks.byService(serviceId).some((task) => task.id !== taskId && isServing(task));
   }
 
-  #unconfirmed(hasConfirmed: (follower: Follower) => boolean): readonly string[] {
-    return [...this.#followers].flatMap(([nodeId, follower]) => (hasConfirmed(follower) ? [] : nodeId));
+  #unconfirmed(hasConfirmed: (subscriber: Follower) => boolean): readonly string[] {
+    return [...this.#subscribers].flatMap(([nodeId, subscriber]) => (hasConfirmed(subscriber) ? [] : nodeId));
   }
 
   /** Waits up to `ms` for all subscribers to acknowledge. Returns the ids of nodes that have not. */
   async #confirmed(
-    hasConfirmed: (follower: Follower) => boolean,
+    hasConfirmed: (subscriber: Follower) => boolean,
     { ms, signal }: { readonly ms: number; readonly signal: AbortSignal },
   ): Promise<readonly string[]> {
     const notice = new Notice();
@@ -198,13 +198,13 @@ export class NetworkFeed {
     return this.#unconfirmed(hasConfirmed);
   }
 
-  #tell(concerns: readonly Concern[]): void {
+  #invalidate(concerns: readonly Concern[]): void {
     for (const { keys, nodeIds } of concerns) {
-      const ids = nodeIds === "all" ? this.#followers.keys() : nodeIds;
+      const ids = nodeIds === "all" ? this.#subscribers.keys() : nodeIds;
       for (const nodeId of ids) {
-        const follower = this.#followers.get(nodeId);
-        follower?.subscription.mark(keys);
-        follower?.news.raise();
+        const subscriber = this.#subscribers.get(nodeId);
+        subscriber?.subscription.mark(keys);
+        subscriber?.news.raise();
       }
     }
   }

@@ -55,7 +55,7 @@ export class NodeLife {
   readonly #hosts: HostWatch | undefined;
   readonly #downHosts: DownHosts | undefined;
   /** Functions that cancel the orphan timers of down nodes, by node id. */
-  readonly #givingUp = new Map<string, () => void>();
+  readonly #orphanTimers = new Map<string, () => void>();
   /** Nodes that were unknown at the start and have not sent a heartbeat since. */
   readonly #unknown = new Set<string>();
 
@@ -66,7 +66,7 @@ export class NodeLife {
       clock,
       random,
       periodMs: () => heartbeatPeriod(store),
-      onSilence: (nodeId) => this.#silent(nodeId),
+      onSilence: (nodeId) => this.#missedHeartbeats(nodeId),
     });
     const probe = options.hosts?.probe;
     if (probe === undefined) return;
@@ -96,8 +96,8 @@ export class NodeLife {
   /** Records a heartbeat and returns the next period in milliseconds. */
   beat(nodeId: string): number {
     this.#unknown.delete(nodeId);
-    this.#givingUp.get(nodeId)?.();
-    this.#givingUp.delete(nodeId);
+    this.#orphanTimers.get(nodeId)?.();
+    this.#orphanTimers.delete(nodeId);
     const periodMs = this.#heartbeats.beat(nodeId);
     this.#hosts?.heard(nodeId, periodMs);
     return periodMs;
@@ -123,35 +123,35 @@ export class NodeLife {
     this.#unknown.delete(nodeId);
     this.#heartbeats.forget(nodeId);
     this.#hosts?.forget(nodeId);
-    this.#givingUp.get(nodeId)?.();
-    this.#givingUp.delete(nodeId);
-    this.#giveUp(nodeId, `node ${nodeId} was removed from the cluster`);
+    this.#orphanTimers.get(nodeId)?.();
+    this.#orphanTimers.delete(nodeId);
+    this.#orphanTasks(nodeId, `node ${nodeId} was removed from the cluster`);
   }
 
   /** Loads the nodes' states, then monitors them until the signal aborts. */
   async run(signal: AbortSignal): Promise<void> {
     try {
-      this.#takeStock();
+      this.#loadNodes();
       const group = new Group(signal);
       group.spawn((stop) => this.#hosts?.run(stop) ?? aborted(stop));
       group.spawn((stop) => this.#downHosts?.run(stop) ?? aborted(stop));
-      group.spawn((stop) => this.#askUnknown(stop));
+      group.spawn((stop) => this.#probeUnknown(stop));
       await group.join();
     } finally {
       this.#heartbeats.close();
-      for (const cancel of this.#givingUp.values()) cancel();
-      this.#givingUp.clear();
+      for (const cancel of this.#orphanTimers.values()) cancel();
+      this.#orphanTimers.clear();
     }
   }
 
-  #takeStock(): void {
+  #loadNodes(): void {
     const { store, isHere } = this.#options;
     const view = store.view();
     const writes: Write[] = [];
     for (const { id, status } of view.nodes.all()) {
       if (isHere(id)) continue;
       if (status.state === NodeStatus_State.DOWN) {
-        this.#scheduleGivingUp(id);
+        this.#scheduleOrphaning(id);
         this.#downHosts?.follow(id);
         continue;
       }
@@ -163,10 +163,11 @@ export class NodeLife {
     this.#write(writes, "failed to mark nodes as unknown");
     const homeless = new Set([...view.tasks.all()].map((task) => task.nodeId).filter((id) => id !== ""));
     for (const nodeId of homeless)
-      if (view.nodes.get(nodeId) === undefined) this.#giveUp(nodeId, `node ${nodeId} was removed from the cluster`);
+      if (view.nodes.get(nodeId) === undefined)
+        this.#orphanTasks(nodeId, `node ${nodeId} was removed from the cluster`);
   }
 
-  async #askUnknown(signal: AbortSignal): Promise<void> {
+  async #probeUnknown(signal: AbortSignal): Promise<void> {
     const { clock, hosts, onVerdict, store } = this.#options;
     if (hosts === undefined) return;
     const isAbsent = (id: string): boolean => this.#unknown.has(id);
@@ -182,7 +183,7 @@ export class NodeLife {
     await askAbsentHosts(absent, { clock, probe: hosts.probe, isAbsent, onVerdict }, signal);
   }
 
-  #silent(nodeId: string): void {
+  #missedHeartbeats(nodeId: string): void {
     const message = this.#unknown.delete(nodeId)
       ? 'heartbeat failure for node in "unknown" state'
       : "heartbeat failure";
@@ -201,7 +202,7 @@ export class NodeLife {
     this.#hosts?.forget(nodeId);
     onSilence(nodeId);
     logger.warn("node is down", { node: nodeId, reason: message });
-    this.#scheduleGivingUp(nodeId);
+    this.#scheduleOrphaning(nodeId);
     const down = { state: NodeStatus_State.DOWN, message, hostAnswers, stale: () => isHere(nodeId) };
     const written = this.#options.writer.write([nodeState(nodeId, down)]).then(() => this.#downHosts?.follow(nodeId));
     written.catch((error: unknown) => {
@@ -210,13 +211,13 @@ export class NodeLife {
     });
   }
 
-  #scheduleGivingUp(nodeId: string): void {
+  #scheduleOrphaning(nodeId: string): void {
     const cancel = this.#options.clock.after(ORPHANED_AFTER_MS, () => {
-      this.#givingUp.delete(nodeId);
-      this.#giveUp(nodeId, `node ${nodeId} has been down for a day`, (task) => !this.#isAwaited(task));
+      this.#orphanTimers.delete(nodeId);
+      this.#orphanTasks(nodeId, `node ${nodeId} has been down for a day`, (task) => !this.#isAwaited(task));
     });
-    this.#givingUp.get(nodeId)?.();
-    this.#givingUp.set(nodeId, cancel);
+    this.#orphanTimers.get(nodeId)?.();
+    this.#orphanTimers.set(nodeId, cancel);
   }
 
   /** Whether the task's service is still waiting for it, which can outlast the orphan timeout. */
@@ -228,7 +229,7 @@ export class NodeLife {
     return awaitedUntil(service.spec, node) > this.#options.clock.now();
   }
 
-  #giveUp(nodeId: string, message: string, isLost: (task: WholeTask) => boolean = () => true): void {
+  #orphanTasks(nodeId: string, message: string, isLost: (task: WholeTask) => boolean = () => true): void {
     const nowMs = this.#options.clock.now();
     const tasks = this.#options.store.view().tasks.byNode(nodeId).filter(isLost);
     this.#write(

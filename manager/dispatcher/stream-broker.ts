@@ -36,7 +36,7 @@ interface Joint {
 export class StreamBroker {
   readonly #clock: Clock;
   readonly #random: Random;
-  readonly #joints = new Map<string, Joint>();
+  readonly #streams = new Map<string, Joint>();
   /** By node id. Called when the node's announced streams change. */
   readonly #listeners = new Map<string, Set<() => void>>();
 
@@ -48,8 +48,8 @@ export class StreamBroker {
   /** Returns the streams that the node's agent has not opened yet. */
   announced(nodeId: string): readonly StreamRequest[] {
     return this.#of(nodeId)
-      .filter((joint) => !joint.accepted)
-      .map((joint) => joint.request);
+      .filter((stream) => !stream.accepted)
+      .map((stream) => stream.request);
   }
 
   /** Calls `listener` when a stream is announced. Returns a function that unsubscribes. */
@@ -72,13 +72,13 @@ export class StreamBroker {
     request: { readonly open: StreamOpen; readonly input: AsyncIterable<StreamFrame> },
     signal: AbortSignal,
   ): AsyncGenerator<StreamFrame, void, undefined> {
-    const joint = this.#announce(target, request);
+    const stream = this.#announce(target, request);
     const child = childOf(signal);
-    const giveUp = (): void => child.abort(joint.over.signal.reason);
-    joint.over.signal.addEventListener("abort", giveUp, { once: true });
-    const cancel = this.#clock.after(OPEN_MS_MAX, () => joint.over.abort(silent(target)));
+    const giveUp = (): void => child.abort(stream.over.signal.reason);
+    stream.over.signal.addEventListener("abort", giveUp, { once: true });
+    const cancel = this.#clock.after(OPEN_MS_MAX, () => stream.over.abort(silent(target)));
     try {
-      const frames = await abortable(joint.opened.promise, child.signal);
+      const frames = await abortable(stream.opened.promise, child.signal);
       cancel();
       for (;;) {
         const frame = await abortable(pull(frames, target), child.signal);
@@ -87,8 +87,8 @@ export class StreamBroker {
       }
     } finally {
       cancel();
-      this.#joints.delete(joint.request.streamId);
-      joint.over.abort(new SwarmError("Cancelled", "the client disconnected"));
+      this.#streams.delete(stream.request.streamId);
+      stream.over.abort(new SwarmError("Cancelled", "the client disconnected"));
       child.release();
     }
   }
@@ -100,11 +100,11 @@ export class StreamBroker {
     signal: AbortSignal,
   ): AsyncGenerator<StreamFrame, void, undefined> {
     const iterator = frames[Symbol.asyncIterator]();
-    const joint = this.#claim(nodeId, await this.#firstFrame(iterator, signal));
+    const stream = this.#claim(nodeId, await this.#firstFrame(iterator, signal));
     const child = childOf(signal);
-    joint.over.signal.addEventListener("abort", () => child.abort(joint.over.signal.reason), { once: true });
-    joint.opened.resolve(iterator);
-    const input = joint.input[Symbol.asyncIterator]();
+    stream.over.signal.addEventListener("abort", () => child.abort(stream.over.signal.reason), { once: true });
+    stream.opened.resolve(iterator);
+    const input = stream.input[Symbol.asyncIterator]();
     try {
       for (;;) {
         const next = await abortable(input.next(), child.signal);
@@ -115,12 +115,12 @@ export class StreamBroker {
       await abortable(new Promise<never>(() => undefined), child.signal);
     } catch (error) {
       // The client disconnected or received the last frame. Both are a normal end.
-      if (joint.over.signal.aborted) return;
+      if (stream.over.signal.aborted) return;
       // The client's input was rejected, so the client gets the error.
-      if (!signal.aborted) joint.over.abort(error);
+      if (!signal.aborted) stream.over.abort(error);
       throw error;
     } finally {
-      joint.over.abort(lost(joint.target));
+      stream.over.abort(lost(stream.target));
       child.release();
     }
   }
@@ -137,10 +137,10 @@ export class StreamBroker {
     }
     const request: StreamRequest = { streamId: newId(this.#random), open };
     const opened = Promise.withResolvers<AsyncIterator<StreamFrame>>();
-    const joint = { request, target, input, opened, over: new AbortController(), accepted: false };
-    this.#joints.set(request.streamId, joint);
+    const stream = { request, target, input, opened, over: new AbortController(), accepted: false };
+    this.#streams.set(request.streamId, stream);
     for (const listener of this.#listeners.get(target.nodeId) ?? []) listener();
-    return joint;
+    return stream;
   }
 
   async #firstFrame(frames: AsyncIterator<StreamFrame>, signal: AbortSignal): Promise<string> {
@@ -160,17 +160,17 @@ export class StreamBroker {
   }
 
   #claim(nodeId: string, streamId: string): Joint {
-    const joint = this.#joints.get(streamId);
-    if (joint === undefined || joint.accepted || joint.over.signal.aborted)
+    const stream = this.#streams.get(streamId);
+    if (stream === undefined || stream.accepted || stream.over.signal.aborted)
       throw new SwarmError("NotFound", "no client is waiting for this stream");
-    if (joint.target.nodeId !== nodeId)
+    if (stream.target.nodeId !== nodeId)
       throw new SwarmError("PermissionDenied", "this stream was announced to another node");
-    joint.accepted = true;
-    return joint;
+    stream.accepted = true;
+    return stream;
   }
 
   #of(nodeId: string): Joint[] {
-    return [...this.#joints.values()].filter((joint) => joint.target.nodeId === nodeId);
+    return [...this.#streams.values()].filter((stream) => stream.target.nodeId === nodeId);
   }
 }
 

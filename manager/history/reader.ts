@@ -72,7 +72,7 @@ export class Reader implements History {
       await cursor.toPresent();
       return { ...cursor.view(), leaderId: segments.leaderAt(cursor.index) };
     }
-    if (!(await cursor.toSegment(() => segments.before(atMs)))) throw this.#unknown(atMs);
+    if (!(await cursor.toSegment(() => segments.before(atMs)))) throw this.#notCovered(atMs);
     const { lastIndex } = segments;
     for await (const entry of cursor.entries(lastIndex)) {
       if (entry.atMs > atMs) return cursor.view();
@@ -80,7 +80,7 @@ export class Reader implements History {
     }
     const gap = segments.gaps().find(({ after }) => after === cursor.index);
     if (cursor.index >= lastIndex || gap?.fromMs === atMs) return cursor.view();
-    throw this.#unknown(atMs);
+    throw this.#notCovered(atMs);
   }
 
   async *#commits(
@@ -156,7 +156,7 @@ export class Reader implements History {
     return reader;
   }
 
-  #unknown(atMs: UnixMs): SwarmError {
+  #notCovered(atMs: UnixMs): SwarmError {
     const { fromMs, gaps } = this.reach();
     const gap = gaps.findLast((each) => each.fromMs <= atMs);
     const but =

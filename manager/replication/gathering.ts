@@ -20,7 +20,7 @@ export class Gathering {
   readonly #options: GatheringOptions;
   /** Whether the input that arrived along with the first waiting proposal has been processed. */
   #isComplete = false;
-  #cancelLook: (() => void) | undefined;
+  #cancelPoll: (() => void) | undefined;
   #cancelWait: (() => void) | undefined;
 
   constructor(options: GatheringOptions) {
@@ -38,15 +38,15 @@ export class Gathering {
   }
 
   stop(): void {
-    this.#cancelLook?.();
-    this.#cancelLook = undefined;
+    this.#cancelPoll?.();
+    this.#cancelPoll = undefined;
     this.#cancelWait?.();
     this.#cancelWait = undefined;
   }
 
   #completeLater(): void {
-    this.#cancelLook ??= this.#options.clock.after(0, () => {
-      this.#cancelLook = undefined;
+    this.#cancelPoll ??= this.#options.clock.after(0, () => {
+      this.#cancelPoll = undefined;
       this.#isComplete = true;
       this.#options.wake();
     });

@@ -11,14 +11,14 @@ const OF_LEADERS: ReadonlySet<Message["type"]> = new Set<Message["type"]>(["app"
 const TO_LEADERS: ReadonlySet<Message["type"]> = new Set<Message["type"]>(["appResp", "heartbeatResp", "readIndex"]);
 
 export class LevelGuard {
-  readonly #saidBy: (id: RaftId) => Program | undefined;
+  readonly #reportedBy: (id: RaftId) => Program | undefined;
   /** The format level that the applied state needs. */
   #needed = 1;
   /** By peer: the term in which a not yet applied entry was first withheld from it. */
-  readonly #spared = new Map<RaftId, Term>();
+  readonly #withheld = new Map<RaftId, Term>();
 
-  constructor(saidBy: (id: RaftId) => Program | undefined) {
-    this.#saidBy = saidBy;
+  constructor(reportedBy: (id: RaftId) => Program | undefined) {
+    this.#reportedBy = reportedBy;
   }
 
   /** Records the format level of an applied entry or snapshot. */
@@ -30,33 +30,33 @@ export class LevelGuard {
     if (!OF_LEADERS.has(message.type)) return true;
     const level = this.#levelOf(message.to);
     if (level >= LEVEL) return true;
-    if (this.#isDeaf(message.to, { level, term: message.term })) return false;
+    if (this.#isExcluded(message.to, { level, term: message.term })) return false;
     if (message.entries.every(({ data }) => levelOfStored(data) <= level)) return true;
-    this.#spared.set(message.to, message.term);
+    this.#withheld.set(message.to, message.term);
     return false;
   }
 
   mayTake(message: Message): boolean {
     if (!TO_LEADERS.has(message.type)) return true;
     const level = this.#levelOf(message.from);
-    return level >= LEVEL || !this.#isDeaf(message.from, { level, term: message.term });
+    return level >= LEVEL || !this.#isExcluded(message.from, { level, term: message.term });
   }
 
   /** Returns why a manager of this version cannot participate, or undefined if it can. */
-  refusal(said: Program | undefined): string | undefined {
-    const { level, version } = programOf(said);
+  refusal(reported: Program | undefined): string | undefined {
+    const { level, version } = programOf(reported);
     if (level >= this.#needed) return undefined;
     return tooOld({ needsLevel: this.#needed, version });
   }
 
   #levelOf(id: RaftId): number {
-    const said = this.#saidBy(id);
+    const reported = this.#reportedBy(id);
     // Nothing is sent to a peer before it has reported its version.
-    return said === undefined ? LEVEL : programOf(said).level;
+    return reported === undefined ? LEVEL : programOf(reported).level;
   }
 
-  #isDeaf(id: RaftId, of: { readonly level: number; readonly term: Term }): boolean {
-    return of.level < this.#needed || this.#spared.get(id) === of.term;
+  #isExcluded(id: RaftId, of: { readonly level: number; readonly term: Term }): boolean {
+    return of.level < this.#needed || this.#withheld.get(id) === of.term;
   }
 }
 

@@ -16,7 +16,7 @@ const ANSWERS_MS = ELECTION_MS - 2 * TICK_MS;
 const CONNECTED_MS = 3_000;
 
 /** Limit on peers that the log does not list. The oldest are evicted. */
-const STRANGERS_MAX = 16;
+const UNLISTED_MAX = 16;
 
 export class Peers {
   readonly #self: RaftId;
@@ -25,7 +25,7 @@ export class Peers {
   #membership: Membership = NO_MEMBERSHIP;
   #removed: ReadonlySet<RaftId> = new Set();
   #known = new Map<RaftId, Member>();
-  #strangers: readonly Member[];
+  #unlisted: readonly Member[];
   readonly #heardMs = new Map<RaftId, number>();
   /** Incremented on each membership change. */
   version = 0;
@@ -39,7 +39,7 @@ export class Peers {
     this.#self = options.self;
     this.#clock = options.clock;
     this.#transport = options.transport;
-    this.#strangers = options.seeds;
+    this.#unlisted = options.seeds;
   }
 
   setMembership(membership: Membership): void {
@@ -54,9 +54,9 @@ export class Peers {
     const { raftId } = member;
     if (this.#membership.members.some((each) => each.raftId === raftId)) return;
     if (raftId === this.#self || this.#removed.has(raftId)) return;
-    const known = this.#strangers.find((each) => each.raftId === raftId);
+    const known = this.#unlisted.find((each) => each.raftId === raftId);
     if (known?.addr === member.addr) return;
-    this.#strangers = [...this.#strangers.filter((each) => each.raftId !== raftId), member].slice(-STRANGERS_MAX);
+    this.#unlisted = [...this.#unlisted.filter((each) => each.raftId !== raftId), member].slice(-UNLISTED_MAX);
     this.#connect();
   }
 
@@ -88,8 +88,8 @@ export class Peers {
 
   #connect(): void {
     const named = new Set(this.#membership.members.map((each) => each.raftId));
-    this.#strangers = this.#strangers.filter((each) => !named.has(each.raftId) && !this.#removed.has(each.raftId));
-    const peers = [...this.#membership.members, ...this.#strangers].filter((each) => each.raftId !== this.#self);
+    this.#unlisted = this.#unlisted.filter((each) => !named.has(each.raftId) && !this.#removed.has(each.raftId));
+    const peers = [...this.#membership.members, ...this.#unlisted].filter((each) => each.raftId !== this.#self);
     this.#known = new Map(peers.map((each) => [each.raftId, each]));
     for (const id of this.#heardMs.keys()) if (!this.#known.has(id)) this.#heardMs.delete(id);
     this.#transport.setPeers(peers);

@@ -67,7 +67,7 @@ export class Transactions {
 
   constructor(tables: Tables) {
     this.#tables = tables;
-    this.tx = this.#face();
+    this.tx = this.#buildTx();
   }
 
   begin({ version, atMs, levels }: Beginning): WriteTx {
@@ -105,7 +105,7 @@ export class Transactions {
     return this.#eventsSince(0);
   }
 
-  #face(): WriteTx {
+  #buildTx(): WriteTx {
     const now = {
       version: () => this.#version,
       atMs: () => this.#atMs,

@@ -48,11 +48,11 @@ export class PeerStream {
   readonly peer: Member;
   readonly #options: PeerStreamOptions;
   readonly #outbox: Outbox = new Outbox();
-  readonly #news: Notice = new Notice();
+  readonly #queued: Notice = new Notice();
   readonly #closing: AbortController = new AbortController();
   #exchange: ChildAbort | undefined;
   #isOpen = false;
-  #isTold = false;
+  #hasLoggedFailure = false;
 
   constructor(options: PeerStreamOptions) {
     this.#options = options;
@@ -63,7 +63,7 @@ export class PeerStream {
   /** Returns false if the message was dropped. */
   send(message: Message): boolean {
     if (!this.#isOpen || !this.#outbox.add(message)) return false;
-    this.#news.raise();
+    this.#queued.raise();
     return true;
   }
 
@@ -87,8 +87,9 @@ export class PeerStream {
       if (error === signal.reason) return;
       this.#options.onLost();
       if (isSwarmError(error, "PermissionDenied") && error.message === REMOVED) this.#options.onRemoved();
-      if (!this.#isTold) logger.warn("no connection to a manager", { peer: this.peer.addr, error: errorText(error) });
-      this.#isTold = true;
+      if (!this.#hasLoggedFailure)
+        logger.warn("no connection to a manager", { peer: this.peer.addr, error: errorText(error) });
+      this.#hasLoggedFailure = true;
       await Promise.allSettled([clock.sleep(backoff.nextMs(), signal)]);
     }
   }
@@ -118,8 +119,8 @@ export class PeerStream {
         if (this.#isOpen) continue;
         this.#options.onProgram(program);
         this.#isOpen = true;
-        if (this.#isTold) logger.info("connected to a manager", { peer: this.peer.addr });
-        this.#isTold = false;
+        if (this.#hasLoggedFailure) logger.info("connected to a manager", { peer: this.peer.addr });
+        this.#hasLoggedFailure = false;
         onOpen();
       }
       throw new SwarmError("Unavailable", `${this.peer.addr} ended the stream`);
@@ -137,18 +138,18 @@ export class PeerStream {
     const { raftId, addr, clusterId } = this.#options.self;
     yield { part: { $case: "hello", value: { raftId, addr, clusterId, to: this.peer.raftId, program: THIS_PROGRAM } } };
     for (;;) {
-      if (this.#outbox.isEmpty) await this.#untilNews(IDLE_FRAME_MS, signal);
-      if (this.#outbox.canWait) await this.#untilNews(BARE_MS, signal);
+      if (this.#outbox.isEmpty) await this.#untilQueued(IDLE_FRAME_MS, signal);
+      if (this.#outbox.canWait) await this.#untilQueued(BARE_MS, signal);
       const messages = this.#outbox.take().flatMap((each) => messageToWire(each) ?? []);
       yield { part: { $case: "messages", value: { messages } } };
     }
   }
 
   /** Resolves when a message is queued or after `ms`. */
-  async #untilNews(ms: number, signal: AbortSignal): Promise<void> {
-    const cancel = this.#options.clock.after(ms, () => this.#news.raise());
+  async #untilQueued(ms: number, signal: AbortSignal): Promise<void> {
+    const cancel = this.#options.clock.after(ms, () => this.#queued.raise());
     try {
-      await this.#news.wait(signal);
+      await this.#queued.wait(signal);
     } finally {
       cancel();
     }
