@@ -5,11 +5,7 @@ import { test } from "node:test";
 import { readSources } from "./support/source-tree.ts";
 
 /** Areas that still have cycles. Remove a line once its area has none. */
-const NOT_YET_ENFORCED = [
-  /^agent\/(?!network\/)/,
-
-  /^manager\//,
-];
+const NOT_YET_ENFORCED = [/^agent\/(?!network\/)/];
 
 /** Returns one cycle, as "a -> b -> a", for each import that closes one. */
 function findCycles(imports: ReadonlyMap<string, readonly string[]>): string[] {
