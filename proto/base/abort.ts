@@ -1,4 +1,4 @@
-// Small tools over AbortSignal. Each removes its listeners when done: parents live as long as the daemon.
+// AbortSignal helpers. Each removes its listeners when done, because parent signals live as long as the daemon.
 
 import type { Clock } from "./clock.ts";
 import { SwarmError } from "./errors.ts";
@@ -6,11 +6,11 @@ import { SwarmError } from "./errors.ts";
 export interface ChildAbort {
   readonly signal: AbortSignal;
   abort(reason?: unknown): void;
-  /** Lets go of the parent. Call it when what used the signal has settled. */
+  /** Detaches from the parent. Call it once the work that used the signal has settled. */
   release(): void;
 }
 
-/** A signal that aborts with its parent or by itself. */
+/** Creates a signal that aborts with its parent and can also be aborted directly. */
 export function childOf(parent: AbortSignal): ChildAbort {
   const controller = new AbortController();
   const forward = (): void => controller.abort(parent.reason);
@@ -23,7 +23,7 @@ export function childOf(parent: AbortSignal): ChildAbort {
   };
 }
 
-/** Settles as `promise` does, or rejects with the signal's reason as soon as it aborts; `promise` is then left to itself. */
+/** Settles like `promise`, or rejects with the signal's reason when it aborts. `promise` itself is not cancelled. */
 export function abortable<T>(promise: Promise<T>, signal: AbortSignal): Promise<T> {
   return new Promise((resolve, reject) => {
     const fail = (): void => reject(signal.reason as Error);
@@ -37,7 +37,7 @@ export function abortable<T>(promise: Promise<T>, signal: AbortSignal): Promise<
   });
 }
 
-/** Settles when the signal aborts. */
+/** Resolves when the signal aborts. */
 export function aborted(signal: AbortSignal): Promise<void> {
   return new Promise((resolve) => {
     if (signal.aborted) resolve();
@@ -45,7 +45,7 @@ export function aborted(signal: AbortSignal): Promise<void> {
   });
 }
 
-/** Runs `action` with a signal that aborts after `ms` with "DeadlineExceeded", or with `parent`. */
+/** Runs `action` with a signal that aborts with DeadlineExceeded after `ms`, or when `parent` aborts. */
 export async function withDeadline<T>(
   options: { readonly clock: Clock; readonly ms: number; readonly what: string; readonly parent?: AbortSignal },
   action: (signal: AbortSignal) => Promise<T>,

@@ -1,21 +1,21 @@
-// Assertions say what must be true. A failed one is a bug: nobody catches it, the process ends and is started again.
+// Assertions. A failed assertion is a bug: it is never caught, so the process exits and is restarted.
 
 export class AssertionError extends Error {
   override readonly name = "AssertionError";
 }
 
-/** Throws AssertionError unless `condition` holds; the message says what was expected. */
+/** `message` states what was expected. */
 export function assert(condition: boolean, message: string): asserts condition {
   if (!condition) throw new AssertionError(message);
 }
 
-/** The value, which must be there. */
+/** Asserts that the value is neither null nor undefined. */
 export function defined<T>(value: T | null | undefined, what: string): T {
   if (value === null || value === undefined) throw new AssertionError(`${what} is missing`);
   return value;
 }
 
-/** Ends a switch over a union: the compiler proves it is never reached. */
+/** Exhaustiveness check for a switch over a union. */
 export function never(value: never): never {
   throw new AssertionError(`unexpected value ${JSON.stringify(value)}`);
 }

@@ -1,4 +1,4 @@
-// How long to wait before the next try. Pure arithmetic: who waits, and on which clock, is the caller's.
+// Exponential backoff. It only computes delays: the caller does the waiting.
 
 import type { Random } from "./random.ts";
 
@@ -8,7 +8,7 @@ export interface BackoffOptions {
   readonly random: Random;
 }
 
-/** Doubles from `firstMs` to `maxMs`; each delay is drawn from [half, whole), so that many clients do not return together. */
+/** Doubles from `firstMs` up to `maxMs`. Each delay is jittered to 50-100% so that clients do not retry in step. */
 export class Backoff {
   readonly #options: BackoffOptions;
   #tries = 0;
@@ -17,19 +17,19 @@ export class Backoff {
     this.#options = options;
   }
 
-  /** Tries since the start or the last reset. */
+  /** Attempts since the last reset. */
   get tries(): number {
     return this.#tries;
   }
 
-  /** Whole milliseconds to wait before the next try. */
+  /** The delay before the next attempt, as an integer. */
   nextMs(): number {
     const whole = Math.min(this.#options.maxMs, this.#options.firstMs * 2 ** Math.min(this.#tries, 30));
     this.#tries += 1;
     return Math.round(whole / 2 + (this.#options.random.float() * whole) / 2);
   }
 
-  /** After a success: the next failure waits `firstMs` again. */
+  /** Call after a success. */
   reset(): void {
     this.#tries = 0;
   }

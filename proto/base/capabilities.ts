@@ -1,4 +1,4 @@
-// The capabilities of Linux by name (linux/capability.h), in the order of their bits. Names are written with or without `CAP_`.
+// Linux capability names (linux/capability.h), in bit order.
 
 export const CAPABILITIES: readonly string[] = [
   "CHOWN",
@@ -44,7 +44,7 @@ export const CAPABILITIES: readonly string[] = [
   "CHECKPOINT_RESTORE",
 ];
 
-/** "NET_ADMIN" of "net_admin", "CAP_NET_ADMIN" or "NET_ADMIN"; "ALL" for all of them; null for what is no capability. */
+/** Normalizes "net_admin" or "CAP_NET_ADMIN" to "NET_ADMIN". Accepts "ALL". Returns null for an unknown name. */
 export function capabilityName(text: string): string | null {
   const name = text.toUpperCase().replace(/^CAP_/, "");
   return name === "ALL" || CAPABILITIES.includes(name) ? name : null;

@@ -1,16 +1,16 @@
-// Time is handed in. Production uses `systemClock`; tests and the simulator use a clock they move themselves.
+// The injectable clock. Production uses `systemClock`. Tests and the simulator advance their own.
 
-/** Milliseconds since 1970, UTC. */
+/** Milliseconds since the Unix epoch. */
 export type UnixMs = number;
 
 export interface Clock {
-  /** Wall-clock time. May jump; use it for what people read and for what is stored. */
+  /** Wall-clock time, which may jump. Use it for timestamps that are displayed or stored. */
   now(): UnixMs;
-  /** Milliseconds on a clock that never goes back; its zero means nothing. */
+  /** Monotonic time with an arbitrary origin. */
   monotonicMs(): number;
-  /** Settles after `ms`, or rejects with the signal's reason as soon as it aborts. */
+  /** Resolves after `ms`, or rejects with the signal's reason when it aborts. */
   sleep(ms: number, signal: AbortSignal): Promise<void>;
-  /** Calls `action` once after `ms`, with 0 as soon as what has arrived meanwhile was looked at; the answer cancels it. */
+  /** Calls `action` once after `ms`, or after pending I/O if `ms` is 0. Returns a function that cancels the call. */
   after(ms: number, action: () => void): () => void;
 }
 

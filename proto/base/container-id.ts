@@ -1,5 +1,5 @@
-// The ID of a task's container. It follows from the task's ID, so its node finds the container again without a record, and other nodes
-// resolve the short ID without being told it.
+// Derives a container's ID from its task's ID. The node can then find the container without a record, and other nodes
+// can resolve the short ID on their own.
 
 import { createHash } from "node:crypto";
 

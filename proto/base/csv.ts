@@ -1,18 +1,18 @@
-// Comma-separated KEY=VALUE fields of --mount and --publish; a field with a comma in it stands in double quotes, and a quote within
-// those is written twice.
+// Parses the comma-separated KEY=VALUE fields of --mount and --publish. A field that contains a comma is enclosed in
+// double quotes, and a quote inside it is doubled.
 
 import { SwarmError } from "./errors.ts";
 
 export interface CsvField {
   readonly key: string;
-  /** Absent when the field has no "=". */
+  /** Undefined if the field has no "=". */
   readonly value: string | undefined;
 }
 
-/** One field and what ends it: a comma or the end. */
+/** One field and its terminator. */
 const FIELD = /(?:"((?:[^"]|"")*)"|([^",]*))(,|$)/y;
 
-/** Throws InvalidArgument for a quote that is not closed, or that stands within a field. */
+/** Throws InvalidArgument for an unclosed quote or a quote in the middle of a field. */
 export function csvFields(text: string): readonly CsvField[] {
   const fields: string[] = [];
   FIELD.lastIndex = 0;
@@ -22,7 +22,7 @@ export function csvFields(text: string): readonly CsvField[] {
     if (match === null)
       throw new SwarmError(
         "InvalidArgument",
-        `invalid value ${JSON.stringify(text)}: a double quote in ${text.slice(at)} is not in its place: quote a whole field, as "source=a,b", and write a quote within it twice`,
+        `invalid value ${JSON.stringify(text)}: misplaced double quote in ${text.slice(at)}: quote the whole field, as in "source=a,b", and double any quote inside it`,
       );
     const [, quoted, plain = ""] = match;
     end = match[3];

@@ -1,19 +1,19 @@
-// What to say when the disk is full.
+// Recognizes and reports "disk full" errors.
 
 import { isSwarmError, SwarmError } from "./errors.ts";
 
-/** No block or no inode is free, or a quota is used up. */
+/** True if blocks, inodes or a quota are exhausted. */
 export function isDiskFull(error: unknown): boolean {
   const errno = isSwarmError(error) ? error.details["errno"] : (error as NodeJS.ErrnoException).code;
   return errno === "ENOSPC" || errno === "EDQUOT";
 }
 
-/** A full disk as a sentence with its fix; any other error as it is. */
+/** Turns a "disk full" error into a message with the fix. Returns other errors unchanged. */
 export function diskError(error: unknown, dir: string): unknown {
   if (!isDiskFull(error)) return error;
   return new SwarmError(
     "ResourceExhausted",
-    `No space is left on the device that holds ${dir}; free some, or remove images with "tsswarm image rm", and try again.`,
+    `no space left on the device that holds ${dir}: free some space, or remove images with "tsswarm image rm", and try again`,
     { cause: error },
   );
 }

@@ -1,40 +1,40 @@
-// The disk as durable code sees it: few calls, each of which can fail or be the last one before a power cut. The simulator
-// hands in a disk that loses what was not synced; production hands in manager/replication/node-disk.ts.
+// The file system interface for code that must survive crashes. Any call can fail or be the last before a power
+// failure. The simulator's implementation loses unsynced data. Production uses manager/replication/node-disk.ts.
 
 export interface DiskFile {
-  /** Bytes in the file. */
+  /** In bytes. */
   size(): Promise<number>;
-  /** Up to `length` bytes from `offset`; fewer only at the end of the file. */
+  /** Returns fewer than `length` bytes only at the end of the file. */
   read(range: { readonly offset: number; readonly length: number }): Promise<Uint8Array>;
-  /** Writes all of `bytes` at `offset`, growing the file where needed. Durable only after sync(). */
+  /** Writes all of `bytes`, extending the file if needed. Durable only after sync(). */
   write(bytes: Uint8Array, offset: number): Promise<void>;
-  /** The same as write() and then sync(), in one go: what was written before may or may not become durable with it. */
+  /** Writes and syncs these bytes in one call. Earlier writes may or may not become durable too. */
   writeDurably(bytes: Uint8Array, offset: number): Promise<void>;
-  /** Makes what was written durable (fdatasync). After a failure nothing is known of what was written before. */
+  /** Makes all writes durable (fdatasync). After a failure, the state of earlier writes is unknown. */
   sync(): Promise<void>;
   close(): Promise<void>;
 }
 
-/** "read": must exist. "write": must exist, read and write. "create": must not exist, read and write, mode 0600. */
+/** "read" and "write" (read-write) need an existing file. "create" (read-write, mode 0600) needs a new one. */
 export type OpenMode = "read" | "write" | "create";
 
-/** Paths are absolute. Failures are thrown as they come, with the system's `code` (EIO, ENOSPC, ENOENT, ...). */
+/** Paths are absolute. Errors are thrown unwrapped, with the system's `code` (EIO, ENOSPC, ENOENT, ...). */
 export interface Disk {
-  /** Makes the folder and those above it, durably, mode 0700. One that exists is fine. */
+  /** Durably creates the directory and its parents with mode 0700, unless it exists. */
   makeDir(path: string): Promise<void>;
-  /** Names in a folder, in any order. */
+  /** Lists a directory, in no particular order. */
   list(path: string): Promise<readonly string[]>;
   open(path: string, mode: OpenMode): Promise<DiskFile>;
-  /** Replaces `to`. Durable only after syncDir() of the folder. */
+  /** Replaces `to`. Durable only after syncDir(). */
   rename(move: { readonly from: string; readonly to: string }): Promise<void>;
-  /** Takes a file away; none is fine. Durable only after syncDir() of the folder. */
+  /** Removes a file if it exists. Durable only after syncDir(). */
   remove(path: string): Promise<void>;
   syncDir(path: string): Promise<void>;
-  /** The room that is left where the folder is. */
+  /** Free space on the directory's file system. */
   freeBytes(path: string): Promise<number>;
 }
 
-/** The system's code of a failed call ("ENOSPC"), or "" when it has none. */
+/** The system error code ("ENOSPC"), or "" if there is none. */
 export function diskErrorCode(error: unknown): string {
   const code: unknown = error instanceof Error && "code" in error ? error.code : undefined;
   return typeof code === "string" ? code : "";

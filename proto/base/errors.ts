@@ -1,7 +1,7 @@
-// The one error that crosses rooms. An operating error has a code from a closed list and a sentence a user can act on.
-// Programmer errors are assertions (assert.ts) and are never caught.
+// SwarmError, the one error type that crosses module boundaries. An operational error has a code from a fixed list and
+// a message that the user can act on. Programming errors are assertions (assert.ts) and are never caught.
 
-/** What kind of trouble it is; proto/rpc/status.ts maps each to gRPC, HTTP and the command's exit status. */
+/** proto/rpc/status.ts maps each code to a gRPC status, an HTTP status and a CLI exit code. */
 export type ErrorCode =
   | "InvalidArgument"
   | "NotFound"
@@ -19,11 +19,11 @@ export type ErrorCode =
 
 export interface SwarmErrorOptions {
   readonly cause?: unknown;
-  /** Machine-readable facts beside the sentence (never needed to understand it). */
+  /** Machine-readable metadata. The message must make sense without it. */
   readonly details?: Readonly<Record<string, string>>;
 }
 
-/** An operating error. `message` is a sentence that names the thing and, where there is one, the fix. */
+/** An operational error. `message` names the object and, if there is one, the fix. */
 export class SwarmError extends Error {
   override readonly name = "SwarmError";
   readonly code: ErrorCode;
@@ -36,12 +36,12 @@ export class SwarmError extends Error {
   }
 }
 
-/** True for a SwarmError, of one of the given codes where any are given. */
+/** True for a SwarmError that has one of `codes`, or any code if none are given. */
 export function isSwarmError(error: unknown, ...codes: readonly ErrorCode[]): error is SwarmError {
   return error instanceof SwarmError && (codes.length === 0 || codes.includes(error.code));
 }
 
-/** The sentence of any thrown value, for messages that wrap it. */
+/** The message of any thrown value. */
 export function errorText(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
 }

@@ -1,10 +1,10 @@
-// Values that enter the store are frozen all the way down: a change is a new object.
+// Deep-freezes values that enter the store, so that every change has to create a new object.
 
-/** Freezes `value` and all it holds, and returns it. Binary data cannot be frozen by the language and is left as it is. */
+/** Freezes `value` recursively and returns it. Typed arrays cannot be frozen and are skipped. */
 export function deepFreeze<T>(value: T): T {
   if (typeof value !== "object" || value === null || ArrayBuffer.isView(value) || Object.isFrozen(value)) return value;
   Object.freeze(value);
-  // Plain objects and arrays alone come here: nothing is inherited, and no list of all values is made.
+  // for...in avoids allocating a list of values. It is safe because only plain objects and arrays get here.
   for (const key in value) deepFreeze(value[key]);
   return value;
 }

@@ -1,9 +1,9 @@
-// Children that live and end together: the first failure stops the others, and nobody is left running behind.
+// Structured concurrency: the first child that fails cancels the others, and join() waits for all of them.
 
 import { AssertionError } from "./assert.ts";
 import { type ChildAbort, childOf } from "./abort.ts";
 
-/** Thrown into the children of a group that was stopped without a failure. */
+/** The abort reason when a group is stopped without a failure. */
 export class GroupStopped extends Error {
   override readonly name = "GroupStopped";
 }
@@ -17,17 +17,17 @@ export class Group {
     this.#abort = childOf(parent);
   }
 
-  /** Aborts when the parent does, when a child fails, or on stop(). */
+  /** Aborts with the parent, when a child fails, or on stop(). */
   get signal(): AbortSignal {
     return this.#abort.signal;
   }
 
-  /** Children that have not settled. */
+  /** Number of running children. */
   get size(): number {
     return this.#running.size;
   }
 
-  /** Starts a child. What it throws after the group began to stop is the stopping and no error, unless it is a failed assertion. */
+  /** Starts a child. Errors thrown after the group began to stop are ignored, except for failed assertions. */
   spawn(child: (signal: AbortSignal) => Promise<void>): void {
     const promise = child(this.signal).then(
       () => undefined,
@@ -45,7 +45,7 @@ export class Group {
     this.#abort.abort(new GroupStopped("the group was stopped"));
   }
 
-  /** Settles when every child has; rejects with the first failure. */
+  /** Waits for all children, then rejects with the first failure if there was one. */
   async join(): Promise<void> {
     while (this.#running.size > 0) await Promise.all(this.#running);
     this.#abort.release();

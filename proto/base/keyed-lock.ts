@@ -1,9 +1,9 @@
-// One at a time per key, in the order of asking. Nobody holds a lock while waiting for a person or the network.
+// A FIFO mutex per key. Never hold it while waiting for a user or the network.
 
 export class KeyedLock {
   readonly #tails = new Map<string, Promise<unknown>>();
 
-  /** Runs `action` when all earlier ones of this key have settled. */
+  /** Runs `action` after all earlier actions for this key have settled. */
   run<T>(key: string, action: () => Promise<T>): Promise<T> {
     const before = this.#tails.get(key) ?? Promise.resolve();
     const result = before.then(action);

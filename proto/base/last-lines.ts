@@ -1,14 +1,14 @@
-// Decides which records make up the last N lines of a log, given the records from the last one backward. A long line is several records,
-// between which records of the other stream may lie. A last line without a newline counts as a line. Pure.
+// Selects the records that make up the last N lines of a log, reading backward from the end. A long line spans several
+// records, which may be interleaved with the other stream's. An unterminated last line counts as a line. Pure.
 
-/** How far before the last lines an earlier part of one of them is looked for. */
+/** How far back to search for earlier parts of a selected line. */
 const PART_DISTANCE_BYTES_MAX = 1024 * 1024;
-/** About what a record takes besides its data. */
+/** Approximate overhead per record. */
 const RECORD_BYTES = 24;
 
 export interface LinePart {
   readonly stderr: boolean;
-  /** No newline followed. */
+  /** The record does not end with a newline. */
   readonly partial: boolean;
   readonly data: Uint8Array;
 }
@@ -16,19 +16,19 @@ export interface LinePart {
 export class LastLines {
   #left: number;
   #distanceBytes = 0;
-  /** By `stderr`: streams whose earliest line so far is one of the last lines, and may have earlier parts. */
+  /** Streams (true is stderr) whose earliest line so far is selected and may have earlier parts. */
   readonly #open = new Set<boolean>();
 
   constructor(count: number) {
     this.#left = count;
   }
 
-  /** No earlier record belongs to them. */
+  /** True once no earlier record can be selected. */
   get isComplete(): boolean {
     return this.#left === 0 && (this.#open.size === 0 || this.#distanceBytes > PART_DISTANCE_BYTES_MAX);
   }
 
-  /** Whether the record belongs to the last lines. */
+  /** Returns whether the record is part of the tail. */
   take({ data, partial, stderr }: LinePart): boolean {
     if (!partial || !this.#open.has(stderr)) {
       if (this.#left === 0) {

@@ -1,4 +1,4 @@
-// Log lines of the daemons: one line per event on standard error, `time level component: sentence key=value ...`.
+// The daemon's logger. Writes one line per event to stderr: `time level component: message key=value ...`.
 
 export type LogLevel = "debug" | "info" | "warn" | "error";
 
@@ -9,13 +9,13 @@ export interface Logger {
   info(message: string, fields?: LogFields): void;
   warn(message: string, fields?: LogFields): void;
   error(message: string, fields?: LogFields): void;
-  /** The same sink under a longer component name ("agent.session"). */
+  /** A logger with the same output and a longer component name ("agent.session"). */
   child(component: string): Logger;
 }
 
 const RANK: Readonly<Record<LogLevel, number>> = { debug: 0, info: 1, warn: 2, error: 3 };
 
-/** Logger over `write`, dropping what is below `level`. `now` stamps the lines (ms since epoch). */
+/** Drops messages below `level`. `now` returns Unix milliseconds. */
 export function createLogger(options: {
   readonly component: string;
   readonly level: LogLevel;
@@ -46,12 +46,12 @@ export function createLogger(options: {
   };
 }
 
-/** Values with blanks, quotes or control characters are written as JSON strings, so that a line stays one line. */
+/** Writes values with spaces, quotes or control characters as JSON strings, so that each event stays on one line. */
 function quote(value: string): string {
   return /^[!#-<>-~]+$/.test(value) ? value : JSON.stringify(value);
 }
 
-/** A logger that says nothing, for tests. */
+/** Discards everything. For tests. */
 export const silentLogger: Logger = {
   debug: () => undefined,
   info: () => undefined,

@@ -1,7 +1,7 @@
-// Several async streams as one, items in the order they come. Every source may be one item ahead of the reader, so the pace is
-// the reader's. Sources may be added while it is read.
+// Merges async streams in arrival order. Each source is read at most one item ahead, so the reader sets the pace.
+// Sources can be added during iteration.
 
-/** Read it once. A source that throws ends the whole with its error. */
+/** Can be iterated once. If a source throws, the iteration throws that error. */
 export class Merge<T> {
   readonly #ready: { readonly source: AsyncIterator<T>; readonly item: T }[] = [];
   readonly #sources = new Set<AsyncIterator<T>>();
@@ -9,19 +9,18 @@ export class Merge<T> {
   #sealed = false;
   #wake: (() => void) | undefined;
 
-  /** Begins to read one more. */
   add(stream: AsyncIterable<T>): void {
     const source = stream[Symbol.asyncIterator]();
     this.#sources.add(source);
     this.#pull(source);
   }
 
-  /** Sources that have not ended. */
+  /** Number of sources that are still open. */
   get size(): number {
     return this.#sources.size;
   }
 
-  /** No more sources: the merge ends when those it has do. */
+  /** Declares that no more sources will be added, so the iteration ends with the current ones. */
   seal(): void {
     this.#sealed = true;
     this.#wake?.();

@@ -1,5 +1,5 @@
-// Moments as people write and read them: Docker's forms (time stamps, seconds since 1970, how long ago it was), and times of day.
-// Local time is that of the process, so TZ chooses it.
+// Parses and formats timestamps: Docker's forms (RFC 3339, Unix seconds, relative durations) and times of day. Local
+// time follows the process's TZ.
 
 import { SwarmError, isSwarmError } from "./errors.ts";
 import { parseDuration } from "./units.ts";
@@ -7,17 +7,17 @@ import { parseDuration } from "./units.ts";
 const MINUTE_MS = 60_000;
 const DAY_MS = 86_400_000;
 
-/** For the help of a flag. */
+/** For flag help. */
 export const MOMENT_EXAMPLES = '03:12, 2h, 3d, "yesterday 14:00", 2026-01-02T13:23:37Z';
 
-/** Unix milliseconds. Throws InvalidArgument, which calls the value by `name`. */
+/** Returns Unix milliseconds. Throws InvalidArgument with `name` in the message. */
 export function parseMoment(text: string, { name, nowMs }: { readonly name: string; readonly nowMs: number }): number {
   const words = text.trim();
   const atMs = absolute(words) ?? onNamedDay(words, nowMs) ?? lastOnClock(words, nowMs) ?? ago(words, nowMs);
   if (atMs !== undefined && !Number.isNaN(new Date(atMs).getTime())) return atMs;
   throw new SwarmError(
     "InvalidArgument",
-    `invalid value for "${name}": ${text}: it must be a time stamp (2026-01-02T13:23:37Z), a duration (42m, 3d) or a time of day (03:12, "yesterday 14:00")`,
+    `invalid value for "${name}": ${text}: it must be a timestamp (2026-01-02T13:23:37Z), a duration (42m, 3d) or a time of day (03:12, "yesterday 14:00")`,
   );
 }
 
@@ -28,16 +28,16 @@ export function printMoment(atMs: number): string {
   return new Date(atMs + eastMs).toISOString().replace(/\.\d+Z$/, eastMs === 0 ? "Z" : offset);
 }
 
-/** The first moment of which something is known: rounded up, so that it can be asked for. */
+/** Formats the earliest time that has data. Rounds up, so that a query for the printed time succeeds. */
 export function printReach(fromMs: number): string {
   return printMoment(Math.ceil(fromMs / 1000) * 1000);
 }
 
-/** A time without a zone is local; a date alone is midnight in UTC. */
+/** A time without a zone is local. A date without a time is midnight UTC. */
 function absolute(text: string): number | undefined {
   if (/^\d+(\.\d+)?$/.test(text)) return Number(text) * 1000;
   const [date, day] = /^\d{4}-\d\d-(\d\d)/.exec(text) ?? [];
-  // Date.parse takes the 30th of February for a day of March.
+  // Date.parse would accept February 30 as a day in March.
   return date !== undefined && new Date(date).getUTCDate() === Number(day) ? Date.parse(text) : undefined;
 }
 
@@ -54,7 +54,7 @@ function onNamedDay(text: string, nowMs: number): number | undefined {
   return new Date(now.getFullYear(), now.getMonth(), now.getDate() - (day === "today" ? 0 : 1), ...time).getTime();
 }
 
-/** Searched minute by minute: when clocks are changed, a day has some times twice, or not at all. */
+/** Searches backward by the minute, because daylight saving changes repeat or skip some times of day. */
 function lastOnClock(text: string, nowMs: number): number | undefined {
   const time = timeOfDay(text);
   if (time === undefined) return undefined;

@@ -1,10 +1,10 @@
-// What a program says that meets a file of a later version: it must neither misread it nor take it for damaged.
+// The error for a file that a newer version wrote. Such a file must not be misread or treated as corrupt.
 
 import { SwarmError } from "./errors.ts";
 
 export function newerFile(path: string): SwarmError {
   return new SwarmError(
     "FailedPrecondition",
-    `${path} was written by a newer version of tsswarm, in a form that this one does not know. Nothing was changed; start that version again`,
+    `${path} was written by a newer version of tsswarm, in a format that this version does not support. Nothing was changed; start the newer version again`,
   );
 }

@@ -1,17 +1,17 @@
-// "Something changed": many notifies before a wait count as one. The queue of length one that level-triggered loops need.
+// A coalescing wake-up signal for level-triggered loops: several notifications before a wait count as one.
 
-/** One waiter at a time. */
+/** Supports one waiter at a time. */
 export class Notice {
   #raised = false;
   #wake: (() => void) | undefined;
 
-  /** Lets the waiter go, or the next one at once. */
+  /** Wakes the current waiter, or makes the next wait return immediately. */
   raise(): void {
     this.#raised = true;
     this.#wake?.();
   }
 
-  /** Settles when raised since the last wait; rejects with the signal's reason when it aborts. */
+  /** Resolves once raise() has been called since the last wait. Rejects with the signal's reason when it aborts. */
   wait(signal: AbortSignal): Promise<void> {
     return new Promise((resolve, reject) => {
       const settle = (): void => {

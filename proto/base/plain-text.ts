@@ -1,17 +1,16 @@
-// Text that came from a container or another machine, made fit for a terminal: what would move the cursor, change colours or the title is
-// written out instead.
+// Sanitizes text from containers and other hosts for display, by escaping characters that could control the terminal.
 
-/** C0 and C1 controls, DEL, and the marks that turn the direction of text around. */
+/** C0 and C1 controls, DEL, and bidirectional text controls. */
 // eslint-disable-next-line no-control-regex -- those are what is looked for
 const CONTROLS = /[\u0000-\u001f\u007f-\u009f\u200e\u200f\u202a-\u202e\u2066-\u2069]/g;
 const BLANKS: ReadonlySet<string> = new Set(["\n", "\r", "\t"]);
 
-/** On one line: line ends and tabs become blanks, others `\x1b`. */
+/** Replaces line breaks and tabs with spaces, and escapes other controls as in `\x1b`. */
 export function plainLine(text: string): string {
   return text.replace(CONTROLS, (found) => (BLANKS.has(found) ? " " : escaped(found)));
 }
 
-/** With its lines and tabs as they are. */
+/** Like `plainLine`, but keeps newlines and tabs. */
 export function plainText(text: string): string {
   return text.replace(CONTROLS, (found) => (found === "\n" || found === "\t" ? found : escaped(found)));
 }

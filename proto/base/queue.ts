@@ -1,16 +1,16 @@
-// A bounded queue between one producer and one consumer that both wait: a full queue holds the producer back.
+// A bounded async queue for one producer and one consumer. A full queue blocks the producer.
 
-/** Iterate it once. After `end` the consumer still gets what is in it. */
+/** Can be iterated once. After `end`, the consumer still receives the queued items. */
 export class Queue<T> implements AsyncIterable<T> {
   readonly #max: number;
   readonly #items: T[] = [];
   #ended = false;
   #failure: { readonly error: unknown } | undefined;
-  /** Waiters; each takes its own listeners away when it goes. */
+  /** Each waiter removes its own listeners when it wakes. */
   #wakeProducer: (() => void) | undefined;
   #wakeConsumer: (() => void) | undefined;
 
-  /** `max`: items it holds. */
+  /** `max` is the capacity in items. */
   constructor(max: number) {
     this.#max = max;
   }
@@ -19,7 +19,7 @@ export class Queue<T> implements AsyncIterable<T> {
     return this.#items.length;
   }
 
-  /** Settles when there was room, or the queue has ended (the item is then dropped). Rejects with the signal's reason. */
+  /** Waits for room. Drops the item if the queue has ended. Rejects with the signal's reason when it aborts. */
   async put(item: T, signal: AbortSignal): Promise<void> {
     while (!this.#ended && this.#items.length >= this.#max) {
       await waitFor(signal, (wake) => {
@@ -32,7 +32,7 @@ export class Queue<T> implements AsyncIterable<T> {
     this.#wakeConsumer?.();
   }
 
-  /** No more items; with an error, the consumer's loop throws it after what is left. Idempotent. */
+  /** Ends the queue. With `failure`, the consumer throws its error after the remaining items. Idempotent. */
   end(failure?: { readonly error: unknown }): void {
     if (this.#ended) return;
     this.#ended = true;

@@ -1,11 +1,11 @@
-// Randomness is handed in, so that the simulator can replay it. `systemRandom` is the kernel's.
+// The injectable source of randomness, which lets the simulator replay a run. `systemRandom` is cryptographic.
 
 import { randomBytes, randomFillSync, randomInt } from "node:crypto";
 
 export interface Random {
   /** Uniform in [0, 1). */
   float(): number;
-  /** Uniform whole number in [min, max). */
+  /** Uniform integer in [min, max). */
   int(min: number, max: number): number;
   bytes(length: number): Uint8Array;
 }
@@ -16,12 +16,12 @@ export const systemRandom: Random = {
   bytes: (length) => (length > POOL_BYTES / 16 ? randomBytes(length) : pooledBytes(length)),
 };
 
-/** Drawn at once for many small requests, because each call costs more than its bytes. */
+/** Small requests share a pool, because the cost per call outweighs the cost per byte. */
 const POOL_BYTES = 4_096;
 const pool = new Uint8Array(POOL_BYTES);
 let used = POOL_BYTES;
 
-/** Bytes that are handed out once and then wiped: some become keys. */
+/** Wipes bytes from the pool once they are returned, because some become keys. */
 function pooledBytes(length: number): Uint8Array {
   if (used + length > POOL_BYTES) {
     randomFillSync(pool);
@@ -33,7 +33,7 @@ function pooledBytes(length: number): Uint8Array {
   return bytes;
 }
 
-/** A repeatable source (mulberry32): the same seed gives the same sequence. Not for secrets. */
+/** A deterministic generator (mulberry32). Not for secrets. */
 export function seededRandom(seed: number): Random {
   let state = seed >>> 0;
   const next = (): number => {

@@ -1,4 +1,4 @@
-// Lists of names in messages, which must stay short however many names there are.
+// Truncates lists of names so that messages stay short.
 
 /** "a, b, c and 4 more" */
 export function shortList(names: readonly string[], max: number): string {

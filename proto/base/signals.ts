@@ -1,4 +1,4 @@
-// Signals by name and by number, as people write them and as the kernel counts them.
+// Converts between signal names and numbers.
 
 import { constants } from "node:os";
 import { SwarmError } from "./errors.ts";
@@ -7,7 +7,7 @@ const NUMBERS = new Map<string, number>(Object.entries(constants.signals));
 const NAMES = new Map([...NUMBERS].map(([name, number]) => [number, name]));
 const LARGEST = 64;
 
-/** The number of "SIGTERM", "TERM", "term" or "15"; undefined when there is no such signal. */
+/** Accepts "SIGTERM", "TERM", "term" or "15". Returns undefined for an unknown signal. */
 export function signalNumber(text: string): number | undefined {
   const upper = text.trim().toUpperCase();
   if (/^\d{1,2}$/.test(upper)) {
@@ -24,17 +24,17 @@ export function signalNumber(text: string): number | undefined {
   return NUMBERS.get(upper.startsWith("SIG") ? upper : `SIG${upper}`);
 }
 
-/** As signalNumber, but throws InvalidArgument naming the text and the valid forms when there is no such signal. */
+/** Like `signalNumber`, but throws InvalidArgument for an unknown signal. */
 export function parseSignal(text: string): number {
   const number = signalNumber(text);
   if (number !== undefined) return number;
   throw new SwarmError(
     "InvalidArgument",
-    `there is no signal ${JSON.stringify(text.slice(0, 40))}; write a name such as SIGTERM or TERM, or a number from 1 to ${LARGEST}`,
+    `invalid signal ${JSON.stringify(text.slice(0, 40))}: use a name such as SIGTERM or TERM, or a number from 1 to ${LARGEST}`,
   );
 }
 
-/** "SIGTERM" for 15; undefined for numbers without a name of their own. */
+/** Returns "SIGTERM" for 15, or undefined if the number has no name. */
 export function signalName(number: number): string | undefined {
   return NAMES.get(number);
 }

@@ -1,4 +1,4 @@
-// A bound on how many of a kind of work go on at once; the others wait in the order in which they came.
+// A FIFO semaphore that limits concurrency.
 
 export class Slots {
   #free: number;
@@ -9,7 +9,7 @@ export class Slots {
     this.#free = count;
   }
 
-  /** Runs `action` once there is a slot. Rejects with the signal's reason when it aborts before that. */
+  /** Runs `action` once a slot is free. Rejects with the signal's reason if it aborts first. */
   async run<T>(action: () => Promise<T>, signal: AbortSignal): Promise<T> {
     await this.#take(signal);
     try {
@@ -43,7 +43,7 @@ export class Slots {
     });
   }
 
-  /** Hands the slot to who waits longest. */
+  /** Passes the slot to the first waiter. */
   #give(): void {
     const next = this.#waiting.shift();
     if (next === undefined) this.#free += 1;

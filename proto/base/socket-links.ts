@@ -1,5 +1,5 @@
-// A daemon has two sockets, one for gRPC and one for Docker's HTTP API. Beside each lies a link to the other, so that either names the
-// daemon, and a socket of some other daemon is never taken for one of them.
+// A daemon has a gRPC socket and a Docker API socket. A symlink next to each points to the other, so either path
+// identifies the daemon and another daemon's socket is never used by mistake.
 
 import { readlinkSync, rmSync, symlinkSync } from "node:fs";
 import { resolve } from "node:path";
@@ -14,12 +14,12 @@ export function linkSockets({ rpc, api }: { readonly rpc: string; readonly api: 
   }
 }
 
-/** The gRPC socket of the daemon that has the socket at `path`. */
+/** The gRPC socket of the daemon that owns the socket at `path`. */
 export function rpcSocketOf(path: string): string {
   return targetOf(`${path}.rpc`) ?? path;
 }
 
-/** Its socket for Docker's API; undefined: no daemon of ours has left word of one. */
+/** The Docker API socket of that daemon, or undefined if no tsswarm daemon created a link. */
 export function apiSocketOf(path: string): string | undefined {
   return targetOf(`${rpcSocketOf(path)}.api`);
 }
@@ -28,7 +28,7 @@ function targetOf(link: string): string | undefined {
   try {
     return readlinkSync(link);
   } catch {
-    // Whatever hides the link hides the socket too, and is told when that is called.
+    // An error that hides the link also affects the socket, and is reported on connecting.
     return undefined;
   }
 }

@@ -1,37 +1,37 @@
-// What a tar archive is written of, the same bytes for the same input: ustar headers, with a PAX header where one is asked for or a value
-// does not fit. Names are byte strings (latin1). Reading is native's.
+// Encodes tar headers and blocks deterministically. Headers are ustar, with a PAX header on request or when a value
+// does not fit. Names are byte strings (latin1). The tar reader is in native/.
 
 export interface TarMember {
-  /** Byte string (latin1) or plain ASCII; at most 100 bytes, longer ones go to a PAX header. */
+  /** A byte string (latin1). Paths over 100 bytes go into a PAX header. */
   readonly path: string;
   /** Type flag: "0" file (the default), "1" hardlink, "2" symlink, "3" character, "4" block, "5" directory, "6" fifo. */
   readonly type?: string;
   readonly linkPath?: string;
-  /** Absent: 0755 for directories, else 0644. */
+  /** Default: 0755 for directories, otherwise 0644. */
   readonly mode?: number;
   readonly uid?: number;
   readonly gid?: number;
-  /** Whole seconds since 1970. Absent: 0. */
+  /** Integer Unix seconds. Default: 0. */
   readonly mtimeS?: number;
   readonly deviceMajor?: number;
   readonly deviceMinor?: number;
   readonly data?: Uint8Array;
-  /** Further PAX records. */
+  /** Additional PAX records. */
   readonly pax?: Readonly<Record<string, string | Uint8Array>>;
 }
 
 const BLOCK = 512;
 
-/** What ends an archive. */
+/** The end-of-archive marker. */
 export const TAR_END: Uint8Array = Buffer.alloc(2 * BLOCK);
 
-/** One member without the archive's end: its headers and its data. */
+/** Encodes one member's headers and data. */
 export function memberBlocks(member: TarMember): Buffer[] {
   const data = Buffer.from(member.data ?? []);
   return [memberHeader({ ...member, size: data.length }), padded(data)];
 }
 
-/** The headers of a member whose `size` bytes of data follow, filled up to whole blocks. */
+/** Encodes a member's headers. The caller appends `size` bytes of data, padded to whole blocks. */
 export function memberHeader(member: Omit<TarMember, "data"> & { readonly size: number }): Buffer {
   const { path, linkPath = "", size, uid = 0, gid = 0, mtimeS = 0 } = member;
   const records = new Map<string, Uint8Array>();
@@ -50,7 +50,7 @@ export function memberHeader(member: Omit<TarMember, "data"> & { readonly size: 
   return Buffer.concat([...extended, header]);
 }
 
-/** Whether a number has room in its field of the header. */
+/** Whether a number fits its ustar header field. */
 function fits(key: string, value: number): boolean {
   return value >= 0 && value < 8 ** (key === "size" || key === "mtime" ? 11 : 7);
 }
@@ -73,7 +73,7 @@ export function tarHeader(fields: Omit<TarMember, "data" | "pax"> & { readonly s
   return sealed(block);
 }
 
-/** Puts the checksum into a header. */
+/** Writes the checksum into a header. */
 export function sealed(block: Buffer): Buffer {
   block.fill(" ", 148, 156);
   const sum = block.reduce((total, byte) => total + byte, 0);
@@ -81,7 +81,7 @@ export function sealed(block: Buffer): Buffer {
   return block;
 }
 
-/** "LENGTH KEY=VALUE\n", where the length counts its own digits. */
+/** Encodes "LENGTH KEY=VALUE\n", where the length includes its own digits. */
 export function paxRecord(key: string, value: Uint8Array): Buffer {
   const rest = Buffer.concat([Buffer.from(` ${key}=`, "latin1"), value, Buffer.from("\n")]);
   let length = rest.length + 1;
@@ -93,7 +93,7 @@ function octal(block: Buffer, field: { readonly at: number; readonly length: num
   block.write(field.value.toString(8).padStart(field.length - 1, "0"), field.at, "latin1");
 }
 
-/** `data` filled up to whole blocks. */
+/** Pads `data` to whole blocks. */
 export function padded(data: Buffer): Buffer {
   return Buffer.concat([data, Buffer.alloc((BLOCK - (data.length % BLOCK)) % BLOCK)]);
 }

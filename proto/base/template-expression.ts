@@ -1,19 +1,19 @@
-// Expressions inside {{ }}: operands, calls and pipes of Go's templates, over plain JSON values.
+// Parses and evaluates Go template expressions (operands, calls and pipelines inside {{ }}) over JSON values.
 
 import { SwarmError } from "./errors.ts";
 
 export type Expression =
   | { readonly kind: "field"; readonly path: readonly string[] }
-  /** "$name.Path"; "$" is what the whole template was given. */
+  /** "$name.Path". "$" is the template's input. */
   | { readonly kind: "variable"; readonly name: string; readonly path: readonly string[] }
   | { readonly kind: "literal"; readonly value: string | number | boolean | null }
   /** "(index .Ports 0).HostPort" */
   | { readonly kind: "group"; readonly inner: Expression; readonly path: readonly string[] }
-  /** '.Label "name"': a field that is a function. */
+  /** A field that is a function: '.Label "name"'. */
   | { readonly kind: "method"; readonly path: readonly string[]; readonly args: readonly Expression[] }
   | { readonly kind: "call"; readonly fn: Fn; readonly args: readonly Expression[] };
 
-/** What an expression can read. */
+/** The values that an expression can read. */
 export interface Scope {
   readonly dot: unknown;
   readonly variables: ReadonlyMap<string, unknown>;
@@ -30,7 +30,7 @@ const FUNCTIONS: Functions = {
   title: ([value]) => show(value).replace(/\b\w/g, (letter) => letter.toUpperCase()),
   len: ([value]) =>
     typeof value === "string" || Array.isArray(value) ? value.length : Object.keys(Object(value) as object).length,
-  // `.List | join ","` hands the list over last, `join .List ","` first; both are in use.
+  // Accepts the list as either argument, because both `.List | join ","` and `join .List ","` are in use.
   join: ([first, second]) =>
     Array.isArray(first) ? joined(first, show(second)) : joined([second].flat(), show(first)),
   split: ([text, separator]) => show(text).split(show(separator)),
@@ -53,34 +53,34 @@ const FUNCTIONS: Functions = {
   not: ([value]) => !isTrue(value),
 };
 
-/** Go's truth: zero values are false. */
+/** As in Go, zero values are false. */
 export function isTrue(value: unknown): boolean {
   if (Array.isArray(value)) return value.length > 0;
   if (typeof value === "object" && value !== null) return Object.keys(value).length > 0;
   return Boolean(value);
 }
 
-/** A field that is empty is left out of what we print as JSON, so it equals every zero value. */
+/** Our JSON omits empty fields, so a missing field equals every zero value. */
 function isSame(first: unknown, second: unknown): boolean {
   return first === second || (first === undefined && !isTrue(second)) || (second === undefined && !isTrue(first));
 }
 
-/** Columns; more than anybody reads would only fill the memory. */
+/** Limits padding so that a template cannot exhaust memory. */
 const WIDTH_MAX = 1_000;
 
 function widthOf(value: unknown): number {
   const width = Number(value);
   if (Math.abs(width) <= WIDTH_MAX) return width;
-  throw invalid(`a width of ${show(value)} is not possible: at most ${WIDTH_MAX}`);
+  throw invalid(`invalid width ${show(value)}: the maximum is ${WIDTH_MAX}`);
 }
 
-/** Characters of a text that is put together from others, and could so be doubled again and again. */
+/** Limits concatenation in characters, because a template could double a string repeatedly. */
 const TEXT_MAX = 1_048_576;
 
 function joined(list: readonly unknown[], separator: string): string {
   const texts = list.map(show);
   const length = texts.reduce((sum, text) => sum + text.length + separator.length, 0);
-  if (length > TEXT_MAX) throw invalid(`a text becomes longer than ${TEXT_MAX} characters`);
+  if (length > TEXT_MAX) throw invalid(`the result is longer than ${TEXT_MAX} characters`);
   return texts.join(separator);
 }
 
@@ -104,13 +104,13 @@ function parsePipe(state: State): Expression {
   while (state.tokens[state.position] === "|") {
     state.position += 1;
     const right = parseCall(state);
-    if (right.kind !== "call") throw invalid("only a function can stand after |");
+    if (right.kind !== "call") throw invalid("only a function can follow |");
     left = { kind: "call", fn: right.fn, args: [...right.args, left] };
   }
   return left;
 }
 
-/** The one field of Docker's that takes an argument. */
+/** The only Docker field that takes an argument. */
 const METHOD = "Label";
 
 function parseCall(state: State): Expression {
@@ -128,11 +128,11 @@ function parseCall(state: State): Expression {
 
 function parseOperand(state: State): Expression {
   const token = state.tokens[state.position++];
-  if (token === undefined || token === "|" || token.startsWith(")")) throw invalid("a value is missing");
+  if (token === undefined || token === "|" || token.startsWith(")")) throw invalid("missing value");
   if (token === "(") {
     const inner = parsePipe(state);
     const [end, ...path] = (state.tokens[state.position++] ?? "").split(".");
-    if (end !== ")") throw invalid("a ) is missing");
+    if (end !== ")") throw invalid("missing )");
     return { kind: "group", inner, path };
   }
   if (token.startsWith('"')) return { kind: "literal", value: JSON.parse(token) as string };
@@ -151,7 +151,7 @@ function parseOperand(state: State): Expression {
   throw invalid(`function "${token}" is not defined`);
 }
 
-/** Paths of the fields that an expression reads. `variables`: those that there are. Throws InvalidArgument for another. */
+/** Lists the field paths that an expression reads. Throws InvalidArgument for a variable that is not in `variables`. */
 export function fieldsOf(expression: Expression, variables: readonly string[]): readonly (readonly string[])[] {
   switch (expression.kind) {
     case "literal":
@@ -160,7 +160,7 @@ export function fieldsOf(expression: Expression, variables: readonly string[]): 
       return [expression.path];
     case "variable":
       if (expression.name === "$") return [expression.path];
-      // What it was made of is known, and below that only what it holds.
+      // The fields that the variable was assigned from are already listed, and cover anything below it.
       if (variables.includes(expression.name)) return [];
       throw invalid(`undefined variable "${expression.name}"`);
     case "group":
@@ -198,11 +198,11 @@ export function evaluate(expression: Expression, scope: Scope): unknown {
 }
 
 function field(value: unknown, name: string): unknown {
-  if (value === undefined) throw invalid(`can't evaluate field ${name} of a field that is not there`);
+  if (value === undefined) throw invalid(`can't evaluate field ${name} of a missing field`);
   if (typeof value !== "object" || value === null) throw invalid(`can't evaluate field ${name} in a ${typeof value}`);
   const found = member(value, name);
   if (found === undefined) {
-    // A missing key of a row is a spelling mistake; inside an object it is a field that happens to be empty.
+    // A key that differs only in case is a typo. Any other missing key is an empty field.
     const known = Object.keys(value);
     const near = known.find((key) => key.toLowerCase() === name.toLowerCase());
     if (near !== undefined) throw invalid(`can't evaluate field ${name}: did you mean .${near}?`);
@@ -215,10 +215,10 @@ function member(value: unknown, key: string): unknown {
   return (value as Record<string, unknown>)[key];
 }
 
-/** How Go prints a value: text bare, lists and maps in their own notation. A field that is not there is an empty one. */
+/** Formats a value as Go does. A missing field prints as empty. */
 export function show(value: unknown): string {
   if (value === undefined) return "";
-  if (typeof value === "function") throw invalid(`.${METHOD} needs the name of a label`);
+  if (typeof value === "function") throw invalid(`.${METHOD} requires a label name`);
   if (value === null) return "<no value>";
   if (Array.isArray(value)) return `[${value.map(show).join(" ")}]`;
   if (typeof value === "object") {
@@ -229,7 +229,7 @@ export function show(value: unknown): string {
 }
 
 function printf(format: string, values: readonly unknown[]): string {
-  // What is too long to be joined is too long to be formatted.
+  // Applies the length limit to the arguments.
   joined(values, "");
   let next = 0;
   return format.replace(/%(-?\d*)(?:\.(\d+))?([sdvqtf%])/g, (_, width: string, precision = "", verb: string) => {

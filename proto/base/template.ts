@@ -1,6 +1,5 @@
-// The part of Go's templates that people use with --format and in services: fields, variables, if, with, range, comparisons and the few
-// functions Docker adds. Text in, a function from a value to text out; what is not understood is refused by name, and what
-// would take for ever is broken off.
+// The subset of Go templates used in --format and in service specs: fields, variables, if, with, range, comparisons and
+// Docker's extra functions. Unsupported syntax is rejected by name, and rendering has a step limit.
 
 import { SwarmError } from "./errors.ts";
 import {
@@ -15,16 +14,19 @@ import {
 } from "./template-expression.ts";
 
 export interface Template {
-  /** Throws InvalidArgument when it cannot be, or would take more than `steps` (absent: a million). */
+  /** Throws InvalidArgument if rendering fails or takes more than `steps` (default: one million). */
   (value: unknown, steps?: number): string;
-  /** What it reads of the value: ["Service", "Name"]; below a range, of its items. What it reads of variables is not told. */
+  /**
+   * The field paths it reads, such as ["Service", "Name"]. Paths inside a range are relative to its items. Fields read
+   * through variables are not listed.
+   */
   readonly fields: readonly (readonly string[])[];
 }
 
 type Node =
   | { readonly kind: "text"; readonly text: string }
   | { readonly kind: "print"; readonly expression: Expression }
-  /** {{$name := ...}}, for what follows in its block. */
+  /** {{$name := ...}}, in scope for the rest of its block. */
   | { readonly kind: "set"; readonly name: string; readonly expression: Expression }
   | Block;
 
@@ -37,18 +39,18 @@ interface Block {
   readonly otherwise: readonly Node[];
 }
 
-/** Deepest nesting of blocks. */
+/** Maximum nesting of blocks. */
 const DEPTH_MAX = 32;
 const STEPS_MAX = 1_000_000;
-/** Printing so much costs as much as a step. */
+/** Output of this length counts as one step. */
 const CHARACTERS_PER_STEP = 1_000;
 
-/** Compiles a template. Throws InvalidArgument naming what is wrong. */
+/** Compiles a template, expanding \t and \n. Throws InvalidArgument for bad syntax. */
 export function compileTemplate(text: string): Template {
   return compileText(text.replace(/\\t/g, "\t").replace(/\\n/g, "\n"), {});
 }
 
-/** The same for the text of a file, where a backslash is a backslash, with more functions. */
+/** Compiles the content of a file, where backslashes are literal. `more` adds functions. */
 export function compileText(text: string, more: Functions): Template {
   const tokens = text.split(/(\{\{-?[\s\S]*?-?\}\})/);
   trimAround(tokens);
@@ -60,7 +62,7 @@ export function compileText(text: string, more: Functions): Template {
   return Object.assign(template, { fields: fieldsOfNodes(nodes, []) });
 }
 
-/** `outside`: the variables that were set before. */
+/** `outside` lists the variables that are already in scope. */
 function fieldsOfNodes(nodes: readonly Node[], outside: readonly string[]): readonly (readonly string[])[] {
   const variables = [...outside];
   return nodes.flatMap((node) => {
@@ -76,7 +78,7 @@ function fieldsOfNodes(nodes: readonly Node[], outside: readonly string[]): read
   });
 }
 
-/** `{{-` and `-}}` take the blanks beside them away. */
+/** `{{-` and `-}}` trim adjacent whitespace. */
 function trimAround(tokens: string[]): void {
   tokens.forEach((token, index) => {
     if (token.startsWith("{{- ")) tokens[index - 1] = (tokens[index - 1] ?? "").trimEnd();
@@ -92,19 +94,19 @@ interface Parser {
 
 interface Parsed {
   readonly nodes: readonly Node[];
-  /** The action that ended them: "end", "else", "else if .Name". */
+  /** The action that ended the list: "end", "else", "else if .Name". */
   readonly end: string | undefined;
 }
 
 const BLOCKS: readonly string[] = ["if", "with", "range"];
 
 function parseUntil(parser: Parser, ends: readonly string[], depth: number): Parsed {
-  if (depth > DEPTH_MAX) throw invalid("it is nested too deeply");
+  if (depth > DEPTH_MAX) throw invalid("blocks are nested too deeply");
   const nodes: Node[] = [];
   while (parser.position < parser.tokens.length) {
     const token = parser.tokens[parser.position++] ?? "";
     if (!token.startsWith("{{") || !token.endsWith("}}")) {
-      if (token.includes("{{")) throw invalid("an action {{ is not closed with }}");
+      if (token.includes("{{")) throw invalid("unclosed action: missing }}");
       if (token !== "") nodes.push({ kind: "text", text: token });
       continue;
     }
@@ -117,7 +119,7 @@ function parseUntil(parser: Parser, ends: readonly string[], depth: number): Par
     }
     nodes.push(BLOCKS.includes(word) ? parseBlock(parser, action, depth) : parseAction(parser, action));
   }
-  if (ends.length > 0) throw invalid("an {{end}} is missing");
+  if (ends.length > 0) throw invalid("missing {{end}}");
   return { nodes, end: undefined };
 }
 
@@ -134,7 +136,7 @@ function parseBlock(parser: Parser, head: string, depth: number): Block {
   return { kind, ...declaration(parser, rest), body, otherwise: parseElse(parser, end, depth) };
 }
 
-/** {{else if ...}} is an {{if}} in the {{else}}, and their {{end}} is the same. */
+/** {{else if ...}} is an {{if}} nested in the {{else}}, sharing one {{end}}. */
 function parseElse(parser: Parser, end: string, depth: number): readonly Node[] {
   if (end === "end") return [];
   const next = end.slice("else".length).trim();
@@ -143,7 +145,7 @@ function parseElse(parser: Parser, end: string, depth: number): readonly Node[] 
   return [parseBlock(parser, next, depth + 1)];
 }
 
-/** "$key, $value := .Labels", or an expression alone. */
+/** Parses "$key, $value := .Labels" or a plain expression. */
 function declaration(
   { more }: Parser,
   text: string,
@@ -162,7 +164,7 @@ function render(nodes: readonly Node[], scope: Rendering): string {
   return nodes
     .map((node) => {
       inner.budget.steps -= 1;
-      if (inner.budget.steps < 0) throw invalid("it takes too long");
+      if (inner.budget.steps < 0) throw invalid("rendering exceeded the step limit");
       if (node.kind === "text") {
         inner.budget.steps -= Math.floor(node.text.length / CHARACTERS_PER_STEP);
         return node.text;
@@ -208,7 +210,7 @@ function withVariables(scope: Rendering, added: readonly (readonly [string, unkn
   return added.length === 0 ? scope : { ...scope, variables: new Map([...scope.variables, ...added]) };
 }
 
-/** Keys are numbers in a list, and sorted in an object. */
+/** Returns list items by index, and object entries sorted by key. */
 function itemsOf(value: unknown): readonly (readonly [key: unknown, item: unknown])[] {
   if (Array.isArray(value)) return value.map((item: unknown, index) => [index, item]);
   if (typeof value !== "object" || value === null) return [];

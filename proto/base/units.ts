@@ -1,5 +1,5 @@
-// Sizes, durations and numbers of processors as people write them for Docker, to the plain numbers that specs hold, and back.
-// The forms are those of Docker's command: sizes are binary ("64m" is 64 MiB), durations are Go's ("1m30s").
+// Parses and formats sizes, durations and CPU counts as the Docker CLI does. Sizes are binary ("64m" is 64 MiB) and
+// durations use Go's syntax ("1m30s").
 
 import { SwarmError } from "./errors.ts";
 
@@ -8,7 +8,7 @@ const BINARY_PREFIXES = ["", "k", "m", "g", "t", "p"];
 const BINARY_UNITS = ["B", "KiB", "MiB", "GiB", "TiB", "PiB"];
 const DECIMAL_UNITS = ["B", "kB", "MB", "GB", "TB", "PB"];
 
-/** Bytes of "64m", "1GiB", "1.5g", "512" or "10 kB"; prefixes are powers of 1024. Throws InvalidArgument. */
+/** Parses "64m", "1GiB", "1.5g", "512" or "10 kB". Prefixes are powers of 1024. Throws InvalidArgument. */
 export function parseBytes(text: string): number {
   const match = text.length > 40 ? null : SIZE.exec(text);
   if (match === null)
@@ -24,7 +24,9 @@ export function printBytes(bytes: number): string {
   return scaled(bytes, { base: 1024, units: BINARY_UNITS, digits: 4 });
 }
 
-/** "1.24MB": powers of 1000 and three significant digits, as `docker image ls` prints sizes; sums and progress have four. */
+/**
+ * "1.24MB": powers of 1000. Docker prints three significant digits for image sizes, and four for totals and progress.
+ */
 export function printDecimalBytes(bytes: number, digits: 3 | 4 = 3): string {
   return scaled(bytes, { base: 1000, units: DECIMAL_UNITS, digits });
 }
@@ -39,7 +41,7 @@ function scaled(
     rest /= base;
     unit += 1;
   }
-  // Rounding 999.9 to three digits gives 1000; Number() drops trailing zeros and the exponent that toPrecision writes.
+  // toPrecision writes 999.9 as "1.00e+3". Number() removes the exponent and trailing zeros.
   return `${Number(rest.toPrecision(digits))}${units[unit] ?? ""}`;
 }
 
@@ -64,8 +66,8 @@ export function durationNs(text: string, dialect: "flag" | "compose"): number | 
 }
 
 /**
- * Milliseconds of "10s", "1m30s", "1.5h", "500ms" or "0". A duration that is not zero and shorter than a millisecond is
- * refused; longer ones are rounded to whole milliseconds. Throws InvalidArgument.
+ * Parses "10s", "1m30s", "1.5h", "500ms" or "0", rounded to milliseconds. Throws InvalidArgument, also for a nonzero
+ * duration under 1ms.
  */
 export function parseDuration(text: string): number {
   const ns = durationNs(text, "flag");
@@ -76,7 +78,7 @@ export function parseDuration(text: string): number {
   return ms;
 }
 
-/** "1m30s", "500ms", "1.5s", "2160h0m0s": as Go prints a duration, which is what `docker inspect --pretty` shows. */
+/** Formats as Go and `docker inspect --pretty` do: "1m30s", "500ms", "1.5s", "2160h0m0s". */
 export function printDuration(ms: number): string {
   const sign = ms < 0 ? "-" : "";
   const size = Math.abs(ms);
@@ -89,7 +91,7 @@ export function printDuration(ms: number): string {
   return minutes > 0 ? `${sign}${minutes}m${seconds}` : `${sign}${seconds}`;
 }
 
-/** "About a minute", "3 hours", "2 weeks": the length of a time as Docker's tables show it; the caller adds " ago". */
+/** Formats as Docker's tables do: "About a minute", "3 hours", "2 weeks". The caller adds " ago". */
 export function humanDuration(ms: number): string {
   const seconds = Math.floor(ms / 1000);
   const minutes = Math.floor(ms / 60_000);
@@ -109,26 +111,22 @@ export function humanDuration(ms: number): string {
 
 const NANO = 1_000_000_000;
 
-/** Billionths of a processor of "0.5", "2" or ".25"; at most nine digits after the point. Throws InvalidArgument. */
+/** Parses "0.5", "2" or ".25" into nano-CPUs. Throws InvalidArgument. */
 export function parseCpus(text: string): number {
   const match = text.length > 30 ? null : /^(\d*)(?:\.(\d{0,9}))?$/.exec(text);
   if (match === null || !/\d/.test(text))
-    throw invalid(
-      text,
-      "number of CPUs",
-      "a decimal number with at most nine digits after the point, such as 0.5 or 2",
-    );
+    throw invalid(text, "number of CPUs", "a number with at most nine decimal places, such as 0.5 or 2");
   const nano = Number(match[1]) * NANO + Number((match[2] ?? "").padEnd(9, "0"));
   if (!Number.isSafeInteger(nano)) throw invalid(text, "number of CPUs", "at most 9007199");
   return nano;
 }
 
-/** "0.5" of 500000000. */
+/** Formats 500000000 as "0.5". */
 export function printCpus(nanoCpus: number): string {
   return String(nanoCpus / NANO);
 }
 
 function invalid(text: string, what: string, forms: string): SwarmError {
   const shown = text.length > 60 ? `${text.slice(0, 60)}...` : text;
-  return new SwarmError("InvalidArgument", `invalid ${what} ${JSON.stringify(shown)}: write ${forms}`);
+  return new SwarmError("InvalidArgument", `invalid ${what} ${JSON.stringify(shown)}: expected ${forms}`);
 }

@@ -1,4 +1,4 @@
-// The calling end of gRPC on a connection that is open already.
+// A gRPC client that runs over an already open connection.
 
 import { type ClientHttp2Session, type IncomingHttpHeaders, connect } from "node:http2";
 import type { Duplex } from "node:stream";
@@ -13,11 +13,11 @@ export interface CallOptions {
   readonly metadata?: Metadata;
 }
 
-/** Reading throws a GrpcError, or the signal's reason. Disposing cancels it where it has not ended. */
+/** Iterating throws a GrpcError or the signal's reason. Disposing cancels an unfinished call. */
 export interface ClientCall<Request, Response> extends Messages<Response, Request>, Disposable {
-  /** No more requests. */
+  /** Closes the request stream. */
   end(): void;
-  /** No more requests, and waits for the status; responses are passed over. */
+  /** Closes the request stream and waits for the status, discarding responses. */
   finish(): Promise<void>;
 }
 
@@ -27,7 +27,7 @@ export class GrpcClient {
 
   constructor(socket: Duplex) {
     const session = connect("http://localhost", { ...HTTP2_OPTIONS, createConnection: () => socket });
-    // Each call learns of it.
+    // Each call reports the error itself.
     session.on("error", () => undefined);
     session.once("connect", () => session.destroyed || session.setLocalWindowSize(WINDOW_BYTES));
     this.closed = new Promise((resolve) => session.once("close", resolve));
@@ -42,7 +42,7 @@ export class GrpcClient {
     return only(this.stream(method, request, options));
   }
 
-  /** One request, many responses. */
+  /** A server-streaming call. */
   async *stream<A, B>(method: Method<A, B>, request: NoInfer<A>, options: CallOptions): AsyncGenerator<B> {
     using call = this.open(method, options);
     await call.send(request);
@@ -54,14 +54,14 @@ export class GrpcClient {
     signal.throwIfAborted();
     if (this.#session.closed || this.#session.destroyed) throw broken("it was closed");
     const headers = { ":method": "POST", ":path": method.path, "content-type": "application/grpc", te: "trailers" };
-    // Closing a stream would first end its requests in good order, as if they were complete.
+    // Cancel through a signal: closing the stream would first end the requests normally, as if they were complete.
     const cancel = new AbortController();
     const stream = this.#session.request(
       { ...headers, ...headersOf(metadata) },
       { signal: AbortSignal.any([signal, cancel.signal]) },
     );
     let trailers: IncomingHttpHeaders = {};
-    // A call that fails at once has its status in the only header.
+    // A call that fails immediately has its status in the response headers.
     for (const event of ["response", "trailers"]) stream.once(event, (last: IncomingHttpHeaders) => (trailers = last));
     async function* responses(): AsyncGenerator<B> {
       try {

@@ -1,9 +1,9 @@
-// Between the kernel's st_mode and Go's FileMode, which lists of files carry.
+// Converts between the kernel's st_mode and Go's FileMode, which BuildKit uses in file lists.
 
 const TYPE_MASK = 0o170000;
 const REGULAR = 0o100000;
 
-/** Folder, link, character and block device, pipe, socket. */
+/** Directory, symlink, character device, block device, FIFO, socket. */
 const TYPES = [
   { unix: 0o040000, go: 0x8000_0000 },
   { unix: 0o120000, go: 0x0800_0000 },

@@ -1,5 +1,5 @@
-// gRPC's messages on one HTTP/2 stream, for both its ends. The gRPC library is of no use for builds: it cannot be the client on a
-// connection that the other side has opened.
+// gRPC message framing on an HTTP/2 stream, for client and server. Builds cannot use the gRPC library, because it
+// cannot be the client on a connection that the peer opened.
 
 import type { Http2Stream, SessionOptions } from "node:http2";
 import { GrpcError, STATUS } from "./status.ts";
@@ -7,10 +7,10 @@ import { GrpcError, STATUS } from "./status.ts";
 const MESSAGE_BYTES_MAX = 16 * 1024 * 1024;
 const PREFIX_BYTES = 5;
 
-/** What may be under way unread, on a stream and on a connection. */
+/** The flow control window, per stream and per connection. */
 export const WINDOW_BYTES = 1_048_576;
 
-/** Each line of a .dockerignore is a header of its own. */
+/** The header limits are high because each .dockerignore line is sent as a header. */
 export const HTTP2_OPTIONS: SessionOptions = {
   maxHeaderListPairs: 65_536,
   maxSendHeaderBlockLength: 4 * 1024 * 1024,
@@ -23,9 +23,9 @@ export interface Codec<T> {
   decode(bytes: Uint8Array): T;
 }
 
-/** A loop over it that is left early leaves the rest for the next. */
+/** Breaking out of a loop leaves the remaining messages for the next loop. */
 export interface Messages<In, Out> extends AsyncIterable<In> {
-  /** Settles when there is room for more. What is sent after the call has ended is dropped. */
+  /** Resolves when the stream can accept more. Messages sent after the call has ended are dropped. */
   send(message: Out): Promise<void>;
 }
 
@@ -39,7 +39,7 @@ export function messagesOn<In, Out>(
     room?.resolve();
     room = undefined;
   };
-  // The reader learns of errors.
+  // Errors are reported to the reader.
   for (const event of ["drain", "close", "aborted", "error"]) stream.on(event, wake);
   return {
     [Symbol.asyncIterator]: () => ({ next: () => incoming.next() }),
@@ -86,10 +86,10 @@ function sizeOf(bytes: Buffer): number {
   return PREFIX_BYTES + sizeBytes;
 }
 
-/** Reads to the end, where one message is due. */
+/** Reads to the end of a stream that should contain one message. */
 export async function only<T>(messages: AsyncIterable<T>): Promise<T> {
   let last: T | undefined;
   for await (const message of messages) last = message;
-  if (last === undefined) throw new GrpcError(STATUS.unknown, "a call ended without its message");
+  if (last === undefined) throw new GrpcError(STATUS.unknown, "the call ended without a message");
   return last;
 }

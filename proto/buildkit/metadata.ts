@@ -1,4 +1,5 @@
-// The metadata of a call. Where a value cannot stand in a header, BuildKit escapes all values of its key and says so in another.
+// Encodes call metadata. If a value is not valid in a header, BuildKit escapes all values of that key and sets a
+// "<key>-encoded" header.
 
 import type { OutgoingHttpHeaders } from "node:http2";
 import { unescape } from "node:querystring";
@@ -17,7 +18,7 @@ export function headersOf(metadata: Metadata): OutgoingHttpHeaders {
   return headers;
 }
 
-/** `raw`: names and values in turn. */
+/** `raw` alternates names and values. */
 export function valuesIn(raw: readonly string[], key: string): string[] {
   const of = (name: string): string[] => raw.filter((_, at) => at % 2 === 1 && raw[at - 1] === name);
   return of(`${key}-encoded`).length === 0 ? of(key) : of(key).map((value) => unescape(value.replaceAll("+", " ")));

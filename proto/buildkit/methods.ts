@@ -1,4 +1,4 @@
-// The calls of BuildKit's protocol that are spoken here: those a builder serves, and those its client serves in a session.
+// The BuildKit RPCs that tsswarm supports: those served by the builder, and those served by the client in a session.
 
 import * as wire from "../gen/buildkit.ts";
 import type { Codec } from "./messages.ts";

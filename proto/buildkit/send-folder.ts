@@ -1,4 +1,4 @@
-// The sending half of a folder's transfer: the list of its entries, then the files that the other end asks for.
+// The sending side of a directory transfer: lists the entries, then sends the files that the receiver requests.
 
 import { SwarmError } from "../base/errors.ts";
 import { Packet, PacketType, type Stat } from "../gen/buildkit.ts";
@@ -6,11 +6,11 @@ import type { Messages } from "./messages.ts";
 
 export interface OfferedEntry {
   readonly stat: Stat;
-  /** Of regular files, in pieces of at most 1 MiB. */
+  /** Reads a regular file in chunks of at most 1 MiB. */
   readonly read?: (() => AsyncIterable<Uint8Array> | Iterable<Uint8Array>) | undefined;
 }
 
-/** `entries`: by name within each folder, a folder right before what is in it. */
+/** `entries` must be sorted by name, with each directory immediately before its contents. */
 export async function sendFolder(
   call: Messages<Packet, Packet>,
   entries: AsyncIterable<OfferedEntry> | Iterable<OfferedEntry>,
@@ -23,7 +23,7 @@ export async function sendFolder(
     }
     await call.send(Packet.create());
   }
-  // The other end may ask before the list has ended, and read no more of it until it is served.
+  // The receiver may request a file before the list ends, and stop reading the list until it gets the file.
   await Promise.all([list(), serve(call, readers)]);
 }
 
@@ -32,10 +32,10 @@ async function serve(call: Messages<Packet, Packet>, readers: readonly OfferedEn
     if (type === PacketType.FINISH) return call.send(Packet.create({ type }));
     if (type === PacketType.ERROR) throw new SwarmError("FailedPrecondition", Buffer.from(why).toString());
     const read = readers[index];
-    if (read === undefined) throw new SwarmError("InvalidArgument", `entry ${index} was asked for, which is no file`);
+    if (read === undefined) throw new SwarmError("InvalidArgument", `requested entry ${index} is not a file`);
     const last = Packet.create({ type: PacketType.DATA, index });
     for await (const data of read()) if (data.length > 0) await call.send({ ...last, data });
     await call.send(last);
   }
-  throw new SwarmError("Unavailable", "the transfer of files was broken off");
+  throw new SwarmError("Unavailable", "the file transfer was interrupted");
 }

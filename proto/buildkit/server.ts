@@ -1,4 +1,4 @@
-// The answering end of gRPC on a connection that is open already.
+// A gRPC server that runs over an already open connection.
 
 import { type OutgoingHttpHeaders, type ServerHttp2Stream, performServerHandshake } from "node:http2";
 import type { Duplex } from "node:stream";
@@ -10,7 +10,7 @@ import type { Method } from "./methods.ts";
 import { GrpcError, STATUS, trailersOf } from "./status.ts";
 
 export interface Asked {
-  /** Aborts when the caller cancels or goes, and when the call is over. */
+  /** Aborts when the client cancels or disconnects, and when the call ends. */
   readonly signal: AbortSignal;
   metadata(key: string): string[];
 }
@@ -22,7 +22,7 @@ export interface Handler {
   run(stream: ServerHttp2Stream, asked: Asked): Promise<void>;
 }
 
-/** The call ends when `run` does, with what it throws as its status. */
+/** The call ends when `run` settles. An error that it throws becomes the status. */
 export function streaming<A, B>(method: Method<A, B>, run: (call: ServerCall<A, B>) => Promise<void>): Handler {
   return {
     path: method.path,
@@ -40,10 +40,10 @@ export function unary<A, B>(
   return streaming(method, async (call) => call.send(await answer(await only(call), call)));
 }
 
-/** Settles when the connection has closed. */
+/** Resolves when the connection closes. */
 export function serveGrpc(socket: Duplex, handlers: readonly Handler[]): Promise<void> {
   const session = performServerHandshake(socket, HTTP2_OPTIONS);
-  // It closes, and with it its calls.
+  // The session then closes, which ends its calls.
   session.on("error", () => undefined);
   session.once("connect", () => session.destroyed || session.setLocalWindowSize(WINDOW_BYTES));
   session.on("stream", (stream: ServerHttp2Stream, _headers: unknown, _flags: number, raw: string[]) => {
@@ -70,6 +70,6 @@ async function serveCall(stream: ServerHttp2Stream, raw: string[], handlers: rea
     if (error instanceof AssertionError) throw error;
     trailers = trailersOf(error);
   }
-  // A stream stays until all that came on it is read.
+  // A stream stays open until all of its input has been read.
   stream.end().removeAllListeners("readable").resume();
 }

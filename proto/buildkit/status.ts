@@ -1,4 +1,4 @@
-// How a call ends: gRPC's status in the trailers, with the lines of the Dockerfile that are to blame.
+// Encodes and decodes a call's gRPC status trailers, including the Dockerfile lines that caused an error.
 
 import type { IncomingHttpHeaders, OutgoingHttpHeaders } from "node:http2";
 import { unescape } from "node:querystring";
@@ -8,13 +8,13 @@ import { Failure } from "../gen/buildkit.ts";
 export const STATUS = { cancelled: 1, unknown: 2, notFound: 5, exhausted: 8, unimplemented: 12, unavailable: 14 };
 
 const SOURCE_TYPE = "github.com/moby/buildkit/errdefs.Source+json";
-/** Node takes no header above 64 KiB. */
+/** Node rejects headers over 64 KiB. */
 const DETAILS_LENGTH_MAX = 60_000;
 const MESSAGE_LENGTH_MAX = 4_000;
-/** Clients show no more around the lines to blame. */
+/** Clients show at most this many lines of context. */
 const NEAR_LINES = 5;
 
-/** Lines count from 1. Of `text`, only the lines near them cross the wire; those before are empty. */
+/** Lines are counted from 1. Only the nearby lines of `text` are sent, and earlier lines are left empty. */
 export interface Excerpt {
   readonly name: string;
   readonly text: string;
@@ -38,7 +38,7 @@ export class GrpcError extends SwarmError {
   }
 }
 
-/** Other errors are "unknown", the one status whose name clients do not put before the message. */
+/** Other errors get the status "unknown", the only one whose name clients do not prepend to the message. */
 export function trailersOf(error: unknown): OutgoingHttpHeaders {
   const { status: code, excerpt } = error instanceof GrpcError ? error : { status: STATUS.unknown };
   const message = shortened(errorText(error)).toWellFormed();
@@ -49,7 +49,7 @@ export function trailersOf(error: unknown): OutgoingHttpHeaders {
   return packed.length > DETAILS_LENGTH_MAX ? trailers : { ...trailers, "grpc-status-details-bin": packed };
 }
 
-/** The exit code stands at the end, after a command of any length. */
+/** Cuts the middle, because the exit code comes last, after a command of any length. */
 function shortened(text: string): string {
   const half = MESSAGE_LENGTH_MAX / 2;
   return text.length <= MESSAGE_LENGTH_MAX ? text : `${text.slice(0, half)} ... ${text.slice(-half)}`;
@@ -67,7 +67,7 @@ function sourceJson(excerpt: Excerpt): SourceJson {
   };
 }
 
-/** Undefined where the call went well. */
+/** Returns undefined if the call succeeded. */
 export function failureOf(trailers: IncomingHttpHeaders): GrpcError | undefined {
   const { "grpc-status": status, "grpc-message": message = "", "grpc-status-details-bin": packed = "" } = trailers;
   if (status === "0") return undefined;

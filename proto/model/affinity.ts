@@ -1,14 +1,14 @@
-// Which services a task wants beside it, and which it does not: `service==db`, `service!=web`, `service.labels.tier==cache`.
-// Reading them; who asks and when is the manager's.
+// Parses and matches service affinities: `service==db`, `service!=web`, `service.labels.tier==cache`. The manager
+// decides when they apply.
 
 import { SwarmError } from "../base/errors.ts";
 
 export interface Affinity {
-  /** As it was written, blanks taken away: what a person finds again. */
+  /** The expression without whitespace, for display. */
   readonly text: string;
-  /** undefined: the name of the service. */
+  /** Undefined to match the service name. */
   readonly label: string | undefined;
-  /** Wanted beside it, or kept away from. */
+  /** True for affinity, false for anti-affinity. */
   readonly together: boolean;
   readonly value: string;
 }
@@ -18,7 +18,7 @@ const NAME = /^[a-zA-Z0-9](?:[a-zA-Z0-9_.-]{0,61}[a-zA-Z0-9])?$/;
 const LABEL_VALUE_MAX = 256;
 const SHOWN_MAX = 80;
 
-/** Reads one affinity. Throws InvalidArgument, naming the expression and the valid forms. */
+/** Throws InvalidArgument with the expression and the valid forms. */
 export function parseAffinity(written: string): Affinity {
   const [, subject, label, operator = "", value = ""] = FORM.exec(written.trim()) ?? [];
   if (subject === undefined)
@@ -27,12 +27,12 @@ export function parseAffinity(written: string): Affinity {
       "it must have the form service==NAME, service!=NAME, service.labels.KEY==VALUE or service.labels.KEY!=VALUE",
     );
   const wanted = value.trim();
-  if (label === undefined && !NAME.test(wanted)) throw invalid(written, `${shown(wanted)} is no name of a service`);
-  if (wanted.length > LABEL_VALUE_MAX) throw invalid(written, `a value may have ${LABEL_VALUE_MAX} characters at most`);
+  if (label === undefined && !NAME.test(wanted)) throw invalid(written, `${shown(wanted)} is not a valid service name`);
+  if (wanted.length > LABEL_VALUE_MAX) throw invalid(written, `the value is longer than ${LABEL_VALUE_MAX} characters`);
   return { text: `${subject}${operator}${wanted}`, label, together: operator === "==", value: wanted };
 }
 
-/** Does the affinity speak of this service? */
+/** Whether the affinity selects this service. */
 export function concerns(
   { label, value }: Affinity,
   service: { readonly serviceName: string; readonly serviceLabels: Readonly<Record<string, string>> },

@@ -1,4 +1,4 @@
-// Machine architectures have two names: that of images and of Node's world ("amd64"), and the kernel's ("x86_64").
+// Maps the kernel's architecture names ("x86_64") to the names that images use ("amd64").
 
 const SAME: Readonly<Record<string, string>> = {
   x86_64: "amd64",
@@ -11,7 +11,7 @@ const SAME: Readonly<Record<string, string>> = {
   armv7l: "arm",
 };
 
-/** The name that images have for it; what has no other is as it was. */
+/** Unknown names are only lowercased. */
 export function architectureOf(name: string): string {
   const lower = name.toLowerCase();
   return Object.hasOwn(SAME, lower) ? (SAME[lower] ?? lower) : lower;

@@ -1,4 +1,4 @@
-// What all who read and write through an Archive need of it.
+// Helpers shared by readers and writers of the Redis sink.
 
 import { Backoff } from "../base/backoff.ts";
 import type { Clock } from "../base/clock.ts";
@@ -16,12 +16,12 @@ export interface ArchiveWriter {
 const RETRY = { firstMs: 250, maxMs: 5_000 } as const;
 const decoder = new TextDecoder();
 
-/** Empty where the record has no such field. */
+/** Returns "" if the field is missing. */
 export function textIn({ fields }: FoundRecord, name: string): string {
   return decoder.decode(fields[name]);
 }
 
-/** 0 where the field holds no whole number. */
+/** Returns 0 if the field is not an integer. */
 export function numberIn(record: FoundRecord, name: string): number {
   const number = Number(textIn(record, name));
   return Number.isSafeInteger(number) ? number : 0;
@@ -37,7 +37,7 @@ export async function newestIn(
   return undefined;
 }
 
-/** Runs `action` once the cluster has a Redis, and again until it succeeds. The Archive itself tells of its trouble. */
+/** Waits until the cluster has a Redis, then retries `action` until it succeeds. The sink logs its own errors. */
 export async function untilArchived<T>(
   writer: ArchiveWriter,
   action: () => Promise<T>,

@@ -1,5 +1,5 @@
-// Where records outlive the node that made them: the cluster's Redis, as managers and agents see it. Without one, nothing is kept and
-// nothing is found.
+// The interface to the cluster's Redis, where records outlive the node that wrote them. Without a Redis, writes are
+// dropped and reads return nothing.
 
 import type { UnixMs } from "../base/clock.ts";
 import type { RedisSetting } from "../gen/redis.ts";
@@ -8,16 +8,16 @@ export const DAY_MS = 86_400_000;
 
 export type Topic = "events" | "figures" | "capsules" | "logs";
 
-/** Has a stream for each day. */
+/** A series is stored as one Redis stream per day. */
 export interface Series {
   readonly topic: Topic;
-  /** What is read on its own: a service's id, a node's. Empty: the topic is not divided. */
+  /** The partition, such as a service or node ID. Empty if the topic is not partitioned. */
   readonly part: string;
 }
 
 export interface ArchiveRecord {
   readonly atMs: UnixMs;
-  /** Text wherever it can be, so that other programs can read the streams. None is named "at". */
+  /** Use text where possible, so that other programs can read the streams. The name "at" is reserved. */
   readonly fields: Readonly<Record<string, string | Uint8Array>>;
 }
 
@@ -26,14 +26,14 @@ export interface FoundRecord {
   readonly fields: Readonly<Record<string, Uint8Array>>;
 }
 
-/** Both ends belong to it. */
+/** Both ends are inclusive. */
 export interface ArchiveRange {
   readonly sinceMs: UnixMs;
   readonly untilMs: UnixMs;
   readonly newestFirst?: boolean;
 }
 
-/** Records of that time that never reached Redis. */
+/** Records from this period that never reached Redis. */
 export interface Loss {
   readonly records: number;
   readonly sinceMs: UnixMs;
@@ -41,24 +41,26 @@ export interface Loss {
 }
 
 export interface Archive {
-  /** The cluster has a Redis, whether it answers or not. */
+  /** A Redis is configured, though it may be unreachable. */
   readonly isSet: boolean;
-  /** Calls when a Redis is set, changed or removed, until the answer is called. */
+  /** Calls `listener` when the Redis setting changes. Returns a function that unsubscribes. */
   onChange(listener: () => void): () => void;
-  /** Tries a Redis that is to be set. Throws FailedPrecondition. */
+  /** Tests a setting before it is stored. Throws FailedPrecondition. */
   check(setting: RedisSetting, signal: AbortSignal): Promise<void>;
-  /** Never waits and never throws. What does not fit the bounded queue is counted as lost. */
+  /** Queues a record without waiting or throwing. If the queue is full, the record is counted as lost. */
   offer(series: Series, record: ArchiveRecord): void;
   /**
-   * For writers that can read their records again. Settles when Redis has them all; throws Unavailable within seconds. A new try that
-   * begins with the same records doubles none.
+   * For writers that can replay their records. Resolves once Redis has them all, or throws Unavailable within seconds.
+   * A retry that starts with the same records creates no duplicates.
    */
   write(series: Series, records: readonly ArchiveRecord[], signal: AbortSignal): Promise<void>;
-  /** Counts records that such a writer no longer has. */
+  /** Counts records that such a writer can no longer replay. */
   lost(series: Series, loss: Loss): void;
-  /** How many records the nodes say they lost in spells that touch the range. Throws as `read`. */
+  /** The number of records that nodes reported lost in periods overlapping the range. Throws like `read`. */
   lostIn(series: Series, range: ArchiveRange, signal: AbortSignal): Promise<number>;
-  /** Page by page, minute by minute; within a minute as they arrived. Throws Unavailable within seconds, with the cause. */
+  /**
+   * Yields pages ordered by minute, and by arrival within a minute. Throws Unavailable, with the cause, within seconds.
+   */
   read(series: Series, range: ArchiveRange, signal: AbortSignal): AsyncIterable<readonly FoundRecord[]>;
 }
 

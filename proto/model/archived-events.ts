@@ -1,4 +1,4 @@
-// Events as the Archive has them: one series that the leader writes, and one to which all nodes add those of their containers.
+// Encodes events as Redis records. The leader writes one series, and all nodes write container events to another.
 
 import type { UnixMs } from "../base/clock.ts";
 import type { ClusterEvent } from "../gen/events.ts";
@@ -39,7 +39,7 @@ export function archivedEvent(record: FoundRecord): ClusterEvent {
   };
 }
 
-/** By the log, or by time: a cluster that was restored from a backup uses indexes again. */
+/** Compares log position, and also time, because a cluster restored from a backup reuses log indexes. */
 export function comesAfter(event: ClusterEvent, last: ClusterEvent | undefined): boolean {
   return last === undefined || (event.index - last.index || event.place - last.place) > 0 || event.atUs > last.atUs;
 }

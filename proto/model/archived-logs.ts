@@ -1,11 +1,12 @@
-// Logs as the Archive has them: a series of numbered lines for each task, and one for each service's name that lists its tasks.
+// Encodes logs as Redis records: a series of numbered lines per task, and a series per service name that lists its
+// tasks.
 
 import type { UnixMs } from "../base/clock.ts";
 import type { LogLine } from "../gen/streams.ts";
 import { numberIn, textIn } from "./archive-use.ts";
 import type { ArchiveRecord, FoundRecord, Series } from "./archive.ts";
 
-/** What labels a task's lines when the store has forgotten it. */
+/** The metadata that labels a task's lines after the task has been removed from the store. */
 export interface LoggedTask {
   readonly id: string;
   readonly serviceName: string;
@@ -16,7 +17,7 @@ export interface LoggedTask {
 
 const HOUR_MS = 3_600_000;
 
-/** A task is listed in each hour in which it says something, at the time of its first line. */
+/** A task is listed once for each hour in which it logs, at the time of that hour's first line. */
 export function hourOf(atMs: UnixMs): UnixMs {
   return atMs - (atMs % HOUR_MS);
 }

@@ -1,19 +1,19 @@
-// One build as a person asks for it, by flags or in a compose file. Paths are of the machine that the command runs on.
+// A build as requested by flags or a Compose file. Paths refer to the host that runs the CLI.
 
 type Texts = Readonly<Record<string, string>>;
 
-/** The lists are in the notation of the flags of the same name. */
+/** List items use the syntax of the flag with the same name. */
 export interface BuildJob {
-  /** A folder, a URL, or "-" for the standard input. */
+  /** A directory, a URL, or "-" for stdin. */
   readonly context: string;
-  /** "-": the standard input. With a URL or an archive, a relative path lies in that. */
+  /** "-" means stdin. If the context is a URL or an archive, a relative path is inside it. */
   readonly file?: string | undefined;
-  /** In place of a file. */
+  /** An inline Dockerfile, used instead of `file`. */
   readonly dockerfileText?: string | undefined;
   readonly tags: readonly string[];
   readonly args: Texts;
   readonly labels: Texts;
-  /** Folders, URLs and docker-image://NAME by their names. */
+  /** Named contexts: directories, URLs or docker-image://NAME. */
   readonly contexts: Texts;
   readonly secrets: ReadonlyMap<string, Uint8Array>;
   readonly noCache: boolean | readonly string[];
@@ -32,7 +32,7 @@ export interface BuildJob {
   readonly allow?: readonly string[] | undefined;
 }
 
-/** Whether the daemon fetches that context. */
+/** Whether the daemon fetches the context itself. */
 export function isRemoteContext(context: string): boolean {
   return /^(?:[a-z][a-z+-]*:\/\/|[\w.-]+@[\w.-]+:)/i.test(context);
 }

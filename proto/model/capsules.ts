@@ -1,5 +1,5 @@
-// Which capsules a question means, and capsules as the Archive has them: one series lists all without their logs, and each task has
-// a series for its whole capsule.
+// Matches capsules against a query and encodes them as Redis records. One series lists all capsules without their logs,
+// and each task has a series for its complete capsule.
 
 import type { NodeCapsule } from "../gen/control.ts";
 import { Capsule, type CapsulesOpen } from "../gen/streams.ts";
@@ -37,7 +37,7 @@ export function archivedCapsule(record: FoundRecord): WholeCapsule | undefined {
   try {
     return { nodeId: textIn(record, "node"), nodeName: textIn(record, "hostname"), capsule: Capsule.decode(bytes) };
   } catch {
-    // Another program wrote it.
+    // Another program wrote this record.
     return undefined;
   }
 }

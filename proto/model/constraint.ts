@@ -1,5 +1,5 @@
-// Placement constraints in Docker Swarm's language: `node.labels.zone==a`, `node.role!=manager`, `node.ip==10.0.0.0/8`; and what a
-// preference spreads over, which is named the same way. Reading them and asking a node; who asks and when is the manager's.
+// Parses and evaluates Docker Swarm placement constraints (`node.labels.zone==a`, `node.role!=manager`,
+// `node.ip==10.0.0.0/8`) and spread preferences, which use the same keys. The manager decides when they apply.
 
 import { never } from "../base/assert.ts";
 import { SwarmError } from "../base/errors.ts";
@@ -10,13 +10,13 @@ import type { WholeNode } from "./objects.ts";
 
 type Attribute = "node.id" | "node.hostname" | "node.role" | "node.platform.os" | "node.platform.arch";
 
-/** What of a node is looked at. */
+/** The node property that a constraint or preference reads. */
 export type Subject =
   | { readonly kind: "attribute"; readonly name: Attribute }
   | { readonly kind: "nodeLabel" | "engineLabel"; readonly label: string };
 
 export interface Constraint {
-  /** As it was written. */
+  /** The original expression. */
   readonly text: string;
   readonly subject: Subject | { readonly kind: "address"; readonly range: IpRange };
   readonly equal: boolean;
@@ -38,7 +38,7 @@ const ENGINE_LABEL = "engine.labels.";
 const ADDRESS = "node.ip";
 const SHOWN_MAX = 80;
 
-/** Reads one constraint. Throws InvalidArgument, naming the expression and the valid forms. */
+/** Throws InvalidArgument with the expression and the valid forms. */
 export function parseConstraint(text: string): Constraint {
   const [, key = "", operator = "", written = ""] = FORM.exec(text.trim()) ?? [];
   if (operator === "")
@@ -52,7 +52,7 @@ export function parseConstraint(text: string): Constraint {
   return { ...constraint, subject: subjectOf(key) ?? unknownKey(text, key) };
 }
 
-/** Does the node meet all of them? Values are compared without regard to case, architectures by either name; a label that is not there is "". */
+/** Values are compared case-insensitively, architecture aliases are equal, and a missing label is "". */
 export function meetsConstraints(node: WholeNode, constraints: readonly Constraint[]): boolean {
   return constraints.every((constraint) => meetsConstraint(node, constraint));
 }
@@ -67,17 +67,17 @@ function inLowerCase(text: string): string {
   return text.toLowerCase();
 }
 
-/** "node.labels.zone" and the like, as preferences name what they spread over. Throws InvalidArgument. */
+/** Parses the key of a spread preference, such as "node.labels.zone". Throws InvalidArgument. */
 export function parseSpread(text: string): Subject {
   const subject = KEY.test(text) ? subjectOf(text) : undefined;
   if (subject !== undefined) return subject;
   throw new SwarmError(
     "InvalidArgument",
-    `invalid placement preference ${JSON.stringify(text.slice(0, SHOWN_MAX))}: it must be spread=node.labels.NAME, spread=engine.labels.NAME or spread= and one of ${ATTRIBUTES.join(", ")}`,
+    `invalid placement preference ${JSON.stringify(text.slice(0, SHOWN_MAX))}: it must be spread=node.labels.NAME, spread=engine.labels.NAME or spread=KEY, where KEY is one of ${ATTRIBUTES.join(", ")}`,
   );
 }
 
-/** What a constraint was read against, for messages. */
+/** The node's value for the constraint's key, for messages. */
 export function shownValue(node: WholeNode, { subject }: Pick<Constraint, "subject">): string {
   return subject.kind === "address" ? node.status.addr : valueOf(node, subject);
 }
@@ -96,7 +96,7 @@ function subjectOf(key: string): Subject | undefined {
 function unknownKey(text: string, key: string): never {
   throw invalid(
     text,
-    `there is no ${key.slice(0, SHOWN_MAX)}; the keys are ${ATTRIBUTES.join(", ")}, ${ADDRESS}, node.labels.NAME and engine.labels.NAME`,
+    `unknown key ${key.slice(0, SHOWN_MAX)}; valid keys are ${ATTRIBUTES.join(", ")}, ${ADDRESS}, node.labels.NAME and engine.labels.NAME`,
   );
 }
 
@@ -105,12 +105,12 @@ function rangeOf(text: string, value: string): IpRange {
   if (range === undefined)
     throw invalid(
       text,
-      `${JSON.stringify(value.slice(0, SHOWN_MAX))} is neither an address nor a subnet such as 10.0.0.0/8`,
+      `${JSON.stringify(value.slice(0, SHOWN_MAX))} is not an IP address or a subnet such as 10.0.0.0/8`,
     );
   return range;
 }
 
-/** Of one node; a label that is not there is "". */
+/** Returns "" for a missing label. */
 export function valueOf(node: WholeNode, subject: Subject): string {
   switch (subject.kind) {
     case "attribute":

@@ -1,8 +1,8 @@
-// When a cron expression comes next on the clock of a time zone.
-//
-// Where a zone moves its clock: a schedule of every hour goes by the time that passes, so it runs in both of two like hours and makes up
-// for nothing. One that names hours goes by the clock on the wall: what is skipped is run once when the clock has jumped, and what
-// comes twice is run the first time only.
+// Computes the next run of a cron expression in a time zone. Across a daylight saving change:
+// - A schedule that matches every hour follows elapsed time. It runs in both repeated hours and does not make up
+//   skipped ones.
+// - A schedule that names hours follows the wall clock. A skipped time runs once after the jump, and a repeated time
+//   runs only the first time.
 
 import type { UnixMs } from "../base/clock.ts";
 import { SwarmError } from "../base/errors.ts";
@@ -12,16 +12,16 @@ const MINUTE_MS = 60_000;
 const HOUR_MS = 3_600_000;
 const DAY_MS = 86_400_000;
 
-/** Zones are less than this before and behind UTC. */
+/** Upper limits on zone offsets from UTC. */
 const AHEAD_MAX_MS = 15 * HOUR_MS;
 const BEHIND_MAX_MS = 13 * HOUR_MS;
 /** February 29 can be eight years away. */
 const DAYS_MAX = 8 * 366 + 2;
 
-/** How far the clock of a zone is ahead of UTC at a time, in ms. */
+/** Returns a zone's offset from UTC at a given time, in ms. */
 export type ZoneOffset = (at: UnixMs) => number;
 
-/** Of an IANA name; empty is UTC. Throws InvalidArgument for a name that is none. */
+/** Takes an IANA name, or "" for UTC. Throws InvalidArgument for an unknown name. */
 export function zoneOffset(timeZone: string): ZoneOffset {
   if (timeZone === "") return () => 0;
   const format = formatOf(timeZone);
@@ -46,14 +46,14 @@ function formatOf(timeZone: string): Intl.DateTimeFormat {
   }
 }
 
-/** The first time after `after` at which the expression matches, a whole minute; undefined when there is none (February 30). */
+/** The first matching minute after `after`, or undefined if there is none (February 30). */
 export function nextRun(
   cron: Cron,
   options: { readonly offset: ZoneOffset; readonly after: UnixMs },
 ): UnixMs | undefined {
   const { offset, after } = options;
   const today = Math.floor((after + offset(after)) / DAY_MS);
-  // A clock that is put back at midnight can bring a day after the next one.
+  // Checks adjacent days too, because setting the clock back at midnight can make days overlap.
   for (let day = today - 1; day < today + DAYS_MAX; day += 1) {
     const first = firstOfDay(cron, { day, offset, after });
     if (first === undefined) continue;
@@ -71,7 +71,7 @@ function matchesDay(cron: Cron, day: number): boolean {
   return cron.eitherDay ? inMonth || inWeek : inMonth && inWeek;
 }
 
-/** The day is counted from 1970-01-01, on the zone's clock. */
+/** `day` counts local days since 1970-01-01. */
 function firstOfDay(
   cron: Cron,
   options: { readonly day: number; readonly offset: ZoneOffset; readonly after: UnixMs },
@@ -90,14 +90,14 @@ function firstOfDay(
   return first;
 }
 
-/** Until `at` the zone's clock has the one offset, from then on the other. */
+/** A change of the zone's offset at the time `at`. */
 interface Change {
   readonly at: UnixMs;
   readonly before: number;
   readonly after: number;
 }
 
-/** How the clock moves around a local day. A zone does not move it twice within two days. */
+/** Finds the offset change around a local day. Assumes that a zone never changes twice in two days. */
 function changeAround(localDay: number, offset: ZoneOffset): Change {
   let from = localDay - AHEAD_MAX_MS;
   let to = localDay + DAY_MS + BEHIND_MAX_MS;
@@ -112,7 +112,7 @@ function changeAround(localDay: number, offset: ZoneOffset): Change {
   return { at: to, before, after };
 }
 
-/** When a time on the zone's clock is, the first before the second. */
+/** The instants at which a local time triggers a run, in order. */
 function timesOf(local: number, facts: { readonly change: Change; readonly everyHour: boolean }): readonly UnixMs[] {
   const { change, everyHour } = facts;
   const times = [local - change.before].filter((at) => at < change.at);

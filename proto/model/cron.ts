@@ -1,5 +1,5 @@
-// Cron expressions: five fields (minute, hour, day of month, month, day of week) or a word such as @daily, read into the numbers that
-// match. When that is, on the clock of a time zone, is cron-next.ts's.
+// Parses cron expressions, either five fields (minute, hour, day of month, month, day of week) or a macro such as
+// @daily, into sets of matching values. cron-next.ts computes run times.
 
 import { SwarmError } from "../base/errors.ts";
 
@@ -11,7 +11,7 @@ export interface Cron {
   readonly months: ReadonlySet<number>;
   /** 0 is Sunday. */
   readonly weekdays: ReadonlySet<number>;
-  /** Both fields of days are narrowed: a day matches when one of them does (Vixie cron). */
+  /** Both day fields are restricted, so a day matches if either does (as in Vixie cron). */
   readonly eitherDay: boolean;
 }
 
@@ -19,7 +19,7 @@ interface Field {
   readonly name: string;
   readonly min: number;
   readonly max: number;
-  /** Words for `min` and the numbers after it. */
+  /** Names for the values, starting at `min`. */
   readonly words?: readonly string[];
 }
 
@@ -49,13 +49,13 @@ const WORDS: ReadonlyMap<string, string> = new Map([
 
 const LENGTH_MAX = 256;
 
-/** Throws InvalidArgument, saying which field cannot be. */
+/** Throws InvalidArgument, naming the invalid field. */
 export function parseCron(expression: string): Cron {
   if (expression.length > LENGTH_MAX)
-    throw refused(expression.slice(0, 40), `it has more than ${LENGTH_MAX} characters`);
+    throw refused(expression.slice(0, 40), `it is longer than ${LENGTH_MAX} characters`);
   const text = expression.trim().toLowerCase();
   if (text.startsWith("@") && !WORDS.has(text))
-    throw refused(expression, `the words are ${[...WORDS.keys()].join(", ")}`);
+    throw refused(expression, `valid macros are ${[...WORDS.keys()].join(", ")}`);
   const parts = (WORDS.get(text) ?? text).split(/\s+/);
   if (parts.length !== FIELDS.length)
     throw refused(
@@ -84,12 +84,12 @@ function numbersOf(field: Field, part: Part): Set<number> {
   return numbers;
 }
 
-/** "*", "5", "1-5", each with "/2" behind it; "5/2" is from 5 to the end. */
+/** Parses "*", "5" or "1-5", each with an optional step such as "/2". "5/2" runs from 5 to the maximum. */
 function rangeOf(field: Field, part: Part): { readonly from: number; readonly to: number; readonly step: number } {
   const match = /^(\*|[a-z\d]+)(?:-([a-z\d]+))?(?:\/(\d{1,4}))?$/.exec(part.text);
   if (match === null || (match[1] === "*" && match[2] !== undefined)) throw refusedItem(field, part);
   const [, first = "", last, step] = match;
-  // Day 7 is Sunday, which is counted once.
+  // An open range ends at 6, so that Sunday is not counted twice.
   const end = field.words?.[0] === "sun" && last === undefined ? 6 : field.max;
   const from = first === "*" ? field.min : numberOf(field, { ...part, text: first });
   const isOpen = first === "*" || (last === undefined && step !== undefined);
@@ -112,7 +112,7 @@ function refusedItem({ name, min, max, words }: Field, { text, expression }: Par
   const also = words === undefined ? "" : ` or a name from ${words[0]} to ${words.at(-1)}`;
   return refused(
     expression,
-    `"${text}" is no ${name}: it must be *, a number from ${min} to ${max}${also}, a range, or a list of them, each with an optional /STEP`,
+    `"${text}" is not a valid ${name}: it must be *, a number from ${min} to ${max}${also}, a range, or a list of them, each with an optional /STEP`,
   );
 }
 

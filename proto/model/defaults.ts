@@ -1,45 +1,45 @@
-// What an absent field means. Figures are SwarmKit's (api/defaults/service.go and manager/*) unless said otherwise.
+// Default values for absent fields. They are SwarmKit's (api/defaults/service.go and manager/*) unless noted.
 
 export const DEFAULTS = {
-  /** Time between TERM (or the stop signal) and KILL. */
+  /** Time between the stop signal and SIGKILL. */
   stopGraceMs: 10_000,
   restartDelayMs: 5_000,
-  /** Failures in a row make the delay grow up to this (Kubernetes' CrashLoopBackOff). */
+  /** Consecutive failures increase the delay up to this limit, like Kubernetes' CrashLoopBackOff. */
   restartDelayMaxMs: 300_000,
   updateParallelism: 1,
   updateMonitorMs: 5_000,
-  /** Ten minutes, as Nomad and Kubernetes; SwarmKit waits for ever. */
+  /** Ten minutes, as in Nomad and Kubernetes. SwarmKit waits forever. */
   progressDeadlineMs: 600_000,
   healthIntervalMs: 30_000,
   healthTimeoutMs: 30_000,
   healthRetries: 3,
   healthStartIntervalMs: 5_000,
   rebalanceMovesPerMinute: 5,
-  /** Revisions of a service that are kept (Kubernetes). */
+  /** Revisions retained per service, as in Kubernetes. */
   revisionsMax: 10,
   taskHistoryBytes: 1_048_576,
   taskHistoryAgeMs: 604_800_000,
   taskHistoryLimit: 5,
   heartbeatPeriodMs: 5_000,
-  /** Drawn evenly from [-x, +x] and added to each heartbeat period. */
+  /** Maximum jitter, in either direction, of each heartbeat period. */
   heartbeatEpsilonMs: 500,
-  /** Heartbeats missed before a node counts as down. */
+  /** Missed heartbeats before a node is marked down. */
   heartbeatGrace: 3,
-  /** For a node that got a certificate to register for the first time; then it is forgotten. */
+  /** A new node that has a certificate but does not register within this time is removed. */
   registerWithinMs: 600_000,
   nodeCertExpiryMs: 7_776_000_000,
-  /** The shortest certificate life that may be asked for. */
+  /** The shortest allowed certificate lifetime. */
   nodeCertExpiryMinMs: 3_600_000,
-  /** Certificates begin this long before they are made, for clocks that differ. */
+  /** Certificates are backdated by this much to allow for clock skew. */
   certBackdateMs: 3_600_000,
   clusterPort: 2377,
-  /** Nodes give each other images there. Docker Swarm's nodes gossip at it: firewalls that let one pass let the other. */
+  /** For peer-to-peer image transfer. This is Docker Swarm's gossip port, so firewalls set up for Swarm allow it. */
   imagePort: 7946,
-  /** Networks get their subnets from here: 65,533 addresses each, so that hundreds of services fit. */
+  /** Source of network subnets. Each has 65,533 addresses, enough for hundreds of services. */
   addressPools: [{ base: "10.0.0.0/8", size: 16 }],
-  /** UDP port of VXLAN as registered. */
+  /** The IANA-registered UDP port for VXLAN. */
   dataPathPort: 4_789,
-  /** One store transaction, and so one log entry. */
+  /** Limits per store transaction, which is one log entry. */
   transactionChangesMax: 200,
   transactionBytesMax: 1_572_864,
 } as const;

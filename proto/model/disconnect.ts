@@ -1,5 +1,5 @@
-// What becomes of a service's tasks while their node is down: replaced at once, after some time, or waited for. Every room that looks at
-// such tasks asks here, so that they say the same.
+// Decides whether the tasks on a down node are replaced immediately, after a delay, or never. All modules use this one
+// rule so that they agree.
 
 import type { UnixMs } from "../base/clock.ts";
 import { NodeStatus_State } from "../gen/objects.ts";
@@ -7,8 +7,8 @@ import { DisconnectPolicy_Action } from "../gen/specs.ts";
 import type { WholeNode, WholeServiceSpec } from "./objects.ts";
 
 /**
- * Until when the service's tasks on this node are waited for. -Infinity: they are not, at once; Infinity: for as long as the node is
- * down, or it is not down at all.
+ * The time at which to replace the service's tasks on this node. -Infinity means immediately. Infinity means never,
+ * because the policy keeps them or the node is not down.
  */
 export function awaitedUntil(
   { onDisconnect }: Pick<WholeServiceSpec, "onDisconnect">,
@@ -16,6 +16,6 @@ export function awaitedUntil(
 ): UnixMs {
   if (status.state !== NodeStatus_State.DOWN || onDisconnect.action === DisconnectPolicy_Action.KEEP) return Infinity;
   if (onDisconnect.replaceAfterMs === 0) return -Infinity;
-  // Whoever does not know since when it is down has waited.
+  // If the time at which the node went down is unknown, the delay counts as elapsed.
   return status.downAtMs === undefined ? -Infinity : status.downAtMs + onDisconnect.replaceAfterMs;
 }

@@ -1,4 +1,4 @@
-// .dockerignore: its lines, and which paths of a context they leave out. Daemon and command both go by it.
+// Parses .dockerignore files and matches build context paths. Used by both the daemon and the CLI.
 
 import { isSwarmError, invalid } from "../base/errors.ts";
 import { savedText } from "../base/saved-text.ts";
@@ -7,29 +7,29 @@ import { type Piece, matchEnds } from "./wildcards.ts";
 
 const FILE_BYTES_MAX = 1024 * 1024;
 const PATTERNS_MAX = 10_000;
-/** Each costs a pass over every path. */
+/** Each wildcard costs a pass over every path. */
 const WILDCARDS_MAX = 10_000;
 
-/** Paths are relative to the context, without a slash at either end. */
+/** Paths are relative to the context, with no leading or trailing slash. */
 export interface Ignore {
-  /** The last pattern that fits the path or a folder above it decides. */
+  /** The last pattern that matches the path or a parent directory decides. */
   readonly ignores: (path: string) => boolean;
-  /** It is ignored, and no exception can fit anything in it. */
+  /** The directory is ignored and no exception can match anything in it. */
   readonly skipsFolder: (path: string) => boolean;
 }
 
 interface Rule {
   readonly isException: boolean;
   readonly pieces: readonly Piece[];
-  /** What every path that fits has in it: most are told apart by this alone. */
+  /** A substring of every matching path, used to reject most paths cheaply. */
   readonly needs: string;
-  /** The most names that the pattern itself can span. */
+  /** The maximum number of path components that the pattern can span. */
   readonly depth: number;
 }
 
-/** The patterns in their shortest form, exceptions with "!". Throws InvalidArgument, which names the line. */
+/** Returns normalized patterns, with "!" before exceptions. Throws InvalidArgument with the line number. */
 export function readIgnoreFile(bytes: Uint8Array, name = ".dockerignore"): string[] {
-  if (bytes.length > FILE_BYTES_MAX) throw invalid(`${name} is larger than 1 MiB: use wildcards in it`);
+  if (bytes.length > FILE_BYTES_MAX) throw invalid(`${name} is larger than 1 MiB: use wildcards to shorten it`);
   const { lines, flawOf } = savedText(bytes);
   return lines.flatMap((line, index) => {
     const text = line.trim();
@@ -46,10 +46,11 @@ export function readIgnoreFile(bytes: Uint8Array, name = ".dockerignore"): strin
 
 /** Throws InvalidArgument. */
 export function compileIgnore(patterns: readonly string[]): Ignore {
-  if (patterns.length > PATTERNS_MAX) throw invalid(`more than ${PATTERNS_MAX} patterns exclude files: use wildcards`);
+  if (patterns.length > PATTERNS_MAX)
+    throw invalid(`more than ${PATTERNS_MAX} exclude patterns: use wildcards to combine them`);
   const rules = patterns.map(ruleOf);
   if (rules.flatMap(({ pieces }) => pieces).filter(({ kind }) => kind !== "text").length > WILDCARDS_MAX)
-    throw invalid(`the patterns that exclude files have more than ${WILDCARDS_MAX} wildcards: use fewer`);
+    throw invalid(`the exclude patterns have more than ${WILDCARDS_MAX} wildcards: use fewer`);
   const deciding = (path: string): number => rules.findLastIndex((rule) => fits(rule, path));
   return {
     ignores: (path) => rules[deciding(path)]?.isException === false,
@@ -67,7 +68,7 @@ function ruleOf(text: string): Rule {
   const isException = text.startsWith("!");
   const pattern = cleaned(isException ? text.slice(1) : text);
   const pieces = [...patternPieces(pattern)];
-  // Docker reads "**.log" as every path with that ending.
+  // Docker matches "**.log" against every path with that suffix.
   if (/^\*\*[^/*?[\\][^*?[\\]*$/.test(pattern)) pieces[0] = { kind: "any" };
   const needs = pieces.findLast((piece) => piece.kind === "text")?.text ?? "";
   return { isException, pieces, needs, depth: /\*\*|\[/.test(pattern) ? Infinity : pattern.split("/").length };

@@ -1,21 +1,21 @@
-// How the daemon reads the cluster's events from its manager, which needs no leader for it.
+// The interface through which the daemon reads cluster events from its local manager. It needs no leader.
 
 import type { UnixMs } from "../base/clock.ts";
 import type { ClusterEvent } from "../gen/events.ts";
 
-/** A sentence about events that cannot be told. */
+/** Explains a gap in the events. */
 export interface EventWarning {
   readonly warning: string;
 }
 
 export interface EventPeriod {
-  /** 0: as far back as there are any. */
+  /** 0 means from the oldest event. */
   readonly sinceMs: UnixMs;
   /** May be Infinity. */
   readonly untilMs: UnixMs;
 }
 
-/** Divided at the moment at which it was made; each part is in the order of the log. */
+/** Splits events into those before and those after this object was created. Each part is in log order. */
 export interface ClusterEvents {
   past(period: EventPeriod, signal: AbortSignal): AsyncIterable<ClusterEvent | EventWarning>;
   /** Throws Unavailable when the manager stops. */

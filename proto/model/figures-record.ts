@@ -1,5 +1,5 @@
-// Figures in the archive: a series for each node with a record a minute, and one in which nodes say hourly that they are there, by which
-// those that were removed are found.
+// Encodes stats as Redis records. Each node has a series with one record per minute. Nodes also list themselves hourly
+// in a shared series, so that removed nodes can still be found.
 
 import { type Figures, type FiguresOpen, Usage } from "../gen/figures.ts";
 import type { ArchiveRecord, FoundRecord, Series } from "./archive.ts";
@@ -10,7 +10,7 @@ export const NODE_LIST: Series = { topic: "figures", part: "nodes" };
 export const LISTED_EVERY_MS = 3_600_000;
 
 const SERVICE = "service:";
-/** The order of the numbers in a field. New ones go at the end. */
+/** The order of the numbers in a field. Append new ones at the end. */
 const NUMBERS = [
   "tasks",
   "cpus",
@@ -31,7 +31,7 @@ export function seriesOf(nodeId: string): Series {
   return { topic: "figures", part: nodeId };
 }
 
-/** The means of the hours that lack no minute. */
+/** The series of hourly averages, for hours with no missing minute. */
 export function hoursOf(nodeId: string): Series {
   return { topic: "figures", part: `hours:${nodeId}` };
 }
@@ -54,7 +54,7 @@ export function listedNode({ fields }: FoundRecord): { readonly id: string; read
   return { id: decoder.decode(fields["id"]), name: decoder.decode(fields["name"]) };
 }
 
-/** Without the zeros at its end. */
+/** Omits trailing zeros. */
 function printUsage(usage: Usage): string {
   return NUMBERS.map((field) => Number(usage[field].toPrecision(6)))
     .join(" ")

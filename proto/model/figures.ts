@@ -1,24 +1,24 @@
-// Arithmetic of figures, the same on nodes, on managers and in the command: sums, means over steps, and the bounds of an answer.
+// Stats arithmetic shared by nodes, managers and the CLI: sums, averages per step, and response limits.
 
 import { type Figures, type FiguresOpen, type FiguresRange, Usage } from "../gen/figures.ts";
 
 export const MINUTE_MS = 60_000;
 export const HOUR_MS = 3_600_000;
 export const STEPS_MAX = 1_500;
-/** Stands for the services that there was no room for. No service can have this name. */
+/** The row that sums the services beyond the limit. It is not a valid service name. */
 export const OTHERS = "(others)";
-/** In one step of one node, so that it fits a frame. */
+/** Per step and node, so that the message fits in a frame. */
 export const SERVICES_MAX = 500;
 
 export function startOf(atMs: number, { stepMs }: Pick<FiguresRange, "stepMs"> = { stepMs: MINUTE_MS }): number {
   return Math.floor(atMs / stepMs) * stepMs;
 }
 
-/** Sums by name. */
+/** Sums usage by name. */
 export class UsageSums {
   readonly #sums = new Map<string, { -readonly [Field in keyof Usage]: Usage[Field] }>();
 
-  /** Field by field: a week of a full node comes by here a million times. */
+  /** Unrolled for speed: a week of stats from a full node means a million calls. */
   add(usage: Usage, weight = 1): void {
     let sum = this.#sums.get(usage.name);
     if (sum === undefined) this.#sums.set(usage.name, (sum = Usage.create({ name: usage.name })));
@@ -51,7 +51,7 @@ export function sumOf(usages: readonly Usage[]): Usage {
   return sumsByName(usages.map((usage) => ({ ...usage, name: "" })))[0] ?? Usage.create();
 }
 
-/** At most `max`: those with the largest share of anything, and the sum of the others. */
+/** Returns at most `max` rows: the services with the largest share of any resource, and one row for the rest. */
 export function busiest(services: readonly Usage[], max: number): readonly Usage[] {
   if (services.length <= max) return services;
   const all = sumOf(services);
@@ -62,7 +62,7 @@ export function busiest(services: readonly Usage[], max: number): readonly Usage
   return sumsByName(ranked.map(({ usage }, rank) => (rank < max - 1 ? usage : { ...usage, name: OTHERS })));
 }
 
-/** With the sum of the others, which may hide one that was named. */
+/** If a requested service is missing, includes the "others" row, which may contain it. */
 export function wantedServices(services: readonly Usage[], wanted: FiguresOpen): readonly Usage[] {
   if (!wanted.withServices) return [];
   if (wanted.services.length === 0) return services;
@@ -74,7 +74,7 @@ export function wantedServices(services: readonly Usage[], wanted: FiguresOpen):
 
 export type PastWanted = FiguresOpen & { readonly range: FiguresRange };
 
-/** The mean of each step in which something was measured, from minutes, or means of several in a row, in their order. */
+/** Averages samples into steps, skipping empty steps. The input is ordered, and each item covers `count` minutes. */
 export async function* inSteps(
   minutes: AsyncIterable<Figures>,
   wanted: PastWanted,
@@ -87,7 +87,7 @@ export async function* inSteps(
   };
   let nextMs = sinceMs;
   for await (const minute of minutes) {
-    // An archive has a minute twice when a clock was set back.
+    // Redis can hold a minute twice if a clock was set back.
     if (minute.atMs < nextMs || minute.atMs >= untilMs) continue;
     nextMs = minute.atMs + minute.count * MINUTE_MS;
     const atMs = sinceMs + startOf(minute.atMs - sinceMs, wanted.range);

@@ -1,5 +1,6 @@
-// Secrets and configs that are templates: those of services, with Docker's three functions `secret`, `config` and `env`. Managers check
-// them, the node fills them in. What the template engine says may quote what it read, so it is passed on only where that is no secret.
+// Templated secrets and configs: service templates plus Docker's `secret`, `config` and `env` functions. Managers
+// validate them and nodes render them. Template engine errors may quote their input, so they are passed on only if it
+// is not secret.
 
 import { SwarmError, errorText } from "../base/errors.ts";
 import { type Template, compileText } from "../base/template.ts";
@@ -14,9 +15,9 @@ export interface FileTemplate {
 
 export interface TemplateSources {
   readonly facts: TemplateFacts;
-  /** KEY=VALUE each. */
+  /** Each is KEY=VALUE. */
   readonly env: readonly string[];
-  /** Of the task's files, as it is stored. */
+  /** Returns the unrendered content of one of the task's secrets or configs. */
   readonly byTarget: (noun: FileNoun, target: string) => Uint8Array | undefined;
 }
 
@@ -24,7 +25,7 @@ const ACTIONS_MAX = 5_000;
 const STEPS_MAX = 30_000;
 const FILLED_BYTES_MAX = 4 * FILE_BYTES_MAX.config;
 
-/** Its message holds nothing of a secret. */
+/** An error whose message contains no secret data. */
 class Fault extends Error {}
 
 /** Throws InvalidArgument. */
@@ -33,7 +34,9 @@ export function checkFileTemplate(file: FileTemplate): void {
     checkFields(compiled(file, () => ""));
   } catch (error) {
     const isTold = error instanceof Fault || file.noun === "config";
-    const why = isTold ? errorText(error) : "the reason would quote it; try it as a config, without what is secret";
+    const why = isTold
+      ? errorText(error)
+      : "details are hidden because they would quote the secret; to see them, create it as a config with the secret values removed";
     throw new SwarmError("InvalidArgument", `${file.noun} ${file.name} is not a valid template: ${why}`);
   }
 }
@@ -45,15 +48,17 @@ export function fillInFile(file: FileTemplate, { byTarget, env, facts }: Templat
     const data = byTarget(from, key);
     if (data !== undefined) return textOf(data, `${from} ${key}`);
     const isWritten = file.noun === "config" && Buffer.from(file.data).includes(JSON.stringify(key));
-    throw new Fault(`${from} target ${isWritten ? `${key} ` : ""}not found: give it to the service with --${from}`);
+    throw new Fault(`${from} target ${isWritten ? `${key} ` : ""}not found: add it to the service with --${from}`);
   };
   try {
     const filled = Buffer.from(compiled(file, read)(facts, STEPS_MAX));
-    if (filled.length > FILLED_BYTES_MAX) throw new Fault(`it becomes longer than ${FILLED_BYTES_MAX} bytes`);
+    if (filled.length > FILLED_BYTES_MAX) throw new Fault(`the result is larger than ${FILLED_BYTES_MAX} bytes`);
     return filled;
   } catch (error) {
     const why =
-      error instanceof Fault ? error.message : "a function gets a value that it cannot take, or it takes too long";
+      error instanceof Fault
+        ? error.message
+        : "a function got an invalid argument, or rendering exceeded the step limit";
     throw new SwarmError("InvalidArgument", `failed to expand templated ${file.noun} ${file.name}: ${why}`);
   }
 }
@@ -62,7 +67,7 @@ function compiled({ data }: FileTemplate, read: (from: FileNoun | "env", key: st
   const text = textOf(data, "it");
   if (text.split("{{", ACTIONS_MAX + 2).length > ACTIONS_MAX + 1)
     throw new Fault(`it has more than ${ACTIONS_MAX} actions`);
-  if (text.lastIndexOf("{{") > text.lastIndexOf("}}")) throw new Fault("an action {{ is not closed with }}");
+  if (text.lastIndexOf("{{") > text.lastIndexOf("}}")) throw new Fault("unclosed action: missing }}");
   return compileText(text, {
     secret: ([key]) => read("secret", String(key)),
     config: ([key]) => read("config", String(key)),

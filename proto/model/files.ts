@@ -1,4 +1,4 @@
-// Secrets and configs ("files"), as all programs see them: their two kinds, their sizes, and where a container finds them.
+// Shared definitions for secrets and configs ("files"): their kinds, size limits and paths in the container.
 
 import { FileKind } from "../gen/files.ts";
 import type { ContainerSpec, FileReference } from "../gen/specs.ts";
@@ -18,7 +18,7 @@ export function referencesOf({ secrets, configs }: ContainerSpec): readonly File
   return configs.length === 0 ? secrets : [...secrets, ...configs];
 }
 
-/** "db (version 2) -> /run/secrets/db", with owner and mode where they are not the usual ones. */
+/** "db (version 2) -> /run/secrets/db", plus owner and mode if they are not the defaults. */
 export function referenceTexts(container: ContainerSpec, noun: FileNoun): readonly string[] {
   return container[`${noun}s`].map((reference) => {
     const { gid, mode = FILE_MODE, name, uid, version } = reference;
@@ -28,7 +28,7 @@ export function referenceTexts(container: ContainerSpec, noun: FileNoun): readon
   });
 }
 
-/** In the container; absolute, without "." and "..". */
+/** The normalized absolute path in the container. */
 export function targetPath(noun: FileNoun, { name, target }: FileReference): string {
   const steps = noun === "secret" && !target.startsWith("/") ? ["run", "secrets"] : [];
   for (const step of (target || name).split("/")) {

@@ -1,5 +1,6 @@
-// Docker's filter semantics, for every list and prune. All keys must match. A key matches if any of its values does, unless its
-// table entry decides on the values together, as labels do. Each kind of object brings a table of its keys; other keys are refused.
+// Docker's filter semantics, for every list and prune. All keys must match. A key matches if any of its values does,
+// unless its table entry evaluates the values together, as for labels. Each object type has a table of its keys, and
+// other keys are rejected.
 
 import { SwarmError } from "../base/errors.ts";
 import { matchingTexts } from "../base/go-pattern.ts";
@@ -8,9 +9,9 @@ import type { Filter } from "../gen/control.ts";
 type Predicate<T> = (object: T) => boolean;
 export type Labels = Readonly<Record<string, string>>;
 
-/** Decides on one value of a key. Throws InvalidArgument for a value that the key cannot have. */
+/** Builds the predicate for one value of a key. Throws InvalidArgument for an invalid value. */
 export type FilterTest<T> = (value: string) => Predicate<T>;
-/** Decides on all values of a key, of which there may be none. */
+/** Builds one predicate for all values of a key. The list may be empty. */
 export interface JointTest<T> {
   readonly together: (values: readonly string[], key: string) => Predicate<T>;
 }
@@ -21,15 +22,17 @@ const VALUES_MAX = 256;
 const VALUE_LENGTH_MAX = 1_024;
 const SHOWN_LENGTH_MAX = 80;
 
-/** One test of all the filters. Throws InvalidArgument for an unknown key, a bad value or too many. */
+/**
+ * Combines the filters into one predicate. Throws InvalidArgument for an unknown key, a bad value or too many filters.
+ */
 export function compileFilters<T>(filters: readonly Filter[], table: FilterTable<T>): Predicate<T> {
   if (filters.length > FILTERS_MAX)
-    throw new SwarmError("InvalidArgument", `${filters.length} filters were given; ${FILTERS_MAX} are allowed`);
+    throw new SwarmError("InvalidArgument", `too many filters: got ${filters.length}, the limit is ${FILTERS_MAX}`);
   const tests = filters.map(({ key, values }): Predicate<T> => {
     const test = Object.hasOwn(table, key) ? table[key] : undefined;
-    if (test === undefined) throw invalidFilter(key, `the filters here are ${Object.keys(table).join(", ")}`);
+    if (test === undefined) throw invalidFilter(key, `valid filters are ${Object.keys(table).join(", ")}`);
     if (values.length > VALUES_MAX || values.some((value) => value.length > VALUE_LENGTH_MAX))
-      throw new SwarmError("InvalidArgument", `filter '${key}' has too many or too long values`);
+      throw new SwarmError("InvalidArgument", `filter '${key}' has too many values, or a value that is too long`);
     if ("together" in test) return test.together(values, key);
     const anyOf = values.map(test);
     return (object) => anyOf.length === 0 || anyOf.some((matches) => matches(object));
@@ -38,8 +41,8 @@ export function compileFilters<T>(filters: readonly Filter[], table: FilterTable
 }
 
 /**
- * The filters of a request, from the values given for each key. Each label becomes a filter of its own, because daemons before
- * 0.3.0 accept an object that has any label of one filter.
+ * Builds a request's filters from the values of each key. Each label gets its own filter, because daemons before 0.3.0
+ * match any label within one filter.
  */
 export function requestFilters(given: Iterable<readonly [key: string, values: readonly string[]]>): Filter[] {
   return [...given].flatMap(([key, values]) =>
@@ -53,7 +56,7 @@ export function valuesOf(filters: readonly Filter[], key: string): string[] {
   return filters.flatMap((filter) => (filter.key === key ? filter.values : []));
 }
 
-/** A key of which every value must match. */
+/** Requires every value to match. */
 export function allOf<T>(test: FilterTest<T>): JointTest<T> {
   return {
     together: (values) => {
@@ -63,33 +66,36 @@ export function allOf<T>(test: FilterTest<T>): JointTest<T> {
   };
 }
 
-/** The object has every label, each given as `key` or `key=value`. */
+/** Requires every label, each given as `key` or `key=value`. */
 export function byLabels<T>(labelsOf: (object: T) => Labels): JointTest<T> {
   return allOf((value) => (object) => hasLabel(labelsOf(object), value));
 }
 
-/** A regular expression matches part of one of the object's texts. All of `objects` are matched at once, under one time limit. */
+/**
+ * Matches a regular expression against any of the object's texts. All `objects` are matched up front, under one time
+ * limit.
+ */
 export function byPattern<T>(objects: readonly T[], textsOf: (object: T) => readonly string[]): JointTest<T> {
   return {
     together: (values, key) => {
       if (values.length === 0) return () => true;
       const matching = matchingTexts(objects.flatMap(textsOf), values);
-      if (matching === undefined) throw invalidFilter(`${key}=${values.join(" ")}`, "it takes too long to match");
+      if (matching === undefined) throw invalidFilter(`${key}=${values.join(" ")}`, "matching timed out");
       return (object) => textsOf(object).some((text) => matching.has(text));
     },
   };
 }
 
-/** A key that takes one of a few words, in any letter case; `of` returns the word of an object. */
+/** A key that takes one of `words`, case-insensitively. `of` returns the object's value. */
 export function oneOf<T>(key: string, words: readonly string[], of: (object: T) => string): FilterTest<T> {
   return (value) => {
     const word = value.toLowerCase();
-    if (!words.includes(word)) throw invalidFilter(`${key}=${value}`, `it is one of ${words.join(", ")}`);
+    if (!words.includes(word)) throw invalidFilter(`${key}=${value}`, `it must be one of ${words.join(", ")}`);
     return (object) => of(object) === word;
   };
 }
 
-/** A key that is true (or 1) or false (or 0). */
+/** A key that takes true, 1, false or 0. */
 export function byBoolean<T>(of: Predicate<T>): JointTest<T> {
   return {
     together: (values, key) => {
@@ -99,7 +105,7 @@ export function byBoolean<T>(of: Predicate<T>): JointTest<T> {
   };
 }
 
-/** Separates a boolean key that is an option of the request from the other filters. `isOn` is undefined if the key is absent. */
+/** Extracts a boolean key that is really an option of the request. `isOn` is undefined if the key is absent. */
 export function takeBoolean(
   filters: readonly Filter[],
   key: string,
@@ -124,5 +130,5 @@ function parseBoolean(values: readonly string[], key: string): boolean {
   const all = (form: RegExp): boolean => values.length > 0 && values.every((value) => form.test(value));
   if (all(/^(true|1)$/i)) return true;
   if (all(/^(false|0)$/i)) return false;
-  throw invalidFilter(`${key}=[${values.join(" ")}]`, "it is either true or false");
+  throw invalidFilter(`${key}=[${values.join(" ")}]`, "it must be true or false");
 }

@@ -1,4 +1,4 @@
-// What a node asks the leader for containers that are no tasks and want to be on the cluster's networks. networks.proto explains the calls.
+// The calls that a node makes to the leader to attach standalone containers to cluster networks. See networks.proto.
 
 import type { AttachContainerRequest, NetworkEntry } from "../gen/networks.ts";
 

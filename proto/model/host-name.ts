@@ -1,9 +1,9 @@
-// What a container may be called. The kernel takes anything; here it also stands in files that programs read line by line.
+// Validates container hostnames. The kernel accepts anything, but the name is also written to line-based files.
 
-/** Letters, digits, '-', '_' and '.', 63 of them at most: any name of a service is one. */
+/** Up to 63 letters, digits, '-', '_' and '.', so every service name is valid. */
 export function isHostName(text: string): boolean {
   return /^[a-zA-Z0-9_][a-zA-Z0-9_.-]{0,62}$/.test(text);
 }
 
-/** Of a line for /etc/hosts: the word that stands for the address at which a container reaches its node. */
+/** Matches an /etc/hosts entry whose address is the placeholder for the container's node. */
 export const HOST_GATEWAY: RegExp = /^host-gateway(?=\s)/;

@@ -1,4 +1,4 @@
-// Filters of lists of images, with Docker's keys. Pure: images in, images out.
+// Filters image lists by Docker's filter keys. Pure.
 
 import { SwarmError } from "../base/errors.ts";
 import type { Filter } from "../gen/control.ts";
@@ -9,8 +9,8 @@ import { noSuchImage } from "./no-such-image.ts";
 import { parseUntil } from "./prune-filters.ts";
 
 /**
- * Those of them for which all filters hold; with `reference` they have only the names that it fits. Throws InvalidArgument for an unknown
- * key or a bad value, NotFound for an image that `before` or `since` names.
+ * With a `reference` filter, the returned images keep only their matching names. Throws InvalidArgument for an unknown
+ * key or a bad value, and NotFound if `before` or `since` names an unknown image.
  */
 export function selectImages(
   images: readonly Image[],
@@ -52,7 +52,7 @@ function imageNamed(images: readonly Image[], ref: string): Image {
   return found;
 }
 
-/** The image with the names that one of the patterns fits, and their digests; nothing without any. */
+/** Returns the image with only its matching names and their digests, or nothing if no name matches. */
 function withNames(image: Image, patterns: readonly RegExp[]): readonly Image[] {
   const repositoryOf = (name: string): string => familiarRepository(parseImageReference(name));
   const fits = (name: string): boolean =>
@@ -63,7 +63,7 @@ function withNames(image: Image, patterns: readonly RegExp[]): readonly Image[] 
   return tags.length + repoDigests.length === 0 ? [] : [{ ...image, tags, repoDigests }];
 }
 
-/** `*` and `?` stand for all but a slash, [a-c] for one of some. Throws InvalidArgument. */
+/** Compiles a glob: `*` and `?` match anything but a slash, and [a-c] is a character class. Throws InvalidArgument. */
 function matcher(pattern: string): RegExp {
   const parts = pattern.match(/\[\^?[^\]]+\]|\\.|[^]/g) ?? [];
   const source = parts.map((part) => {
@@ -76,7 +76,7 @@ function matcher(pattern: string): RegExp {
   try {
     return new RegExp(`^${source.join("")}$`);
   } catch (error) {
-    throw new SwarmError("InvalidArgument", `invalid filter 'reference=${pattern}': it is no pattern`, {
+    throw new SwarmError("InvalidArgument", `invalid filter 'reference=${pattern}': bad pattern syntax`, {
       cause: error,
     });
   }

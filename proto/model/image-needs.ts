@@ -1,4 +1,4 @@
-// Matches the images that services name against the images of a node, the way the node does when it starts a task.
+// Matches the images that services reference against a node's images, by the same rules as when a task starts.
 
 import type { HeldImage, NeededImage } from "../gen/blobs.ts";
 import type { ContainerSpec } from "../gen/specs.ts";
@@ -14,7 +14,7 @@ export interface ImageNeed {
 
 const ID_PREFIX = /^(?:sha256:)?([0-9a-f]{1,64})$/;
 
-/** One entry for each image and each name that it is needed by. A current need is preferred to that of a rollback. */
+/** Returns one entry per image and reference. A current need takes precedence over a rollback's. */
 export function matchNeeds(needs: Iterable<ImageNeed>, images: readonly HeldImage[]): readonly NeededImage[] {
   const byDigest = Map.groupBy(
     images.flatMap((image) => image.digests.map((digest) => ({ digest, image }))),

@@ -1,25 +1,25 @@
-// Names of images: Docker's grammar (distribution/reference), its defaults (docker.io, library/, latest) and its familiar
-// short form, so that `web:1` goes in as docker.io/library/web:1 and comes out as `web:1`. Knows no image and no registry.
+// Parses and formats image references with Docker's grammar (distribution/reference) and defaults (docker.io, library/,
+// latest). `web:1` is parsed as docker.io/library/web:1 and printed in the familiar form `web:1`.
 
 import { SwarmError, isSwarmError } from "../base/errors.ts";
 
-/** A checked and completed name. */
+/** A validated reference with defaults applied. */
 export interface ImageReference {
-  /** Registry host, with a port where one was given: "docker.io", "localhost:5000". */
+  /** Registry host and optional port: "docker.io", "localhost:5000". */
   readonly domain: string;
   /** Path in the registry: "library/web". */
   readonly path: string;
   /** Absent only when a digest was given without a tag. */
   readonly tag: string | undefined;
-  /** "sha256:<hex>" where one was given. */
+  /** "sha256:<hex>", if given. */
   readonly digest: string | undefined;
 }
 
 const DEFAULT_DOMAIN = "docker.io";
 const DEFAULT_TAG = "latest";
-/** Longest repository name, domain included (Docker's limit). */
+/** Docker's limit on a repository name, including the domain. */
 const NAME_LENGTH_MAX = 255;
-/** Longest text looked at: name, tag and the longest digest, with room to spare. */
+/** Input limit, with room for a name, a tag and the longest digest. */
 const REFERENCE_LENGTH_MAX = 1024;
 
 const DOMAIN_LABEL = "(?:[a-zA-Z0-9]|[a-zA-Z0-9][a-zA-Z0-9-]*[a-zA-Z0-9])";
@@ -31,8 +31,8 @@ const TAG = /^\w[\w.-]{0,127}$/;
 const DIGEST = /^(?:sha256:[0-9a-f]{64}|sha384:[0-9a-f]{96}|sha512:[0-9a-f]{128})$/;
 
 /**
- * Reads `[domain/]path[:tag][@digest]`, completes domain, "library/" and the tag "latest" (not beside a digest).
- * Throws InvalidArgument with Docker's words: "invalid reference format", "repository name ... must be lowercase".
+ * Parses `[domain/]path[:tag][@digest]`. The tag defaults to "latest" unless there is a digest. Throws InvalidArgument
+ * with Docker's messages, such as "invalid reference format".
  */
 export function parseImageReference(text: string): ImageReference {
   if (text.length === 0 || text.length > REFERENCE_LENGTH_MAX) throw invalid(text);
@@ -40,7 +40,7 @@ export function parseImageReference(text: string): ImageReference {
   const digest = at < 0 ? undefined : text.slice(at + 1);
   const named = at < 0 ? text : text.slice(0, at);
   if (digest !== undefined && !DIGEST.test(digest)) throw invalid(text, "the digest is not valid");
-  // A colon after the last slash begins the tag; one before it belongs to the registry's port.
+  // A colon after the last slash starts the tag. An earlier colon starts the registry's port.
   const colon = named.indexOf(":", named.lastIndexOf("/") + 1);
   const tag = colon < 0 ? undefined : named.slice(colon + 1);
   const name = colon < 0 ? named : named.slice(0, colon);
@@ -61,13 +61,13 @@ export function parseImageReference(text: string): ImageReference {
   return { domain, path, tag: tag ?? (digest === undefined ? DEFAULT_TAG : undefined), digest };
 }
 
-/** The registry of the image, in small letters; undefined for what names none, as an id. */
+/** The image's registry in lower case, or undefined for an image ID. */
 export function registryOfImage(image: string): string | undefined {
   const [name = ""] = image.split("@");
   return /^sha256:/.test(name) ? undefined : splitDomain(name).domain.toLowerCase();
 }
 
-/** Whether images may name a registry so: "docker.io", "localhost:5000". In small letters. */
+/** Whether the text is a canonical lower-case registry name, such as "docker.io" or "localhost:5000". */
 export function isRegistry(text: string): boolean {
   return text.length <= NAME_LENGTH_MAX && text === text.toLowerCase() && parsedDomain(text) === text;
 }
@@ -76,7 +76,7 @@ function parsedDomain(text: string): string | undefined {
   return DOMAIN.test(text) ? splitDomain(`${text}/a`).domain : undefined;
 }
 
-/** The repository as people write it: "web" for docker.io/library/web, "team/web", "localhost:5000/web". */
+/** The short form of the repository: "web" for docker.io/library/web, "team/web", "localhost:5000/web". */
 export function familiarRepository(reference: ImageReference): string {
   if (reference.domain !== DEFAULT_DOMAIN) return `${reference.domain}/${reference.path}`;
   const path = reference.path;
@@ -85,13 +85,13 @@ export function familiarRepository(reference: ImageReference): string {
     : path;
 }
 
-/** The repository that an image name points to: "docker.io/library/web". Undefined for an id and for an invalid name. */
+/** The full repository name: "docker.io/library/web". Undefined for an ID or an invalid name. */
 export function repositoryOfImage(image: string): string | undefined {
   const reference = referenceOfImage(image);
   return reference === undefined ? undefined : `${reference.domain}/${reference.path}`;
 }
 
-/** The tag that an image name points to, as nodes list it: "web:latest". Undefined for an id, a digest and an invalid name. */
+/** The tag as nodes list it: "web:latest". Undefined for an ID, a digest or an invalid name. */
 export function tagOfImage(image: string): string | undefined {
   const reference = referenceOfImage(image);
   return reference === undefined || reference.digest !== undefined ? undefined : familiarReference(reference);
@@ -107,12 +107,12 @@ function referenceOfImage(image: string): ImageReference | undefined {
   }
 }
 
-/** The whole name as people write it: "web:1", "web@sha256:...". Parsing it again gives the same reference. */
+/** The short form, "web:1" or "web@sha256:...", which parses back to the same reference. */
 export function familiarReference(reference: ImageReference): string {
   return familiarRepository(reference) + suffix(reference);
 }
 
-/** The whole name with nothing left out: "docker.io/library/web:1". */
+/** The fully qualified form: "docker.io/library/web:1". */
 export function fullReference(reference: ImageReference): string {
   return `${reference.domain}/${reference.path}${suffix(reference)}`;
 }
@@ -122,7 +122,7 @@ function suffix(reference: ImageReference): string {
   return tag + (reference.digest === undefined ? "" : `@${reference.digest}`);
 }
 
-/** The first part is a registry when it looks like a host: a dot, a colon, "localhost" or a capital letter in it. */
+/** The first component is a registry if it is "localhost" or contains a dot, a colon or a capital letter. */
 function splitDomain(name: string): { readonly domain: string; readonly path: string } {
   const slash = name.indexOf("/");
   const first = slash < 0 ? "" : name.slice(0, slash);

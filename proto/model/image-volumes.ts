@@ -3,11 +3,11 @@
 
 import { type ImageVolumes, type Mount, Mount_Type } from "../gen/specs.ts";
 
-/** As many as a service may mount. */
+/** Equal to the limit on a service's mounts. */
 export const IMAGE_VOLUMES_MAX = 128;
 export const IMAGE_VOLUME_LENGTH_MAX = 4_096;
 
-/** What an OCI image configuration declares, within the bounds. Anything malformed declares nothing. */
+/** Reads the paths from an OCI image configuration. Ignores malformed entries and those over the limits. */
 export function declaredVolumes(configuration: unknown): ImageVolumes {
   const volumes = memberOf(memberOf(configuration, "config"), "Volumes");
   const paths = typeof volumes === "object" && volumes !== null ? Object.keys(volumes) : [];
@@ -15,12 +15,15 @@ export function declaredVolumes(configuration: unknown): ImageVolumes {
   return { paths: valid.slice(0, IMAGE_VOLUMES_MAX) };
 }
 
-/** Absolute and without duplicates. A path inside a writable volume is covered: a volume of its own would hide that part. */
+/**
+ * Returns unique absolute paths. A path inside a writable volume is covered, because its own volume would hide that
+ * part.
+ */
 export function uncoveredPaths(mounts: readonly Mount[], paths: readonly string[]): readonly string[] {
   return absolutePaths(paths).filter((path) => !mounts.some((mount) => covers(mount, path)));
 }
 
-/** The paths whose data ends up in an anonymous volume, whether the mounts ask for one or not. */
+/** The paths whose data ends up in an anonymous volume, whether implicit or mounted explicitly. */
 export function anonymousPaths(mounts: readonly Mount[], paths: readonly string[]): readonly string[] {
   const deepestFirst = mounts.toSorted((a, b) => absolute(b.target).length - absolute(a.target).length);
   return absolutePaths(paths).filter((path) => {

@@ -1,4 +1,4 @@
-// How a service's tasks are really replaced, which its specification alone does not show: `inspect` prints this.
+// The effective policies for replacing a service's tasks, which the spec alone does not show. `inspect` prints them.
 
 import type { ClusterSpec, UpdateConfig } from "../gen/specs.ts";
 import { drainsStopFirst } from "./move-plan.ts";
@@ -8,18 +8,18 @@ import { type VolumePolicyName, volumePolicyOf } from "./storage.ts";
 import { orderWord, planOf } from "./update-plan.ts";
 import { setsVolumePolicy } from "./volume-policy.ts";
 
-/** Orders are "start-first" or "stop-first". Jobs have none, and only replicated services are moved by a drain. */
+/** Orders are "start-first" or "stop-first". Jobs have none, and only replicated services have a drain order. */
 export interface InForce {
   readonly updateOrder: string | undefined;
   readonly rollbackOrder: string | undefined;
   readonly drainOrder: string | undefined;
-  /** Undefined if it is the cluster's, and that is not known. */
+  /** Undefined if the cluster's policy applies and is unknown. */
   readonly volumePolicy: VolumePolicyName | undefined;
 }
 
 export function inForce(spec: WholeServiceSpec, cluster: ClusterSpec | undefined): InForce {
   const replicas = replicasOf(spec);
-  // Two tasks cannot have one address.
+  // Fixed addresses force stop-first, because two tasks cannot share an address.
   const hasAddresses = spec.task.networks.some(({ addresses }) => addresses.length >= Math.max(1, replicas ?? 0));
   const orderOf = (config: UpdateConfig): string | undefined =>
     isJob(spec) ? undefined : orderWord({ startFirst: planOf(config).startFirst && !hasAddresses });

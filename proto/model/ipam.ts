@@ -1,4 +1,4 @@
-// What subnets, ranges, gateways and MTUs a network may have, whether it is the cluster's or one machine's.
+// Validates the subnets, IP ranges, gateways and MTUs of cluster and local networks.
 
 import {
   type IpRange,
@@ -14,19 +14,18 @@ import type { IpamConfig, NetworkSpec } from "../gen/specs.ts";
 
 const PARTS_MAX = 65_536;
 const MTU = { min: 576, max: 65_535 } as const;
-/** IPv6 has no smaller ones. */
 const MTU_MIN_IPV6 = 1_280;
 
-/** Bits of the largest and the smallest subnet. A smaller one has no room for a gateway, a service and a task. */
+/** Allowed prefix lengths. A smaller subnet has no room for a gateway, a service and a task. */
 const PREFIX = { 32: { min: 8, max: 29 }, 128: { min: 32, max: 125 } } as const;
 
 const NOBODYS: readonly (readonly [subnet: string, what: string])[] = [
-  ["0.0.0.0/8", "addresses that name no machine"],
-  ["127.0.0.0/8", "the addresses of a machine for itself"],
-  ["169.254.0.0/16", "link-local addresses, which nodes use inside"],
+  ["0.0.0.0/8", "unspecified addresses"],
+  ["127.0.0.0/8", "loopback addresses"],
+  ["169.254.0.0/16", "link-local addresses, which nodes use internally"],
   ["224.0.0.0/3", "multicast and reserved addresses"],
   ["::/8", "reserved addresses"],
-  ["fd00:254::/32", "addresses that nodes use inside"],
+  ["fd00:254::/32", "addresses that nodes use internally"],
   ["fe80::/10", "link-local addresses"],
   ["ff00::/8", "multicast addresses"],
 ];
@@ -37,7 +36,7 @@ export interface IpamFault {
   readonly expected: string;
 }
 
-/** The first thing in it that cannot be. */
+/** Returns the first invalid field, if any. */
 export function ipamFault(config: IpamConfig, { ipv6 }: Pick<NetworkSpec, "ipv6">): IpamFault | undefined {
   const subnet = parseCidr(config.subnet);
   if (subnet === undefined)
@@ -57,23 +56,23 @@ export function ipamFault(config: IpamConfig, { ipv6 }: Pick<NetworkSpec, "ipv6"
 export function mtuFault(value: string, { ipv6 }: Pick<NetworkSpec, "ipv6">): string | undefined {
   const min = ipv6 ? MTU_MIN_IPV6 : MTU.min;
   if (/^\d{1,5}$/.test(value) && Number(value) >= min && Number(value) <= MTU.max) return undefined;
-  return `it must be a whole number from ${min} to ${MTU.max}${ipv6 ? ", for IPv6 has no smaller ones" : ""}`;
+  return `it must be an integer from ${min} to ${MTU.max}${ipv6 ? `, because IPv6 requires at least ${min}` : ""}`;
 }
 
-/** Whether somebody in the subnet can have the bare address. */
+/** Whether the address is a usable host address in the subnet. */
 export function isHostIn(of: { readonly subnet: string; readonly address: string }): boolean {
   const subnet = parseCidr(of.subnet);
   return subnet !== undefined && gatewayFault(of.address, subnet) === "";
 }
 
-/** With the range and the gateway that an empty field stands for. */
+/** Fills in the default IP range and gateway. */
 export function complete({ subnet, ipRange, gateway }: IpamConfig): IpamConfig {
   const range = parseCidr(subnet);
   const first = range === undefined ? "" : printAddress({ ...range, address: networkOf(range).address + 1n });
   return { subnet, ipRange: ipRange || subnet, gateway: gateway || first };
 }
 
-/** The first subnets of that prefix in the range. */
+/** Splits the range into subnets with this prefix length, up to a limit. */
 export function* partsOf(range: IpRange, prefix: number): Generator<IpRange, void, undefined> {
   const { address, bits } = networkOf(range);
   const count = Math.min(PARTS_MAX, 2 ** (prefix - range.prefix));
@@ -83,13 +82,14 @@ export function* partsOf(range: IpRange, prefix: number): Generator<IpRange, voi
 
 function subnetFault(subnet: IpRange, ipv6: boolean): string {
   const network = networkOf(subnet);
-  if (network.address !== subnet.address) return `bits are set behind its prefix: it should be ${printCidr(network)}`;
+  if (network.address !== subnet.address) return `host bits are set: it should be ${printCidr(network)}`;
   const { max, min } = PREFIX[subnet.bits];
   if (subnet.prefix < min || subnet.prefix > max) return `its prefix must be from /${min} to /${max}`;
-  if (subnet.bits === 128 && !ipv6) return "it is a subnet of IPv6, which the network must ask for: set ipv6 (--ipv6)";
+  if (subnet.bits === 128 && !ipv6)
+    return "it is an IPv6 subnet, but IPv6 is not enabled on the network: set ipv6 (--ipv6)";
   for (const [text, what] of NOBODYS) {
     const reserved = parseCidr(text);
-    if (reserved !== undefined && overlaps(reserved, subnet)) return `it holds ${what} (${text})`;
+    if (reserved !== undefined && overlaps(reserved, subnet)) return `it overlaps ${what} (${text})`;
   }
   return "";
 }
@@ -97,7 +97,7 @@ function subnetFault(subnet: IpRange, ipv6: boolean): string {
 function rangeFault(text: string, subnet: IpRange): string {
   const range = parseCidr(text);
   if (range !== undefined && networkOf(range).address === range.address && covers(subnet, range)) return "";
-  return `it must be a part of subnet ${printCidr(subnet)} in CIDR form`;
+  return `it must be a range within subnet ${printCidr(subnet)}, in CIDR form`;
 }
 
 function gatewayFault(text: string, subnet: IpRange): string {

@@ -1,5 +1,5 @@
-// Join tokens as text, in SwarmKit's form: SWMTKN-1-<digest of the root certificate>-<secret>. The digest lets a node that
-// knows nothing yet recognise its cluster; the secret says to the cluster that it may join, and in which role. Pure.
+// Parses and formats join tokens in SwarmKit's format: SWMTKN-1-<root certificate digest>-<secret>. The digest lets a
+// new node authenticate the cluster. The secret authorizes the node and determines its role. Pure.
 
 import { SwarmError } from "../base/errors.ts";
 import type { Random } from "../base/random.ts";
@@ -7,11 +7,11 @@ import type { Random } from "../base/random.ts";
 export interface JoinToken {
   /** "sha256:<64 hex digits>" of the root certificate's DER. */
   readonly caDigest: string;
-  /** 25 characters of base 36. */
+  /** 25 base-36 characters. */
   readonly secret: string;
 }
 
-/** No token is longer; a server looks at nothing longer. */
+/** Servers reject longer input unread. */
 export const JOIN_TOKEN_LENGTH_MAX = 128;
 
 const DIGEST_LENGTH = 50;
@@ -19,9 +19,9 @@ const SECRET_LENGTH = 25;
 const SECRET_BYTES = 16;
 const FORM = /^SWMTKN-1-([0-9a-z]{50})-([0-9a-z]{25})$/;
 const DIGEST = /^sha256:([0-9a-f]{64})$/;
-const HINT = "copy the whole token that `tsswarm swarm join-token worker` shows on a manager";
+const HINT = "copy the complete token that `tsswarm swarm join-token worker` prints on a manager";
 
-/** Throws InvalidArgument that says what is wrong with the text, and never holds the secret. */
+/** Throws InvalidArgument with a message that never contains the secret. */
 export function parseJoinToken(text: string): JoinToken {
   const token = text.trim();
   const [form, digest = "", secret = ""] = FORM.exec(token) ?? [];
@@ -40,7 +40,7 @@ export function formatJoinToken(token: JoinToken): string {
   return `SWMTKN-1-${BigInt(`0x${hex}`).toString(36).padStart(DIGEST_LENGTH, "0")}-${token.secret}`;
 }
 
-/** A token with a fresh secret of 128 bits for the cluster whose root certificate has this digest. */
+/** Creates a token with a new 128-bit secret. */
 export function newJoinToken(caDigest: string, random: Random): string {
   let value = 0n;
   for (const byte of random.bytes(SECRET_BYTES)) value = value * 256n + BigInt(byte);
@@ -51,7 +51,7 @@ function fault(token: string): string {
   if (token === "") return "it is empty";
   if (token.length > JOIN_TOKEN_LENGTH_MAX) return "it is too long";
   const version = /^SWMTKN-(\d+)-/.exec(token)?.[1];
-  if (version === undefined) return "it does not begin with SWMTKN-1-";
-  if (version !== "1") return `it is of version ${version}, and this tsswarm knows version 1`;
-  return "after SWMTKN-1- there are 50 characters, a dash and 25 characters, all small letters and digits";
+  if (version === undefined) return "it does not start with SWMTKN-1-";
+  if (version !== "1") return `token version ${version} is not supported; only version 1 is`;
+  return "SWMTKN-1- must be followed by 50 characters, a dash and 25 characters, all lowercase letters or digits";
 }

@@ -1,36 +1,36 @@
-// What a program can store and say, as one number: its level. Managers and nodes of two releases work side by side during an upgrade,
-// and an older one drops what it does not know; so what is new is listed here, and stored only once every manager knows it. How that is
-// kept is docs/decisions/0037.
+// Format levels: one number for what a release can store and send. Two releases run side by side during an upgrade, and
+// the older one drops fields that it does not know. New features are therefore stored only once every manager supports
+// their level. See docs/decisions/0037.
 
-/** The version of this tsswarm, as package.json has it. */
+/** Must match package.json. */
 export const VERSION = "0.3.0";
 
-/** The first release of each level, from level 1. */
+/** The first release of each level, starting at level 1. */
 const FIRST_RELEASES = ["0.1.0", "0.2.0", "0.3.0"] as const;
 
-/** Of this program. */
+/** The level of this binary. */
 export const LEVEL: number = FIRST_RELEASES.length;
 
 export interface Program {
   readonly level: number;
-  /** Empty: not known. */
+  /** Empty if unknown. */
   readonly version: string;
 }
 
 export const THIS_PROGRAM: Program = { level: LEVEL, version: VERSION };
 
-/** The first release that has the level. */
+/** The first release that supports the level. */
 export function releaseOf(level: number): string {
-  return FIRST_RELEASES[level - 1] ?? `of level ${level}`;
+  return FIRST_RELEASES[level - 1] ?? `with format level ${level}`;
 }
 
-/** Of the program with this version, as nodes report it. What cannot be read counts as the first one; what is newer knows all of ours. */
+/** The level of a version that a node reports. An unparsable version is level 1, and a newer one has our level. */
 export function levelOfVersion(version: string): number {
   const asked = partsOf(version);
   return Math.max(1, FIRST_RELEASES.findLastIndex((first) => !isBefore(asked, partsOf(first))) + 1);
 }
 
-/** One that says nothing of itself is the first release. */
+/** A peer that reports no level is the first release. */
 export function programOf(said: Program | undefined): Program {
   return said === undefined || said.level === 0 ? { level: 1, version: releaseOf(1) } : said;
 }

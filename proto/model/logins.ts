@@ -1,4 +1,4 @@
-// Which of the stored registry logins apply to a pull, and in which order. Managers and nodes go by the same rule.
+// Decides which stored registry credentials a pull tries, and in which order. Managers and nodes share this rule.
 
 import { RegistryCredential_State } from "../gen/objects.ts";
 import type { RegistryLogin } from "../gen/specs.ts";
@@ -6,7 +6,7 @@ import type { WholeRegistryCredential } from "./objects.ts";
 
 export const LoginState: typeof RegistryCredential_State = RegistryCredential_State;
 
-/** Given by `login --cluster`, as opposed to `--with-registry-auth`. */
+/** Stored by `login --cluster`, as opposed to `--with-registry-auth`. */
 export function isClusterLogin({ deploymentId, serviceId }: WholeRegistryCredential): boolean {
   return serviceId === "" && deploymentId === "";
 }
@@ -15,7 +15,7 @@ export function hasSucceeded({ state }: WholeRegistryCredential): boolean {
   return state === LoginState.SUCCEEDED || state === LoginState.WITHDRAWN;
 }
 
-/** Among the logins for one registry: that of the latest successful deploy. */
+/** Of one registry's credentials, returns those of the latest successful deploy. */
 export function fallbackAmong(credentials: readonly WholeRegistryCredential[]): WholeRegistryCredential | undefined {
   let latest: WholeRegistryCredential | undefined;
   for (const each of credentials)
@@ -23,7 +23,9 @@ export function fallbackAmong(credentials: readonly WholeRegistryCredential[]): 
   return latest;
 }
 
-/** The fallback, then the different login before it: a deploy can succeed with a login that does not work. */
+/**
+ * Returns the fallback and the previous distinct one, because a deploy can succeed with credentials that do not work.
+ */
 export function fallbacksAmong(credentials: readonly WholeRegistryCredential[]): readonly WholeRegistryCredential[] {
   const latest = fallbackAmong(credentials);
   if (latest === undefined) return [];
@@ -35,7 +37,7 @@ export function newestFirst(credentials: readonly WholeRegistryCredential[]): re
   return credentials.toSorted((a, b) => (isLater(a, b) ? -1 : 1));
 }
 
-/** Among the logins for one registry: the service's own, the newer first; then the cluster's; then the fallbacks. */
+/** Orders one registry's credentials: the service's own (newest first), then the cluster's, then the fallbacks. */
 export function credentialsInOrder(
   credentials: readonly WholeRegistryCredential[],
   serviceId: string,
@@ -45,7 +47,7 @@ export function credentialsInOrder(
   return all.filter(({ spec }, at) => all.findIndex((other) => isSameLogin(spec, other.spec)) === at);
 }
 
-/** The logins that a pull from the registry tries. */
+/** The credentials to try for a pull from the registry. */
 export function loginsInOrder(
   credentials: Iterable<WholeRegistryCredential>,
   { registry, serviceId = "" }: { readonly registry: string; readonly serviceId?: string | undefined },
@@ -55,7 +57,7 @@ export function loginsInOrder(
   return credentialsInOrder(all, serviceId).map(({ spec }) => ({ ...spec, registry }));
 }
 
-/** Registries lock accounts after repeated failures, so a login is tried once. */
+/** Used to try the same credentials only once, because registries lock accounts after repeated failures. */
 export function isSameLogin(a: RegistryLogin, b: RegistryLogin): boolean {
   return (["username", "password", "identityToken", "registryToken"] as const).every((key) => a[key] === b[key]);
 }

@@ -1,13 +1,13 @@
-// Figures for Prometheus, as the parts of a daemon give them when asked. A part keeps its own numbers; nothing is registered, so a series
-// is gone with what it is about.
+// Types and helpers for Prometheus metrics. Each component keeps its own numbers and reports them on request. There is
+// no registry, so a series disappears with its object.
 
 export type MetricLabels = Readonly<Record<string, string>>;
 
 export interface MetricPoint {
-  /** An empty value is left out: to Prometheus that is the same. */
+  /** Empty values are omitted, which is equivalent in Prometheus. */
   readonly labels?: MetricLabels;
   readonly value: number;
-  /** In a histogram. */
+  /** Histograms only. */
   readonly suffix?: "_bucket" | "_sum" | "_count";
 }
 
@@ -30,7 +30,7 @@ export function counter(name: `${string}_total`, help: string, points: Points): 
 
 const BOUNDS_MS = [0.5, 1, 2.5, 5, 10, 25, 50, 100, 250, 500, 1_000, 2_500, 5_000, 10_000, Infinity];
 
-/** How long something took, each time. */
+/** A histogram of durations. */
 export class Durations {
   readonly #buckets = BOUNDS_MS.map((boundMs) => ({ boundMs, count: 0 }));
   #count = 0;
@@ -51,7 +51,7 @@ export class Durations {
   }
 }
 
-/** OpenMetrics' canonical numbers: "0.5", "1.0", "+Inf". */
+/** Formats a bucket limit in OpenMetrics' canonical form: "0.5", "1.0", "+Inf". */
 function boundText(seconds: number): string {
   if (seconds === Infinity) return "+Inf";
   return Number.isInteger(seconds) ? seconds.toFixed(1) : String(seconds);

@@ -1,5 +1,5 @@
-// How tasks are moved from one node to another (drain, rebalance): whether the new one starts first, and how many are to run meanwhile.
-// Pure; the orchestrator goes by it, the command shows it.
+// Rules for moving tasks between nodes in a drain or rebalance: whether the replacement starts first, and how many
+// tasks must keep running. The orchestrator applies them and the CLI displays them. Pure.
 
 import { UpdateConfig_Order } from "../gen/specs.ts";
 import type { WholeServiceSpec } from "./objects.ts";
@@ -7,29 +7,34 @@ import { replicasOf } from "./service-mode.ts";
 import { hasExclusiveData } from "./storage.ts";
 import { planOf } from "./update-plan.ts";
 
-/** Task.cause of the tasks that take the place of those of a drained node, and of those that are moved for the balance. */
+/** Task.cause values of replacements created by a drain and by a rebalance. */
 export const DRAIN_CAUSE = "drain";
 export const REBALANCE_CAUSE = "rebalance";
 
-/** Task.cause of a standby for a task that its data keeps on a node that is down or no longer the right one. */
+/** Task.cause of a standby for a task whose data ties it to a node that is down or no longer suitable. */
 export const VOLUME_CAUSE = "volume";
 
-/** The order of a drain: start-first, unless the service says stop-first, or has data for one writer and does not say start-first. */
+/**
+ * A drain is start-first, unless the service specifies stop-first, or has single-writer data and does not specify
+ * start-first.
+ */
 export function drainsStopFirst(spec: WholeServiceSpec): boolean {
   return movesStopFirst(spec) || usesStandby(spec);
 }
 
-/** Is a task that is moved stopped only once its successor is prepared, and the successor started only once the task has ended? */
+/**
+ * Whether a moved task stops only after its replacement is prepared, and the replacement starts only after that stop.
+ */
 export function usesStandby(spec: WholeServiceSpec): boolean {
   return hasExclusiveData(spec) && !planOf(spec.update).startFirst;
 }
 
-/** Does the service state that two tasks of a slot may not run at once? */
+/** Whether the service forbids two tasks of a slot from running at once. */
 export function movesStopFirst(spec: WholeServiceSpec): boolean {
   return spec.update.order === UpdateConfig_Order.STOP_FIRST;
 }
 
-/** Tasks that run on while others stop first. */
+/** The number of tasks that must keep running during stop-first moves. */
 export function leastAvailable(spec: WholeServiceSpec): number {
   const replicas = replicasOf(spec) ?? 0;
   return spec.minAvailable ?? Math.max(0, replicas - planOf(spec.update).parallelism);

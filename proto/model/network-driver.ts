@@ -1,46 +1,46 @@
-// The kinds of networks, by Docker's names.
+// Network drivers and their options, with Docker's names.
 
 import type { Network } from "../gen/objects.ts";
 
 export const OVERLAY_DRIVER = "overlay";
-/** Containers of one node reach each other, and no other node's. */
+/** Connects containers on the same node only. */
 export const BRIDGE_DRIVER = "bridge";
-/** Containers are in the network that a device of their node is in, with addresses of their own there. */
+/** Gives containers their own addresses on the network of a host interface. */
 export const MACVLAN_DRIVER = "macvlan";
 export const MTU_OPTION = "com.docker.network.driver.mtu";
-/** Of a macvlan network: the name of that device. */
+/** The host interface of a macvlan network. */
 export const PARENT_OPTION = "parent";
-/** Of an overlay network: how its packets go from node to node. */
+/** How an overlay network carries packets between nodes. */
 export const DATAPATH_OPTION = "tsswarm.datapath";
-/** Encapsulated, which is what there is without the option; or as they are, along routes. */
+/** Encapsulated (the default), or routed without encapsulation. */
 export const DATAPATHS = ["vxlan", "direct"] as const;
-/** The node's own network. */
+/** The host's network namespace. */
 export const HOST_DRIVER = "host";
-/** No network at all. */
+/** No networking. */
 export const NULL_DRIVER = "null";
 
-/** Names that stand for what is there already. */
+/** Reserved names of built-in networks. */
 export const PREDEFINED_NETWORKS: readonly string[] = ["bridge", "host", "none", "ingress"];
 
-/** Of a container that is no task, on one network. */
+/** Per standalone container and network. */
 export const ALIASES_MAX = 256;
 
-/** Whether such a container can be called so. */
+/** Whether the name is a valid alias for a standalone container. */
 export function isAlias(name: string): boolean {
   return /^\P{Cc}{1,255}$/u.test(name);
 }
 
-/** Whether packets of an overlay network go from node to node without encapsulation. */
+/** Whether an overlay network routes packets without encapsulation. */
 export function isDirect(of: { readonly driver: string; readonly options: Readonly<Record<string, string>> }): boolean {
   return of.driver === OVERLAY_DRIVER && of.options[DATAPATH_OPTION] === "direct";
 }
 
-/** Bytes that VXLAN adds to a packet between nodes whose data path has this address. */
+/** Bytes that VXLAN adds to each packet, which depends on the data path's address family. */
 export function vxlanOverhead(dataPathAddr: string): number {
   return dataPathAddr.includes(":") ? 70 : 50;
 }
 
-/** "swarm": the same network on every node; "local": each node has its own. */
+/** A "swarm" network spans all nodes. A "local" one exists separately on each node. */
 export function networkScope({ spec }: Pick<Network, "spec">): "swarm" | "local" {
   return spec?.driver === HOST_DRIVER || spec?.driver === NULL_DRIVER ? "local" : "swarm";
 }

@@ -1,4 +1,4 @@
-// The filters of `network ls` and `network prune`, for the networks of one machine and of the cluster.
+// Filters for `network ls` and `network prune`, on local and cluster networks.
 
 import type { Filter } from "../gen/control.ts";
 import { type FilterTable, byBoolean, byLabels, byPattern, compileFilters, oneOf } from "./filters.ts";
@@ -10,7 +10,7 @@ export function isPredefined({ spec }: WholeNetwork): boolean {
   return PREDEFINED_NETWORKS.includes(spec.name);
 }
 
-/** Throws InvalidArgument for an unknown key or a bad value. A network without a `scope` has that of its driver. */
+/** Throws InvalidArgument for an unknown key or a bad value. `scope` defaults to the driver's. */
 export function selectNetworks<T extends WholeNetwork & { readonly scope?: string }>(
   networks: readonly T[],
   { filters, isUnused }: { readonly filters: readonly Filter[]; readonly isUnused: (network: T) => boolean },

@@ -1,4 +1,4 @@
-// What is said of an image that nobody has. Those of the demo are a command away: they come with tsswarm, and no registry has them.
+// The error for a missing image. Demo images get a hint, because they ship with tsswarm and are in no registry.
 
 import { SwarmError, isSwarmError } from "../base/errors.ts";
 
@@ -9,14 +9,14 @@ export function noSuchImage(ref: string): SwarmError {
   return new SwarmError("NotFound", `No such image: ${ref}${hint === undefined ? "" : `; ${hint}`}`);
 }
 
-/** Why an image cannot be had, with what helps where something does. */
+/** Appends the hint to an error about a demo image. */
 export function withDemoHint(ref: string, error: unknown): unknown {
   const hint = demoHint(ref);
   if (hint === undefined || !isSwarmError(error)) return error;
   return new SwarmError(error.code, `${error.message}; ${hint}`, { cause: error, details: error.details });
 }
 
-/** Undefined: `ref` names no image of the demo. */
+/** Returns undefined unless `ref` is a demo image. */
 export function demoHint(ref: string): string | undefined {
   return DEMO.test(ref)
     ? "tsswarm/demo:1 and tsswarm/demo:2 come with tsswarm: run `tsswarm image load --demo` on each node"

@@ -1,5 +1,5 @@
-// The stored objects with their parts guaranteed. The wire allows every sub-message to be absent; inside the rooms it never
-// is: `whole*` is called once where an object comes in (wire, log, snapshot) and fills what is missing with empty parts.
+// Normalized forms of the stored objects. Protobuf allows any sub-message to be absent. Each object is normalized once,
+// where it enters (RPC, log, snapshot), by filling in empty sub-messages, so other code never checks for them.
 
 import {
   type Attachment,
@@ -137,7 +137,7 @@ export function wholeFile(file: StoredFile = StoredFile.create()): WholeFile {
   return { ...file, meta: file.meta ?? Meta.create(), spec: file.spec ?? FileSpec.create() };
 }
 
-/** With a copy of the bytes: decoded ones are a view of the message, and would keep a whole snapshot in memory. */
+/** Copies the bytes, because decoded ones are a view of the message and would keep a whole snapshot in memory. */
 export function wholeFileVersion(version: FileVersion): WholeFileVersion {
   return { ...version, meta: version.meta ?? Meta.create(), data: new Uint8Array(version.data) };
 }

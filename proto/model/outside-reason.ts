@@ -1,7 +1,7 @@
-// Why something failed, as it is told outside the cluster. Two common mistakes put a password into such a sentence: a whole command line
-// given as the program, and a login in the device of a volume.
+// Redacts failure messages before they leave the cluster. Two common mistakes put a password in one: passing a whole
+// command line as the executable, and credentials in a volume's device.
 
-/** To the end of the text, which may repeat the line, or be cut short within it. */
+/** Matches to the end of the text, which may repeat the command line or be truncated inside it. */
 const COMMAND_LINE = /(exec: "(?:(?!": )[^\s=])*)[\s=].*/s;
 const LOGIN = /\/\/[^\s/]*@/g;
 

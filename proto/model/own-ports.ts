@@ -1,5 +1,5 @@
-// The ports that the cluster needs on its machines. Whoever adds a listener between nodes adds it here: no service can
-// publish them anew.
+// The host ports that the cluster reserves. Add any new node-to-node listener here, so that services cannot newly
+// publish its port.
 
 import { DEFAULTS } from "./defaults.ts";
 import type { ProtocolName } from "./port.ts";
@@ -7,22 +7,21 @@ import type { ProtocolName } from "./port.ts";
 export interface OwnPort {
   readonly port: number;
   readonly protocol: ProtocolName;
-  /** Follows "port 2377/tcp is the cluster's own: ". */
+  /** The port's purpose, as a clause for error messages. */
   readonly use: string;
-  /** Of the daemon and a service that publishes it, the one that had it first on a node keeps it there. */
+  /** The daemon or a service that publishes the port keeps it on a node, whichever bound it first. */
   readonly yields?: true;
 }
 
 export interface OwnPortsOptions {
-  /** host:port of managers, or what this node listens on. */
+  /** The host:port of the managers, or this node's listen addresses. */
   readonly listeners: readonly string[];
-  /** 0: the default. */
+  /** 0 means the default. */
   readonly dataPathPort: number;
-  /** Where a node gives images to others; absent: the default. 0: nowhere. */
+  /** The port for peer-to-peer image transfer. Absent means the default, and 0 means none. */
   readonly imagePort?: number;
 }
 
-/** Each once. */
 export function ownPorts({
   dataPathPort,
   imagePort = DEFAULTS.imagePort,
@@ -32,14 +31,14 @@ export function ownPorts({
   return [
     ...[...new Set(ports)]
       .filter((port) => port > 0)
-      .map((port): OwnPort => ({ port, protocol: "tcp", use: "nodes reach their managers there" })),
+      .map((port): OwnPort => ({ port, protocol: "tcp", use: "nodes use it to connect to managers" })),
     ...(imagePort === 0
       ? []
-      : [{ port: imagePort, protocol: "tcp", use: "nodes give each other images there", yields: true } as const]),
+      : [{ port: imagePort, protocol: "tcp", use: "nodes use it to exchange images", yields: true } as const]),
     {
       port: dataPathPort === 0 ? DEFAULTS.dataPathPort : dataPathPort,
       protocol: "udp",
-      use: "packets of networks between nodes take it",
+      use: "it carries overlay network traffic",
     },
   ];
 }

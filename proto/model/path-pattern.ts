@@ -1,5 +1,5 @@
-// Patterns of paths, as .dockerignore and COPY write them: `*`, `?`, `[a-z]`, `[^a]`, a backslash before a character that is meant
-// as it is, and `**` for any number of folders.
+// Path globs for .dockerignore and COPY: `*`, `?`, `[a-z]`, `[^a]`, backslash escapes, and `**` for any number of
+// directories.
 
 import { SwarmError } from "../base/errors.ts";
 import { type Piece, matchEnds } from "./wildcards.ts";
@@ -13,7 +13,7 @@ export function hasWildcards(text: string): boolean {
   return /[*?[]/.test(text.replaceAll(/\\./gs, ""));
 }
 
-/** Whether a whole path fits. Throws InvalidArgument. */
+/** Returns a matcher for complete paths. Throws InvalidArgument. */
 export function compilePattern(pattern: string): (path: string) => boolean {
   const pieces = patternPieces(pattern);
   return (path) => matchEnds(pieces, path).at(-1) === path.length;
@@ -28,10 +28,10 @@ export function patternPieces(pattern: string): readonly Piece[] {
     if (word === "*") return { kind: "name" };
     if (word === "?") return { kind: "one", takes: (point) => point !== SLASH };
     if (word === "[") throw malformed(pattern, String.raw`a "[" is not closed; write \[ for the character itself`);
-    if (word === "\\") throw malformed(pattern, "it ends in a backslash; folders are divided by /");
+    if (word === "\\") throw malformed(pattern, "it ends with a backslash; use / to separate directories");
     if (!word.startsWith("[")) return { kind: "text", text: unescaped(word) };
     const piece = oneOf(word.slice(1, -1));
-    if (piece === undefined) throw malformed(pattern, "brackets hold characters and ranges, such as [a-z_]");
+    if (piece === undefined) throw malformed(pattern, "brackets must contain characters or ranges, such as [a-z_]");
     return piece;
   });
 }

@@ -5,7 +5,10 @@ import { parseMoment } from "../base/moment.ts";
 import type { Filter } from "../gen/control.ts";
 import { type FilterTable, type JointTest, type Labels, byLabels, compileFilters, invalidFilter } from "./filters.ts";
 
-/** For a caller that prunes in several steps, or asks an older daemon. Throws InvalidArgument for what a prune would refuse. */
+/**
+ * Throws InvalidArgument for filters that a prune would reject. For callers that prune in several steps or call an
+ * older daemon.
+ */
 export function checkPruneFilters(filters: readonly Filter[], nowMs: number): void {
   compileFilters(filters, { ...labelFilters(() => ({})), until: byUntil(() => 0, nowMs) });
 }
@@ -24,7 +27,7 @@ export function labelFilters<T>(labelsOf: (object: T) => Labels): FilterTable<T>
   };
 }
 
-/** The object's time is not after the one given. */
+/** Matches objects whose time is at or before the given one. */
 export function byUntil<T>(timeMsOf: (object: T) => number, nowMs: number): JointTest<T> {
   return {
     together: (values, key) => {
@@ -34,7 +37,10 @@ export function byUntil<T>(timeMsOf: (object: T) => number, nowMs: number): Join
   };
 }
 
-/** One value such as "24h", "2026-01-31T08:00:00Z" or Unix seconds, as Unix milliseconds. Throws InvalidArgument. */
+/**
+ * Parses one value, such as "24h", "2026-01-31T08:00:00Z" or Unix seconds, into Unix milliseconds. Throws
+ * InvalidArgument.
+ */
 export function parseUntil(
   values: readonly string[],
   { key, nowMs }: { readonly key: string; readonly nowMs: number },
@@ -42,11 +48,14 @@ export function parseUntil(
   const [text = "", ...more] = new Set(values);
   if (more.length > 0) throw invalidFilter(key, `more than one ${key} filter specified`);
   try {
-    // Docker takes a date, or a date and an hour, in local time.
+    // Docker reads a date, or a date and an hour, as local time.
     const complete = text.replace(/^\d{4}-\d\d-\d\d$/, "$&T00").replace(/^\d{4}-\d\d-\d\dT\d\d$/, "$&:00");
     return parseMoment(complete, { name: key, nowMs });
   } catch (error) {
     if (!isSwarmError(error)) throw error;
-    throw invalidFilter(`${key}=${text}`, "it is a time such as 2026-01-31T08:00:00Z, or a duration such as 24h");
+    throw invalidFilter(
+      `${key}=${text}`,
+      "it must be a timestamp such as 2026-01-31T08:00:00Z, or a duration such as 24h",
+    );
   }
 }

@@ -1,4 +1,4 @@
-// Names for services and containers that were given none: an adjective and a thing, with enough combinations to seldom meet.
+// Generates adjective_noun names for unnamed services and containers, with enough combinations to make collisions rare.
 
 import type { Random } from "../base/random.ts";
 

@@ -1,8 +1,8 @@
-// Whether a node of the list has ever been here, or only got a certificate: its machine was lost before it registered, or it gave up.
+// Distinguishes nodes that have registered from those that only got a certificate and never connected.
 
 import type { WholeNode } from "./objects.ts";
 
-/** Every daemon names its host when it registers. */
+/** Every daemon reports its hostname when it registers. */
 export function hasRegistered(node: WholeNode): boolean {
   return node.description.hostname !== "";
 }

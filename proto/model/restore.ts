@@ -1,5 +1,5 @@
-// The terms of a held restore that managers and the command share. After a restore, tasks that the backup does not have are stored as
-// "kept" tasks, and run until the operator applies the backup (docs/decisions/0046).
+// Definitions for a held restore, shared by managers and the CLI. After a restore, tasks that are missing from the
+// backup are stored as "kept" tasks and run until the operator applies the backup (docs/decisions/0046).
 
 import { NodeStatus_State, type RestoreHold } from "../gen/objects.ts";
 import type { WholeCluster, WholeNode, WholeTask } from "./objects.ts";
@@ -9,7 +9,7 @@ import { TaskState } from "./task-state.ts";
 export const APPLY_COMMAND = "'tsswarm system restore --apply'";
 export const STATUS_COMMAND = "'tsswarm system restore --status'";
 
-/** The status message of a task of the backup that its node no longer has. */
+/** The status message of a task that is in the backup but no longer on its node. */
 export const GONE_MESSAGE = "the task ended after the restored backup was made";
 
 interface View {
@@ -22,17 +22,20 @@ export function holdOf(view: Pick<View, "clusters">): RestoreHold | undefined {
   return view.clusters.all()[0]?.restore;
 }
 
-/** Reads every task, but only during a hold. */
+/** Scans all tasks, but only during a hold. */
 export function keptTasks(view: View): readonly WholeTask[] {
   return holdOf(view) === undefined ? [] : view.tasks.all().filter(({ kept }) => kept !== undefined);
 }
 
-/** A kept task of a node before 0.3.0: it may belong to any service. */
+/** A kept task from a node before 0.3.0, whose service is unknown. */
 export function isUnidentified({ kept, serviceId }: WholeTask): boolean {
   return kept !== undefined && serviceId === "";
 }
 
-/** Whether the task writes to a named local volume. Its node then tells where the data is, even if it has ended. */
+/**
+ * Whether the task writes to a named local volume. If so, its node shows where the data is, even after the task has
+ * stopped.
+ */
 export function writesLocalVolume({ spec }: WholeTask): boolean {
   return spec.container.mounts.some((mount) => !mount.readOnly && storageKindOf(mount) === "local");
 }

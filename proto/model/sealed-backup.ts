@@ -1,4 +1,4 @@
-// How a sealed backup begins, for the daemon that writes it and the command that makes sure of it.
+// The header of an encrypted backup, which the daemon writes and the CLI verifies.
 
-/** As long as the first line of a plain one. */
+/** Has the same length as the first line of an unencrypted backup. */
 export const SEALED_BACKUP = "tsswarm sealed\n";

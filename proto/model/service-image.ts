@@ -1,5 +1,5 @@
-// The image of a service in two parts: the name that people gave, and the digest that the name stood for then. Here is what the two come to
-// and how they are shown, as docker does it.
+// A service's image consists of the name that the user gave and the digest that it resolved to. These helpers combine
+// and display the two as Docker does.
 
 import type { PinnedImage, ResolveImageResponse } from "../gen/local.ts";
 import type { ContainerSpec, ServiceSpec } from "../gen/specs.ts";
@@ -8,25 +8,25 @@ import { type WholeService, type WholeServiceSpec, wholeServiceSpec } from "./ob
 
 type ServiceImage = Pick<ContainerSpec, "image" | "imageDigest">;
 
-/** What every task runs: "sha256:<hex>"; undefined: what the name stands for on its node. */
+/** The digest that every task runs, "sha256:<hex>". If undefined, each node resolves the name itself. */
 export function imageDigestOf({ image, imageDigest = "" }: ServiceImage): string | undefined {
   const named = image.slice(nameLength(image) + 1);
   return named === "" ? imageDigest || undefined : named;
 }
 
-/** All that is known: "web:1@sha256:...". */
+/** The name with its digest: "web:1@sha256:...". */
 export function imageText(spec: ServiceImage): string {
   const digest = imageDigestOf(spec);
   return digest === undefined || spec.image.includes("@") ? tagged(spec.image) : `${tagged(spec.image)}@${digest}`;
 }
 
-/** For tables: "web:1". A digest is shown where there is no tag that people would know it by. */
+/** The short form for tables: "web:1". The digest is shown only if there is no tag. */
 export function imageTitle({ image }: ServiceImage): string {
   const name = image.slice(0, nameLength(image));
   return hasTag(name) ? name : tagged(image);
 }
 
-/** "web" and "docker.io/library/web:latest" are the same tag. An id and a name with a digest are no tag. */
+/** "web" and "docker.io/library/web:latest" are the same tag. IDs and digest references are not tags. */
 export function isSameTag(a: string, b: string): boolean {
   return tagOfImage(a) !== undefined && tagOfImage(a) === tagOfImage(b);
 }
@@ -38,7 +38,7 @@ export function pinnedImageOf({ id, spec: { task } }: Pick<WholeService, "id" | 
   return { image, digest, platforms: placement.imagePlatforms, local, serviceId: id };
 }
 
-/** The spec with the answer of a lookup. */
+/** Applies the result of resolving the image to the spec. */
 export function withPinned(
   spec: ServiceSpec,
   { digest, local, platforms }: Pick<ResolveImageResponse, "digest" | "platforms" | "local">,
@@ -53,7 +53,10 @@ export function withPinned(
   return { ...whole, task };
 }
 
-/** The warning for a service whose name stops meaning a local image; empty for any other change. `next` is not a local image. */
+/**
+ * The warning for a service whose image name no longer resolves to a local image, or "" for any other change. `next`
+ * must not be a local image.
+ */
 export function leavesLocalImage(
   current: PinnedImage | undefined,
   next: Pick<PinnedImage, "image" | "digest">,
@@ -64,7 +67,7 @@ export function leavesLocalImage(
   return `image ${next.image} now comes from its registry: the service moves from the local image of ${current.local.node} to ${source}.`;
 }
 
-/** With the tag that it means; what may be the beginning of an id has none. */
+/** Adds the default tag, unless the name could be an ID prefix. */
 function tagged(image: string): string {
   return image.includes("@") || hasTag(image) || /^[0-9a-f]*$/.test(image) ? image : `${image}:latest`;
 }

@@ -1,4 +1,4 @@
-// The modes of a service and what they have in common: does it have a number of replicas, does it end, is it bound to nodes.
+// Service modes and their properties.
 
 import { never } from "../base/assert.ts";
 import { type CronSchedule, type RestartPolicy, RestartPolicy_Condition } from "../gen/specs.ts";
@@ -6,7 +6,7 @@ import type { WholeServiceSpec } from "./objects.ts";
 
 type Spec = Pick<WholeServiceSpec, "mode">;
 
-/** Docker's words, as `--mode` takes them. */
+/** The values of `--mode`. */
 export const SERVICE_MODES = ["replicated", "global", "replicated-job", "global-job"] as const;
 export type ServiceMode = (typeof SERVICE_MODES)[number];
 
@@ -24,37 +24,39 @@ export function modeOf({ mode }: Spec): ServiceMode {
   }
 }
 
-/** Replicas asked for; undefined in the other modes. */
+/** Desired replicas. Undefined unless the mode is replicated. */
 export function replicasOf({ mode }: Spec): number | undefined {
   return mode.$case === "replicated" ? mode.value.replicas : undefined;
 }
 
-/** Of a replicated job: tasks of a run that are to end well; undefined in the other modes. */
+/** The number of tasks that must succeed per run. Undefined unless it is a replicated job. */
 export function completionsOf({ mode }: Spec): number | undefined {
   return mode.$case === "replicatedJob" ? mode.value.totalCompletions : undefined;
 }
 
-/** Of a replicated job: tasks of a run at once; undefined in the other modes. */
+/** The number of tasks that may run at once. Undefined unless it is a replicated job. */
 export function maxConcurrentOf({ mode }: Spec): number | undefined {
   return mode.$case === "replicatedJob" ? mode.value.maxConcurrent || mode.value.totalCompletions : undefined;
 }
 
-/** Does each task belong to a node (slot 0) instead of a numbered slot? */
+/** Whether each task belongs to a node (slot 0) instead of a numbered slot. */
 export function isGlobal({ mode }: Spec): boolean {
   return mode.$case === "global" || mode.$case === "globalJob";
 }
 
-/** Do its tasks run to an end? */
+/** Whether tasks run to completion. */
 export function isJob({ mode }: Spec): boolean {
   return mode.$case === "replicatedJob" || mode.$case === "globalJob";
 }
 
-/** When a job is to run; undefined: once. */
+/** Undefined for a job that runs once. */
 export function scheduleOf({ mode }: Spec): CronSchedule | undefined {
   return mode.$case === "replicatedJob" || mode.$case === "globalJob" ? mode.value.schedule : undefined;
 }
 
-/** The restart policy in force: a job that has done its work is not done again, so `any` is on-failure there (Docker). */
+/**
+ * The effective restart policy. As in Docker, `any` means on-failure for a job, so that completed work is not repeated.
+ */
 export function restartPolicyOf(spec: Pick<WholeServiceSpec, "mode" | "task">): RestartPolicy {
   const { restart } = spec.task;
   if (!isJob(spec) || restart.condition !== RestartPolicy_Condition.ANY) return restart;

@@ -1,4 +1,4 @@
-// What managers and the command both know of stacks: the label that says whose an object is, and the words for deployments and their steps.
+// Stack definitions shared by managers and the CLI: the namespace label, and helpers for deployments and their steps.
 
 import { Meta } from "../gen/objects.ts";
 import {
@@ -41,7 +41,7 @@ export function isRemoval({ action }: Pick<DeploymentStep, "action">): boolean {
   return action === Action.REMOVE || action === Action.REMOVE_FIRST;
 }
 
-/** The step without what it was to write. */
+/** The step without the object that it writes. */
 export function withoutPayload(step: Step): Step {
   return { ...step, network: undefined, file: undefined, service: undefined };
 }

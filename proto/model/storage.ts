@@ -1,5 +1,5 @@
-// Which mounts of a service hold data, and of what kind. Managers place and order tasks by this, and warnings are worded from it. It reads
-// specifications only; what the nodes really have is in the managers' store.
+// Classifies a service's mounts by the kind of data they hold. Managers use this to place tasks, order updates and
+// warn. It reads only specs: the nodes' actual volumes are in the managers' store.
 
 import { isSwarmError } from "../base/errors.ts";
 import { type Mount, Mount_Type, VolumePolicy } from "../gen/specs.ts";
@@ -8,12 +8,13 @@ import { isGlobal, replicasOf } from "./service-mode.ts";
 import { type TemplateFacts, fillIn, isTemplate } from "./task-template.ts";
 
 /**
- * local: a named volume in a folder of the node. shared: a volume with a `device`, or a bind mount, which other nodes may reach too.
- * none: nothing that outlives the task.
+ * - local: a named volume in a directory of the node.
+ * - shared: a volume with a `device`, or a bind mount, which other nodes may also reach.
+ * - none: nothing that outlives the task.
  */
 export type StorageKind = "local" | "shared" | "none";
 
-/** A manager cannot look at a node's files, so sockets are known by their names. */
+/** Managers cannot inspect a node's files, so sockets are recognized by name. */
 const NOT_DATA = /(^|[/._-])sock(et)?$|^\/(dev\/log|etc\/localtime|etc\/timezone)$/;
 const FILE_SERVER_TYPES = /^(nfs4?|cifs|smb3)$/;
 const PER_TASK = /\{\{[^}]*\.Task\.(ID|Name)\b/;
@@ -41,19 +42,20 @@ export function isPerSlot({ source }: Mount): boolean {
   return PER_SLOT.test(source);
 }
 
-/** The name is different on each node. */
+/** Whether the source name differs per node. */
 export function isPerNode({ source }: Mount): boolean {
   return PER_NODE.test(source);
 }
 
-/** A service that is scaled to 0 counts: it is most often scaled back. */
+/** Includes a service scaled to 0, which is usually scaled back to 1. */
 export function isSingleReplica(spec: WholeServiceSpec): boolean {
   return (replicasOf(spec) ?? Infinity) <= 1;
 }
 
 /**
- * The writable mounts that only one task at a time may use: all those of a single-replica or global service, and the per-slot ones of
- * other replicated services. Jobs have none. `mounts` are those of a task, which may be older than the service's.
+ * The writable mounts that only one task at a time may use: all of them for a single-replica or global service, the
+ * per-slot ones for other replicated services, and none for jobs. `mounts` may be a task's, which can be older than the
+ * service's.
  */
 export function exclusiveMounts(
   spec: WholeServiceSpec,
@@ -68,7 +70,10 @@ export function hasExclusiveData(spec: WholeServiceSpec): boolean {
   return exclusiveMounts(spec).length > 0;
 }
 
-/** Whether rebalancing leaves the service alone: a move would interrupt its only writer, or take a reader away from a local volume. */
+/**
+ * Whether rebalancing skips the service, because a move would interrupt its only writer or separate a reader from a
+ * local volume.
+ */
 export function staysWithData(spec: WholeServiceSpec): boolean {
   const isBound = (mount: Mount): boolean =>
     storageKindOf(mount) === "local" && (isSingleReplica(spec) || isPerSlot(mount));
@@ -82,7 +87,10 @@ export interface SlotOfService {
   readonly slot: number;
 }
 
-/** The mount's source with service and slot filled in. One that depends on the node or the task, or cannot be filled in, stays a template. */
+/**
+ * Renders the mount's source for a service and slot. It stays a template if it depends on the node or task, or fails to
+ * render.
+ */
 export function sourceIn(mount: Mount, { serviceId, serviceLabels, serviceName, slot }: SlotOfService): string {
   const { source } = mount;
   if (!isTemplate(source) || isPerNode(mount) || PER_TASK.test(source)) return source;
@@ -94,7 +102,7 @@ export function sourceIn(mount: Mount, { serviceId, serviceLabels, serviceName, 
   try {
     return fillIn(source, facts);
   } catch (error) {
-    // The node rejects such a task, with the reason.
+    // The node rejects such a task and reports the reason.
     if (isSwarmError(error, "InvalidArgument")) return source;
     throw error;
   }
@@ -103,7 +111,7 @@ export function sourceIn(mount: Mount, { serviceId, serviceLabels, serviceName, 
 /** The values of `--on-volume-unavailable`. */
 export type VolumePolicyName = "wait" | "empty";
 
-/** The service's own setting, else the cluster's. Without `spec`, the cluster's. */
+/** The service's setting if it has one, otherwise the cluster's. */
 export function volumePolicyOf(
   cluster: Pick<WholeCluster, "spec"> | undefined,
   spec?: Pick<WholeServiceSpec, "onVolumeUnavailable">,

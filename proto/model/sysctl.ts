@@ -1,6 +1,6 @@
-// Kernel settings by the name of what they belong to, as both managers and nodes ask.
+// Classifies sysctl names, for managers and nodes.
 
-/** Of a network namespace. Names have dots, or slashes where a part of them holds a dot. */
+/** Whether it belongs to a network namespace. Names use dots, or slashes if a component contains a dot. */
 export function isNetworkSysctl(name: string): boolean {
   return /^net[./]/.test(name);
 }

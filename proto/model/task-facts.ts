@@ -1,5 +1,5 @@
-// What templates see of a task on its node, and the host name that results. The node gives that name to the container and the leader
-// sends it to the task's peers, so both work it out here.
+// Builds a task's template context and renders its hostname. The node sets the hostname and the leader sends it to the
+// task's peers, so both use this code.
 
 import { SwarmError } from "../base/errors.ts";
 import type { Platform } from "../gen/specs.ts";
@@ -26,7 +26,7 @@ export function factsOf(task: WholeTask, node: NodeFacts): TemplateFacts {
   };
 }
 
-/** Empty: its service sets none. Throws InvalidArgument when a template does not result in a host name. */
+/** Returns "" if the service sets no hostname. Throws InvalidArgument if the template renders to an invalid one. */
 export function hostnameOf(task: WholeTask, node: NodeFacts): string {
   const text = task.spec.container.hostname;
   if (!isTemplate(text)) return text;
@@ -34,6 +34,6 @@ export function hostnameOf(task: WholeTask, node: NodeFacts): string {
   if (isHostName(hostname)) return hostname;
   throw new SwarmError(
     "InvalidArgument",
-    `hostname ${JSON.stringify(text)} becomes ${JSON.stringify(hostname)}, which is no host name: letters, digits, '-', '_' and '.', and 63 characters at most`,
+    `hostname ${JSON.stringify(text)} expands to ${JSON.stringify(hostname)}, which is not a valid hostname: use at most 63 letters, digits, '-', '_' and '.'`,
   );
 }

@@ -1,4 +1,4 @@
-// What people call a task: "web.1", and "web.<node id>" where tasks belong to nodes.
+// A task's display name: "web.1", or "web.<node id>" in global modes.
 
 import type { Task } from "../gen/objects.ts";
 

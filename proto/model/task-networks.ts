@@ -1,5 +1,5 @@
-// The networks that a task spec names. Managers store their IDs there. The ingress network is never among them: a task is on it
-// because of its ports.
+// The networks in a task spec, which managers store as IDs. The ingress network is never listed: published ports put a
+// task on it.
 
 import type { WholeTaskSpec } from "./objects.ts";
 

@@ -1,5 +1,5 @@
-// The order of task states and what it means. A task's state only rises; desired state likewise, save that it is the
-// manager's to set (SwarmKit, design/task_model).
+// The order and meaning of task states. A task's state only increases. So does its desired state, which the manager
+// sets (SwarmKit, design/task_model).
 
 import { TaskState } from "../gen/objects.ts";
 import type { WholeTask } from "./objects.ts";
@@ -23,7 +23,7 @@ const NAMES: Readonly<Record<TaskState, string>> = {
   [TaskState.ORPHANED]: "orphaned",
 };
 
-/** "running", as Docker's API words it. */
+/** The name in Docker's API, such as "running". */
 export function taskStateName(state: TaskState): string {
   return NAMES[state];
 }
@@ -33,7 +33,7 @@ export function isEnded(state: TaskState): boolean {
   return state > TaskState.RUNNING;
 }
 
-/** Its program failed, or could not be started. */
+/** The process failed or could not be started. */
 export function isFailed(state: TaskState | undefined): boolean {
   return state === TaskState.FAILED || state === TaskState.REJECTED;
 }
@@ -43,7 +43,7 @@ export function wantsToRun(desired: TaskState): boolean {
   return desired <= TaskState.RUNNING;
 }
 
-/** The task runs, and the manager wants it to. */
+/** The task is running and the manager wants it to be. */
 export function isServing(task: WholeTask): boolean {
   return task.status.state === TaskState.RUNNING && wantsToRun(task.desiredState);
 }

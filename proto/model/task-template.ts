@@ -1,10 +1,10 @@
-// Templates in services, by Docker's names: what of the service, the task and its node may stand in its environment, hostname and mounts.
-// Managers check them, the node fills them in.
+// Templates in a service's environment, hostname and mounts, with Docker's field names. Managers validate them and
+// nodes render them.
 
 import { SwarmError } from "../base/errors.ts";
 import { type Template, compileTemplate } from "../base/template.ts";
 
-/** What a template sees. */
+/** The data available to a template. */
 export interface TemplateFacts {
   readonly Service: {
     readonly ID: string;
@@ -20,7 +20,7 @@ export interface TemplateFacts {
     readonly ID: string;
     /** "web.1.<id>" */
     readonly Name: string;
-    /** The number of the slot; where tasks belong to nodes, the node's id. */
+    /** The slot number, or the node ID in global modes. */
     readonly Slot: string;
   };
 }
@@ -32,15 +32,14 @@ const FIELDS: readonly string[] = [
   ...["Node.ID", "Node.Hostname", "Node.Platform.OS", "Node.Platform.Architecture"],
   ...["Task.ID", "Task.Name", "Task.Slot"],
 ];
-/** Labels of services are looked into. */
+/** Any label may follow this prefix. */
 const LABELS = "Service.Labels.";
 
-/** Is there anything to fill in? */
 export function isTemplate(text: string): boolean {
   return text.includes("{{");
 }
 
-/** Throws InvalidArgument for what is no template, or reads what is not there. */
+/** Throws InvalidArgument for bad syntax or an unknown field. */
 export function checkTemplate(text: string): void {
   if (isTemplate(text)) checkFields(compileTemplate(text));
 }
@@ -48,20 +47,20 @@ export function checkTemplate(text: string): void {
 export function checkFields({ fields }: Template): void {
   for (const path of fields) {
     const name = path.join(".");
-    // The dot alone, in a range.
+    // An empty name is the bare dot inside a range.
     if (name === "" || FIELDS.includes(name) || name.startsWith(LABELS)) continue;
     throw new SwarmError(
       "InvalidArgument",
-      `template parsing error: there is no .${name}; there are ${FIELDS.map((field) => `.${field}`).join(", ")}`,
+      `template parsing error: unknown field .${name}; valid fields are ${FIELDS.map((field) => `.${field}`).join(", ")}`,
     );
   }
 }
 
-/** The text with everything filled in. Throws InvalidArgument when that cannot be, or becomes too long. */
+/** Throws InvalidArgument if rendering fails or the result is too long. */
 export function fillIn(text: string, facts: TemplateFacts): string {
   if (!isTemplate(text)) return text;
   const filled = compileTemplate(text)(facts, STEPS_MAX);
   if (Buffer.byteLength(filled) > TEXT_BYTES_MAX)
-    throw new SwarmError("InvalidArgument", `a template becomes longer than ${TEXT_BYTES_MAX} bytes`);
+    throw new SwarmError("InvalidArgument", `a template expands to more than ${TEXT_BYTES_MAX} bytes`);
   return filled;
 }

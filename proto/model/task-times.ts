@@ -1,5 +1,5 @@
-// A task with a status that somebody reported, and when the managers came to know of it: agents' clocks differ, the managers' own
-// times are what waits are measured by.
+// Applies a reported status to a task and records when the manager received it. Delays are measured from the manager's
+// timestamps, because agents' clocks differ.
 
 import type { UnixMs } from "../base/clock.ts";
 import type { TaskStatus } from "../gen/objects.ts";

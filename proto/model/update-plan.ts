@@ -1,12 +1,12 @@
-// What an update of a service goes by: its state in words, and the rules in force with every default filled in. Pure; the
-// orchestrator steers by it, the command shows it.
+// A service update's state and its effective settings with defaults applied. The orchestrator follows them and the CLI
+// displays them. Pure.
 
 import { type UpdateStatus, UpdateStatus_State } from "../gen/objects.ts";
 import { type UpdateConfig, UpdateConfig_FailureAction, UpdateConfig_Order } from "../gen/specs.ts";
 import { DEFAULTS } from "./defaults.ts";
 import type { WholeService } from "./objects.ts";
 
-/** Docker's words. */
+/** Docker's names. */
 const STATES: Readonly<Record<UpdateStatus_State, string>> = {
   [UpdateStatus_State.UNKNOWN]: "",
   [UpdateStatus_State.UPDATING]: "updating",
@@ -17,7 +17,7 @@ const STATES: Readonly<Record<UpdateStatus_State, string>> = {
   [UpdateStatus_State.ROLLBACK_COMPLETED]: "rollback_completed",
 };
 
-/** Task.cause of the tasks that an update made. */
+/** Task.cause of tasks created by an update. */
 export const UPDATE_CAUSE = "update";
 
 type Status = UpdateStatus | undefined;
@@ -27,19 +27,19 @@ export function updateStateName(state: UpdateStatus_State): string {
   return STATES[state];
 }
 
-/** Are slots being brought to the newest spec? */
+/** Whether an update or rollback is in progress. */
 export function isUnderWay(
   status: Status,
 ): status is In<UpdateStatus_State.UPDATING | UpdateStatus_State.ROLLBACK_STARTED> {
   return status?.state === UpdateStatus_State.UPDATING || status?.state === UpdateStatus_State.ROLLBACK_STARTED;
 }
 
-/** Does the update wait for a person? */
+/** Whether the update is waiting for the user. */
 export function isPaused(status: Status): status is In<UpdateStatus_State.PAUSED | UpdateStatus_State.ROLLBACK_PAUSED> {
   return status?.state === UpdateStatus_State.PAUSED || status?.state === UpdateStatus_State.ROLLBACK_PAUSED;
 }
 
-/** Whether slots of an earlier version keep it: the update is paused, or its canary is not promoted. */
+/** Whether slots stay on an earlier version because the update is paused or its canary is not promoted. */
 export function holdsBack(status: Status): boolean {
   return (status?.canary ?? 0) > 0 || isPaused(status);
 }
@@ -48,21 +48,22 @@ export function isCompleted(status: Status): boolean {
   return status?.state === UpdateStatus_State.COMPLETED || status?.state === UpdateStatus_State.ROLLBACK_COMPLETED;
 }
 
-/** Parts of the messages of an update that waits behind its canary, and of one that completed without some slots. */
+/**
+ * Code matches these fragments in the messages of an update that waits for its canary, and of one that skipped slots.
+ */
 export const AFTER_CANARY = "after its canary";
 export const EXCEPT_FOR = "except for";
 
-/** Did failures pause it or roll it back? What a person does leaves no reason. */
+/** Whether failures caused the pause or rollback. User actions set no reason. */
 export function stoppedByFailures({ reason }: UpdateStatus): boolean {
   return reason !== "" && !reason.startsWith(`update paused ${AFTER_CANARY}`);
 }
 
-/** Whether it completed without some slots. Its message names them. */
+/** Whether the update completed but skipped some slots, which its message names. */
 export function leftSlotsOut({ completedAtMs, message }: UpdateStatus): boolean {
   return completedAtMs > 0 && message.includes(EXCEPT_FOR);
 }
 
-/** Is it the way back to an earlier spec? */
 export function isRollback(status: Status): boolean {
   return (
     status?.state === UpdateStatus_State.ROLLBACK_STARTED ||
@@ -86,16 +87,16 @@ export function orderWord({ startFirst }: Pick<UpdatePlan, "startFirst">): strin
   return startFirst ? "start-first" : "stop-first";
 }
 
-/** An UpdateConfig with nothing left open. */
+/** An UpdateConfig with defaults applied. */
 export interface UpdatePlan {
-  /** Slots at once; Infinity: all. */
+  /** Slots updated at once. Infinity means all. */
   readonly parallelism: number;
   readonly delayMs: number;
   readonly monitorMs: number;
   readonly failureAction: UpdateConfig_FailureAction;
   readonly maxFailureRatio: number;
   readonly startFirst: boolean;
-  /** Infinity: none. */
+  /** Infinity means no deadline. */
   readonly progressDeadlineMs: number;
 }
 
@@ -113,7 +114,7 @@ export function planOf(config: UpdateConfig): UpdatePlan {
   };
 }
 
-/** The rules of what the service is at: those of its rollback while it goes back, else those of its update. */
+/** The rollback settings during a rollback, otherwise the update settings. */
 export function currentPlan({ spec, updateStatus }: WholeService): UpdatePlan {
   return planOf(isRollback(updateStatus) ? spec.rollback : spec.update);
 }

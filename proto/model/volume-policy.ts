@@ -1,5 +1,5 @@
-// The values of `--on-volume-unavailable` as users write them, and what a request means for the stored setting. The policy in force is
-// `volumePolicyOf` in storage.ts.
+// The values of `--on-volume-unavailable`, and how a request changes the stored setting. `volumePolicyOf` in storage.ts
+// gives the effective policy.
 
 import { VolumePolicy } from "../gen/specs.ts";
 import type { WholeServiceSpec } from "./objects.ts";
@@ -13,12 +13,15 @@ export const VOLUME_POLICIES: Readonly<Record<"wait" | "empty" | "default", Volu
 
 type WithPolicy = Pick<WholeServiceSpec, "onVolumeUnavailable">;
 
-/** Whether the spec chooses a policy of its own. */
+/** Whether the spec overrides the cluster's policy. */
 export function setsVolumePolicy(spec: WithPolicy | undefined): boolean {
   return (spec?.onVolumeUnavailable ?? VolumePolicy.DEFAULT) !== VolumePolicy.DEFAULT;
 }
 
-/** The spec to store. Clients that do not know the setting send none, which keeps that of `before`; DEFAULT is stored as absent. */
+/**
+ * Returns the spec to store. Older clients omit the setting, which keeps the value in `before`. DEFAULT is stored as
+ * absent.
+ */
 export function withKeptVolumePolicy<T extends WithPolicy>(asked: T, before: WithPolicy | undefined): T {
   const policy = asked.onVolumeUnavailable ?? before?.onVolumeUnavailable;
   return { ...asked, onVolumeUnavailable: policy === VolumePolicy.DEFAULT ? undefined : policy };

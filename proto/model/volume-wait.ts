@@ -1,23 +1,23 @@
-// What a task's own record says about its data, for commands that wait for it or list it.
+// Reads volume problems from a task object, for commands that list tasks or wait for them.
 
 import type { WholeTask } from "./objects.ts";
 import { TaskState, isEnded, wantsToRun } from "./task-state.ts";
 
-/** How the sentences of manager/volumes begin when an operator has to act. */
+/** The prefix of the manager/volumes messages that need an operator's action. */
 const OBSTACLE = /^(volume|bind mount) \S/;
 
-/** Why the task cannot be placed, if its data is the cause. The sentence names the volume, the node and the remedies. */
+/** Why the task cannot be scheduled, if its data is the cause. The message names the volume, the node and the fixes. */
 export function volumeObstacleOf({ desiredState, status }: WholeTask): string | undefined {
   const isUnplaced = wantsToRun(desiredState) && status.state < TaskState.ASSIGNED;
   return isUnplaced && OBSTACLE.test(status.error) ? status.error : undefined;
 }
 
-/** Where the data stayed, for a current task that does not have it. */
+/** For an active task that runs without its data, says where the data is. */
 export function volumeWarningOf({ desiredState, status, volumes }: WholeTask): string | undefined {
   return wantsToRun(desiredState) && !isEnded(status.state) && volumes?.warning !== "" ? volumes?.warning : undefined;
 }
 
-/** A successor that waits until the task that it replaces has stopped writing. */
+/** A replacement task that waits until its predecessor has stopped writing. */
 export function isStandby({ desiredState, replaces, spec }: WholeTask): boolean {
   return replaces !== "" && desiredState === TaskState.READY && spec.container.mounts.length > 0;
 }

@@ -1,30 +1,31 @@
-// What a volume may be called and made of, by the rules of Docker's local driver. Managers check services by them, nodes what they are told.
+// Validates volume names and options by the rules of Docker's local driver. Managers apply them to services, and nodes
+// to requests.
 
 import { invalid } from "../base/errors.ts";
 
-/** The one driver there is. */
+/** The only driver. */
 export const VOLUME_DRIVER = "local";
 
-/** The most volumes that a node has. */
+/** Per node. */
 export const VOLUMES_MAX = 10_000;
-/** The most volumes in one call between a node and the leader. */
+/** Per call between a node and the leader. */
 export const VOLUME_PAGE_MAX = 500;
 
-/** A file system to mount, as mount(2) takes it. */
+/** Arguments for mount(2). */
 export interface VolumeMount {
   readonly type: string;
   readonly device: string;
   /** MS_*. */
   readonly flags: number;
-  /** For the file system itself: "size=10m,mode=700". */
+  /** File system options: "size=10m,mode=700". */
   readonly data: string;
 }
 
-/** That of a folder. */
+/** The limit for a directory name. */
 const NAME_LENGTH_MAX = 255;
 const NAME = /^[a-zA-Z0-9][a-zA-Z0-9_.-]+$/;
 const TYPE = /^[a-z0-9][a-z0-9._-]{0,31}$/;
-/** The kernel takes one page. */
+/** The kernel accepts one page. */
 const OPTION_LENGTH_MAX = 4_095;
 const OPTIONS: readonly string[] = ["type", "device", "o"];
 
@@ -54,7 +55,7 @@ const FLAGS: Readonly<Record<string, number>> = {
   diratime: 0,
 };
 
-/** Throws InvalidArgument for what cannot be the name of a volume. */
+/** Throws InvalidArgument for an invalid name. */
 export function checkVolumeName(name: string): void {
   const shown = JSON.stringify(name.slice(0, NAME_LENGTH_MAX));
   if (name.length === 1)
@@ -64,41 +65,44 @@ export function checkVolumeName(name: string): void {
       `${shown} includes invalid characters for a local volume name, only "[a-zA-Z0-9][a-zA-Z0-9_.-]" are allowed. If you intended to pass a host directory, use type=bind with an absolute path`,
     );
   if (name.length > NAME_LENGTH_MAX)
-    throw invalid(`volume name ${shown}... is too long: it may have ${NAME_LENGTH_MAX} characters`);
+    throw invalid(`volume name ${shown}... is too long: the limit is ${NAME_LENGTH_MAX} characters`);
 }
 
-/** Throws InvalidArgument for a driver that there is not; empty is the local one. */
+/** Throws InvalidArgument for an unknown driver. Empty means local. */
 export function checkVolumeDriver(driver: string): void {
   if (driver !== "" && driver !== VOLUME_DRIVER)
     throw invalid(
-      `volume driver ${JSON.stringify(driver)} not found: there are no plugins; use driver local, whose options type, device and o mount file servers too`,
+      `volume driver ${JSON.stringify(driver)} not found: plugins are not supported; use the local driver, which can also mount file servers with its type, device and o options`,
     );
 }
 
-/** What has to be mounted; undefined for a plain folder. Throws InvalidArgument for options that cannot be. */
+/** Returns what to mount, or undefined for a plain directory. Throws InvalidArgument for invalid options. */
 export function volumeMount(options: Readonly<Record<string, string>>): VolumeMount | undefined {
   const keys = Object.keys(options);
   if (keys.length === 0) return undefined;
   if (keys.includes("size"))
-    throw invalid("volumes have no quota: for one of a bounded size use type=tmpfs, device=tmpfs and o=size=SIZE");
+    throw invalid("volume quotas are not supported: to limit the size, use type=tmpfs, device=tmpfs and o=size=SIZE");
   const unknown = keys.find((key) => !OPTIONS.includes(key));
   if (unknown !== undefined)
-    throw invalid(`invalid option: ${JSON.stringify(unknown)}; volumes have the options ${OPTIONS.join(", ")}`);
+    throw invalid(`invalid option: ${JSON.stringify(unknown)}; valid volume options are ${OPTIONS.join(", ")}`);
   const { type = "", device = "", o = "" } = options;
   if (device === "") throw invalid('missing required option: "device"');
   if (type === "") throw invalid('missing required option: "type"');
-  if (!TYPE.test(type)) throw invalid(`option type ${JSON.stringify(type)} is not the name of a file system`);
+  if (!TYPE.test(type)) throw invalid(`option type ${JSON.stringify(type)} is not a valid file system type`);
   for (const text of [device, o])
     if (text.length > OPTION_LENGTH_MAX || text.includes("\0"))
-      throw invalid(`an option of a volume is longer than ${OPTION_LENGTH_MAX} characters or holds a NUL`);
+      throw invalid(`a volume option is longer than ${OPTION_LENGTH_MAX} characters or contains a NUL byte`);
   const words = o.split(",").filter((word) => word !== "");
   const flags = words.reduce((all, word) => all | (flagOf(word) ?? 0), 0);
   if ((flags & MS_BIND) !== 0 && !device.startsWith("/"))
-    throw invalid(`option device ${JSON.stringify(device)} must be an absolute path for a bind`);
+    throw invalid(`option device ${JSON.stringify(device)} must be an absolute path for a bind mount`);
   return { type, device, flags, data: words.filter((word) => flagOf(word) === undefined).join(",") };
 }
 
-/** Whether the options mount a file system that only one machine may have mounted. Throws InvalidArgument for invalid ones. */
+/**
+ * Whether the options mount a file system that only one host may mount at a time. Throws InvalidArgument for invalid
+ * options.
+ */
 export function isBlockDevice(options: Readonly<Record<string, string>>): boolean {
   const mount = volumeMount(options);
   if (mount === undefined || (mount.flags & MS_BIND) !== 0 || mount.type.startsWith("nfs")) return false;

@@ -1,4 +1,4 @@
-// What a webhook may be, for the command and the managers alike. No error repeats a URL or a secret.
+// Validates webhooks, for the CLI and managers. Errors never include a URL or a secret.
 
 import { SwarmError } from "../base/errors.ts";
 import type { Alert, SetWebhookRequest, Webhook, WebhookMessage } from "../gen/alerts.ts";
@@ -24,20 +24,20 @@ export function signingKey(secret: string): Buffer {
   return Buffer.from(secret.slice(SECRET_PREFIX.length), "base64");
 }
 
-/** Answers its URL. Throws InvalidArgument. */
+/** Returns the parsed URL. Throws InvalidArgument. */
 export function checkWebhook({ caPem, events, secret, url }: SetWebhookRequest): URL {
   const parsed = /^https?:\/\/[^\s/]\S*$/i.test(url) ? URL.parse(url) : null;
   if (parsed === null) throw invalid("URL", "it must be http://HOST/PATH or https://HOST/PATH, without spaces");
-  if (url.length > URL_LENGTH_MAX) throw invalid("URL", `it may have ${URL_LENGTH_MAX} characters at most`);
+  if (url.length > URL_LENGTH_MAX) throw invalid("URL", `it is longer than ${URL_LENGTH_MAX} characters`);
   const unknown = events.find((event) => !["all", ...ALERT_EVENTS].includes(event));
   if (unknown !== undefined)
     throw invalid(`event ${JSON.stringify(unknown.slice(0, 40))}`, `choose from all, ${ALERT_EVENTS.join(", ")}`);
   const key = signingKey(secret);
   if (secret !== SECRET_PREFIX + key.toString("base64") || key.length < 24 || key.length > 64)
-    throw invalid("secret", 'it must be 24 to 64 bytes, written as by: echo "whsec_$(openssl rand -base64 32)"');
-  if (caPem.length > CA_BYTES_MAX) throw invalid("CA", `it may have ${CA_BYTES_MAX / 1_024} KiB at most`);
-  if (caPem.includes("PRIVATE KEY")) throw invalid("CA", "it holds a private key; give the certificate alone");
-  if (caPem !== "" && parsed.protocol !== "https:") throw invalid("CA", "only an https:// URL has one");
+    throw invalid("secret", 'it must be 24 to 64 bytes, in the format of: echo "whsec_$(openssl rand -base64 32)"');
+  if (caPem.length > CA_BYTES_MAX) throw invalid("CA", `it is larger than ${CA_BYTES_MAX / 1_024} KiB`);
+  if (caPem.includes("PRIVATE KEY")) throw invalid("CA", "it contains a private key; provide only the certificate");
+  if (caPem !== "" && parsed.protocol !== "https:") throw invalid("CA", "it requires an https:// URL");
   return parsed;
 }
 

@@ -1,14 +1,14 @@
-// Matches wildcards without backtracking: the time is at most that of the pattern's length times the text's. Knows no notation.
+// Matches parsed wildcard patterns without backtracking, in O(pattern length * text length). Callers parse the syntax.
 
 import { never } from "../base/assert.ts";
 
 export type Piece =
   | { readonly kind: "text"; readonly text: string }
   | { readonly kind: "one"; readonly takes: (codePoint: number) => boolean }
-  /** Each may be empty: any text; text without a slash; text that ends in a slash. */
+  /** Any text, text without a slash, and text that ends with a slash. Each also matches the empty string. */
   | { readonly kind: "any" | "name" | "folders" };
 
-/** All places, rising, at which a match that begins at `from` can end. */
+/** All positions, ascending, at which a match that starts at `from` can end. */
 export function matchEnds(pieces: readonly Piece[], text: string, from = 0): readonly number[] {
   let places: readonly number[] = [from];
   for (const piece of pieces) {
@@ -18,7 +18,7 @@ export function matchEnds(pieces: readonly Piece[], text: string, from = 0): rea
   return places;
 }
 
-/** In UTF-16 units, of the character at a place. */
+/** The length, in UTF-16 units, of the character at a position. */
 export function widthAt(text: string, at: number): number {
   return (text.codePointAt(at) ?? 0) > 0xffff ? 2 : 1;
 }

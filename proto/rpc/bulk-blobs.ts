@@ -1,9 +1,9 @@
-// The service that gives parts of images, with messages written by hand: generated code copies each piece three times, which is half of what
-// giving costs.
+// The Blobs service with a hand-written chunk encoder. The generated one copies each chunk three times, which is half
+// the cost of serving a blob.
 
 import { BlobsService, type BlobChunk } from "../gen/blobs.ts";
 
-/** Field 1, a length and bytes (protobuf's wire format). */
+/** The protobuf tag of field 1, length-delimited. */
 const DATA_TAG = 0x0a;
 const LENGTH_BYTES_MAX = 5;
 

@@ -1,4 +1,4 @@
-// Typed clients over a channel: promises and async iterables instead of callbacks and events.
+// Typed gRPC clients that use promises and async iterables instead of callbacks and events.
 
 import type { ClientDuplexStream, ClientReadableStream } from "@grpc/grpc-js";
 import { systemClock } from "../base/clock.ts";
@@ -11,7 +11,7 @@ import { fromWire } from "./status.ts";
 
 const UNARY_TIMEOUT_MS = 60_000;
 
-/** A client of one service. It holds nothing: closing the channel ends it. */
+/** The client has no resources of its own: close the channel instead. */
 export function createClient<S extends Service>(service: S, channel: RpcChannel): Client<S> {
   const entries = Object.entries(service).map(([name, method]) => [name, clientMethod(method, channel)]);
   return Object.fromEntries(entries) as Client<S>;
@@ -70,11 +70,11 @@ interface StreamContext {
   readonly signal: AbortSignal;
 }
 
-/** The answers of a call, which begins when the first one is asked for. Leaving the loop early cancels the call. */
+/** Yields a call's responses. The call starts on the first read, and leaving the loop early cancels it. */
 async function* receive(begin: () => ClientReadableStream<unknown>, context: StreamContext): AsyncGenerator {
   const call = begin();
   const cancel = (): void => call.cancel();
-  // A cancelled call emits an error that nobody may be waiting for any more.
+  // A cancelled call emits an error, possibly after the reader has left.
   call.on("error", () => undefined);
   if (context.signal.aborted) cancel();
   context.signal.addEventListener("abort", cancel, { once: true });
@@ -91,7 +91,10 @@ async function* receive(begin: () => ClientReadableStream<unknown>, context: Str
   }
 }
 
-/** Sends `requests` at the pace of the transport while the answers are read. A failing producer cancels the call and is the error. */
+/**
+ * Sends `requests` with backpressure while yielding responses. If the producer throws, the call is cancelled and fails
+ * with that error.
+ */
 async function* exchange(
   begin: () => ClientDuplexStream<unknown, unknown>,
   requests: AsyncIterable<unknown>,
@@ -121,13 +124,13 @@ async function* exchange(
     throw failure ?? error;
   } finally {
     over.abort();
-    // Lets a producer that waits for its next item go; its end is not waited for, it may be waiting for a person.
+    // Releases the producer without waiting for it, because it may be blocked on user input.
     void source.return?.().catch(() => undefined);
     void sending;
   }
 }
 
-/** Settles when the call takes more, or is over (a later write is then without effect). */
+/** Resolves when the call can accept more or has ended, after which writes are ignored. */
 function drained(call: ClientDuplexStream<unknown, unknown>): Promise<void> {
   return new Promise((resolve) => {
     const settle = (): void => {

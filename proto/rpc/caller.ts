@@ -1,33 +1,33 @@
-// Who is calling: decided once per call by the listener, never by what the request says.
+// The identity of an RPC caller. The listener determines it once per call, never from the request.
 
 import { plainLine } from "../base/plain-text.ts";
 
 const USER_LENGTH_MAX = 128;
 
-/** The unix socket is for root alone; TLS callers are what their certificate says, or nobody. */
+/** Only root can use the Unix socket. TLS callers are identified by their certificate, or are anonymous. */
 export type Caller =
-  /** `user` is for the record and gives no right; absent: root. */
+  /** `user` is only recorded and grants no permissions. Absent means root. */
   | { readonly kind: "local"; readonly user?: string }
   | { readonly kind: "anonymous"; readonly addr: string }
-  /** It shows a certificate that was good once. Whether it is the cluster's is not known yet: who makes use of it checks its signature. */
+  /** The certificate has expired and is unverified. Code that relies on it must check its signature. */
   | { readonly kind: "expired"; readonly addr: string; readonly certificate: string }
   | {
       readonly kind: "node";
       readonly nodeId: string;
       readonly role: "worker" | "manager";
       readonly clusterId: string;
-      /** Unix ms at which its certificate was made; absent: another manager passed the call on. */
+      /** When the certificate was issued, in Unix ms. Absent if another manager forwarded the call. */
       readonly certifiedAtMs?: number;
-      /** host:port of the other end. */
+      /** The peer's host:port. */
       readonly addr: string;
     };
 
-/** A user's name, fit to be stored and shown. */
+/** Sanitizes a user name for storage and display. */
 export function userText(name: string): string {
   return plainLine(name).slice(0, USER_LENGTH_MAX).toWellFormed();
 }
 
-/** What access tables name. */
+/** The caller kinds used in access tables. */
 export type CallerKind = "local" | "anonymous" | "expired" | "worker" | "manager";
 
 export function callerKind(caller: Caller): CallerKind {
@@ -35,9 +35,9 @@ export function callerKind(caller: Caller): CallerKind {
 }
 
 export interface CallContext {
-  /** Aborts when the caller goes away, its deadline passes or the server stops. */
+  /** Aborts when the caller disconnects, the deadline passes or the server stops. */
   readonly signal: AbortSignal;
   readonly caller: Caller;
-  /** Id of the manager that passed the call on in the caller's name. */
+  /** ID of the manager that forwarded the call on the caller's behalf. */
   readonly forwardedBy?: string;
 }

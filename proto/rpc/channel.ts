@@ -1,8 +1,8 @@
-// A connection to one daemon. It connects when first used, and again after a loss, by itself.
+// A gRPC channel to one daemon. It connects on first use and reconnects automatically.
 
 import { type ChannelCredentials, type ChannelOptions, Client, credentials } from "@grpc/grpc-js";
 
-/** No message of ours is larger: images and logs travel in chunks, and a store transaction has at most 1.5 MiB. */
+/** Enough for every message: images and logs are chunked, and a store transaction is at most 1.5 MiB. */
 export const MESSAGE_BYTES_MAX = 4_194_304;
 
 const OPTIONS: ChannelOptions = {
@@ -17,7 +17,7 @@ const OPTIONS: ChannelOptions = {
   "grpc.service_config_disable_resolution": 1,
 };
 
-/** Also between calls: a connection to a manager without power would count as ready. */
+/** Pings idle connections too, or a connection to a powered-off manager would still count as ready. */
 const KEEPALIVE: ChannelOptions = {
   "grpc.keepalive_time_ms": 10_000,
   "grpc.keepalive_timeout_ms": 5_000,
@@ -25,18 +25,18 @@ const KEEPALIVE: ChannelOptions = {
 };
 
 export interface RpcChannel {
-  /** How messages name the other end. */
+  /** The peer's name in error messages. */
   readonly peer: string;
   readonly client: Client;
   close(): void;
 }
 
-/** Over a unix socket; the path is absolute. Both ends may stand still for as long as a person likes: no pings. */
+/** `path` must be absolute. There are no keepalive pings, because a user may suspend either end indefinitely. */
 export function unixChannel(path: string): RpcChannel {
   return open(`unix:${path}`, credentials.createInsecure(), {}, `the tsswarm daemon at unix://${path}`);
 }
 
-/** Over TLS to host:port, with what proto/rpc/tls.ts made. */
+/** `addr` is host:port. `security` comes from proto/rpc/tls.ts. */
 export function tlsChannel(
   addr: string,
   security: { readonly credentials: ChannelCredentials; readonly options: ChannelOptions },

@@ -1,5 +1,6 @@
-// In whose name a manager passes a call on. It says so in one header, which is believed of managers alone; the access tables then
-// look at the caller it names. In another header root says which person it is.
+// Headers that identify the original caller. A manager that forwards a call names the caller in one header, which is
+// trusted only from managers, and access tables then apply to that caller. Local root callers name their user in
+// another.
 
 import { Metadata } from "@grpc/grpc-js";
 import { SwarmError } from "../base/errors.ts";
@@ -7,10 +8,10 @@ import { type CallContext, type Caller, userText } from "./caller.ts";
 
 const HEADER = "tsswarm-forwarded-from";
 const USER_HEADER = "tsswarm-user-bin";
-/** With a certificate in it. */
+/** Large enough for a certificate. */
 const LENGTH_MAX = 8_192;
 
-/** The headers of a call, in the name of another caller where one is given. */
+/** Builds a call's headers, on behalf of `caller` if given. */
 export function headersFor(caller: Caller | undefined, user?: string): Metadata {
   const headers = new Metadata();
   if (caller !== undefined) headers.set(HEADER, encodeURIComponent(JSON.stringify(caller)));
@@ -18,7 +19,7 @@ export function headersFor(caller: Caller | undefined, user?: string): Metadata 
   return headers;
 }
 
-/** Who a call is to be answered as. Throws PermissionDenied where somebody else than a manager names another caller. */
+/** The caller that a call is handled as. Throws PermissionDenied if a non-manager names another caller. */
 export function originalCaller(caller: Caller, headers: Metadata): Pick<CallContext, "caller" | "forwardedBy"> {
   const [value] = headers.get(HEADER);
   if (value === undefined) {
@@ -26,20 +27,20 @@ export function originalCaller(caller: Caller, headers: Metadata): Pick<CallCont
     return { caller: user === undefined ? caller : { kind: "local", user: userText(user.toString()) } };
   }
   if (caller.kind !== "node" || caller.role !== "manager")
-    throw new SwarmError("PermissionDenied", "only a manager may call in the name of another");
+    throw new SwarmError("PermissionDenied", "only a manager may forward a call on behalf of another caller");
   const original = typeof value === "string" && value.length <= LENGTH_MAX ? readCaller(value) : undefined;
   if (original === undefined)
     throw new SwarmError(
       "InvalidArgument",
-      "the forwarded call does not say who made it; are all managers of one version?",
+      "the forwarded call has no valid caller; check that all managers run the same version",
     );
   return { caller: original, forwardedBy: caller.nodeId };
 }
 
-/** Throws PermissionDenied for a call in the name of another, where nodes speak only for themselves. */
+/** Throws PermissionDenied for a forwarded call. For RPCs that a node may make only for itself. */
 export function mustBeOwn({ forwardedBy }: CallContext): void {
   if (forwardedBy !== undefined)
-    throw new SwarmError("PermissionDenied", `node ${forwardedBy} may not make this call in the name of another`);
+    throw new SwarmError("PermissionDenied", `node ${forwardedBy} may not make this call on behalf of another caller`);
 }
 
 function readCaller(value: string): Caller | undefined {

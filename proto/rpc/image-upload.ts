@@ -1,4 +1,4 @@
-// An archive as LoadImage and ImportImage take it: a header, then pieces that fit into a message.
+// Streams a tar archive to LoadImage or ImportImage: a header, then chunks that each fit in a message.
 
 import type { ImageUpload, ImageUploadHeader } from "../gen/local.ts";
 

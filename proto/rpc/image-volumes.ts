@@ -1,5 +1,5 @@
-// Asks the daemon for the VOLUME paths of a service's image. The managers warn about them and cannot look them up themselves, so the command
-// and Docker's API send them along. A lookup that fails costs only that warning.
+// Looks up the VOLUME paths of a service's image through the daemon. Managers warn about them but cannot look them up,
+// so the CLI and the Docker API send them with the request. A failed lookup only loses that warning.
 
 import type {
   InspectImageRequest,
@@ -11,10 +11,10 @@ import type { ContainerSpec, ImageVolumes, RegistryLogin } from "../gen/specs.ts
 import { declaredVolumes } from "../model/image-volumes.ts";
 import { imageText } from "../model/service-image.ts";
 
-/** How long callers wait for it. */
+/** The timeout that callers apply. */
 export const VOLUMES_LOOKUP_MS = 1_500;
 
-/** The client of the Local service, or its handlers. */
+/** A client of the Local service, or its handlers. */
 interface Images<Options> {
   inspectImage(request: InspectImageRequest, options: Options): Promise<InspectImageResponse>;
   resolveImage(request: ResolveImageRequest, options: Options): Promise<ResolveImageResponse>;
@@ -22,11 +22,11 @@ interface Images<Options> {
 
 export interface VolumesLookup {
   readonly container: Pick<ContainerSpec, "image" | "imageDigest"> | undefined;
-  /** Absent: only the images on this node are looked at. */
+  /** If absent, only this node's images are checked. */
   readonly registry?: { readonly login: RegistryLogin | undefined } | undefined;
 }
 
-/** Undefined when they are not known. */
+/** Returns undefined if the lookup fails. */
 export async function lookUpImageVolumes<Options>(
   local: Images<Options>,
   { container, registry }: VolumesLookup,
@@ -40,7 +40,7 @@ export async function lookUpImageVolumes<Options>(
   };
   const fromRegistry = async (): Promise<ImageVolumes | undefined> =>
     registry && (await local.resolveImage({ reference, login: registry.login, withVolumes: true }, options)).volumes;
-  // Whatever is wrong with the image is reported when the service is stored, or by its tasks.
+  // Problems with the image are reported when the service is stored, or by its tasks.
   return fromStore()
     .catch(fromRegistry)
     .catch(() => undefined);

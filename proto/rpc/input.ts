@@ -1,21 +1,22 @@
-// What a caller streams, and its end. HTTP/2 tells a cancelled stream's end in the same way as a complete one's, an instant before
-// it tells of the cancelling; so whoever has said everything says that too, with an empty message, and any other end is a loss.
+// Marks the end of a client stream explicitly. HTTP/2 ends a cancelled stream like a complete one, just before it
+// reports the cancellation. Clients therefore finish with an empty message, and any other end means that input was
+// lost.
 
 import { SwarmError } from "../base/errors.ts";
 import type { Method, Service } from "./methods.ts";
 
-/** The last thing that is written to a stream whose producer has come to its end. No request that means anything is empty. */
+/** Written after the producer's last request. Real requests are never empty. */
 export const END_OF_INPUT: unknown = Object.freeze({ end: true });
 
 const NO_BYTES = Buffer.alloc(0);
 
-/** How a client writes requests and their end. */
+/** The client's encoder for requests and the end marker. */
 export function encoderOf(method: Method): (value: unknown) => Buffer {
   const encode = method.requestSerialize as (value: unknown) => Buffer;
   return (value) => (value === END_OF_INPUT ? NO_BYTES : encode(value));
 }
 
-/** The service as a server reads it: with the ends of its streams. */
+/** Wraps a service so that the server decodes end markers. */
 export function withEnds<S extends Service>(service: S): S {
   const entries = Object.entries(service).map(([name, method]) => [
     name,
@@ -32,7 +33,7 @@ function reader(method: Method): Method {
   };
 }
 
-/** What arrived up to the end. A stream that ends in any other way aborts the call and throws why: it is not whole. */
+/** Yields requests up to the end marker. If the stream ends without one, aborts the call and throws. */
 export async function* untilEnd(received: AsyncIterable<unknown>, call: AbortController): AsyncGenerator {
   let cause: unknown;
   try {
@@ -48,5 +49,5 @@ export async function* untilEnd(received: AsyncIterable<unknown>, call: AbortCon
 }
 
 export function callerGone(cause?: unknown): SwarmError {
-  return new SwarmError("Cancelled", "the caller has gone away", cause === undefined ? undefined : { cause });
+  return new SwarmError("Cancelled", "the client disconnected", cause === undefined ? undefined : { cause });
 }

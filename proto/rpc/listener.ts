@@ -1,13 +1,13 @@
-// The sockets of one server. It knows each connection, so that closing ends them all, and bounds those that have not shown whose they are:
-// who only connects cannot keep others out. A new one always gets in; the oldest one of the same source gives way.
+// A server's listening socket. It tracks connections so that it can close them all, and limits unauthenticated ones so
+// that they cannot lock others out. A new connection is always accepted, evicting the oldest from the same source.
 
 import { type Server, type Socket, createServer } from "node:net";
 import { systemClock } from "../base/clock.ts";
 
-/** Connections from one address on which no node has called yet. Many nodes may be behind one address. */
+/** Unauthenticated connections per source address. Many nodes may share one address. */
 export const UNPROVEN_OF_SOURCE_MAX = 128;
 const UNPROVEN_MAX = 1_024;
-/** A node that joins asks three things within this time; others call at once. */
+/** Time to authenticate. A joining node makes three calls within it, and other nodes call immediately. */
 const UNPROVEN_MS = 60_000;
 
 interface Unproven {
@@ -19,7 +19,7 @@ interface Unproven {
 export class Listener {
   readonly #server: Server;
   readonly #open = new Set<Socket>();
-  /** By "address:port" of the other end, oldest first. */
+  /** By the peer's "address:port", oldest first. */
   readonly #unproven = new Map<string, Unproven>();
 
   constructor(onConnection: (socket: Socket) => void) {
@@ -29,7 +29,7 @@ export class Listener {
     });
   }
 
-  /** Settles with the port; 0 for a unix socket. Rejects with the system's error. */
+  /** Resolves with the port, or 0 for a Unix socket. Rejects with the system error. */
   async listen(
     at: { readonly path: string } | { readonly fd: number } | { readonly host: string; readonly port: number },
   ): Promise<number> {
@@ -44,23 +44,23 @@ export class Listener {
     return typeof address === "object" && address !== null ? address.port : 0;
   }
 
-  /** The address that it listens on; empty for a unix socket. */
+  /** The bound address. Empty for a Unix socket. */
   get host(): string {
     const address = this.#server.address();
     return typeof address === "object" && address !== null ? address.address : "";
   }
 
-  /** A node has proved who it is on the connection from "address:port". */
+  /** Marks the connection from "address:port" as authenticated. */
   proven(peer: string): void {
     this.#unproven.get(peer)?.forget();
   }
 
-  /** Nobody gets in from now on; what is open goes on. */
+  /** Stops accepting connections. Open ones continue. */
   stop(): void {
     this.#server.close();
   }
 
-  /** Ends every connection at once. */
+  /** Destroys all connections. */
   cut(): void {
     for (const socket of this.#open) socket.destroy();
   }
@@ -70,7 +70,7 @@ export class Listener {
     socket.on("error", () => undefined);
     socket.once("close", () => this.#open.delete(socket));
     const { remoteAddress: source, remotePort } = socket;
-    // A unix socket is root's.
+    // Only root can connect to the Unix socket.
     if (source === undefined) return;
     const peer = `${source}:${remotePort ?? 0}`;
     const cancel = systemClock.after(UNPROVEN_MS, () => socket.destroy());

@@ -1,4 +1,4 @@
-// The shapes of generated methods, and what clients and servers look like over them.
+// Types that derive clients and handlers from generated service definitions.
 
 import type { CallContext, Caller } from "./caller.ts";
 
@@ -19,15 +19,15 @@ type Response<M extends Method> = ReturnType<M["responseDeserialize"]>;
 
 export interface CallOptions {
   readonly signal: AbortSignal;
-  /** Unary calls only: the longest wait for the answer. Absent: 60 s. */
+  /** Unary calls only. Default: 60 s. */
   readonly timeoutMs?: number;
-  /** Managers only: the caller in whose name this call is passed on. */
+  /** Managers only: the caller on whose behalf this call is forwarded. */
   readonly forwardedFor?: Caller;
-  /** On the local socket: the person who is root there. */
+  /** On the local socket, the user who is acting as root. */
   readonly user?: string | undefined;
 }
 
-/** One function per method; every failure is a SwarmError with the server's code and sentence. */
+/** One function per method. Every failure is a SwarmError with the server's code and message. */
 export type Client<S> = {
   readonly [K in keyof S]: S[K] extends Method ? ClientMethod<S[K]> : never;
 };
@@ -38,7 +38,7 @@ type ClientMethod<M extends Method> = M["requestStream"] extends true
     ? (request: Request<M>, options: CallOptions) => AsyncIterable<Response<M>>
     : (request: Request<M>, options: CallOptions) => Promise<Response<M>>;
 
-/** What a server brings. A stream's producer is resumed only when the transport has room for more. */
+/** A server's implementation. A stream's producer resumes only when the transport can accept more. */
 export type Handlers<S> = {
   readonly [K in keyof S]: S[K] extends Method ? Handler<S[K]> : never;
 };

@@ -1,10 +1,9 @@
-// Lists in pages, so that no message grows with the cluster: each is small enough for a message and short enough for a leader, which has
-// other things to do between two of them.
+// Paging for list RPCs, so that no message grows with the cluster and the leader can do other work between pages.
 
 import type { Clock } from "../base/clock.ts";
 import { SwarmError } from "../base/errors.ts";
 
-/** One page with the items of all; a page consists of lists. */
+/** Concatenates all pages into one. Every field of a page must be a list. */
 export async function gather<Page extends object>(pages: AsyncIterable<Page>): Promise<Page> {
   const whole: Record<string, unknown[]> = {};
   let count = 0;
@@ -13,20 +12,20 @@ export async function gather<Page extends object>(pages: AsyncIterable<Page>): P
     for (const [name, items] of Object.entries(page) as [string, readonly unknown[]][])
       (whole[name] ??= []).push(...items);
   }
-  if (count === 0) throw new SwarmError("Internal", "a list came without a page");
+  if (count === 0) throw new SwarmError("Internal", "a list response had no pages");
   return whole as Page;
 }
 
-/** As generated messages have it. */
+/** Implemented by generated messages. */
 interface Codec<T> {
   encode(message: T): { finish(): Uint8Array };
 }
 
-/** A message has room for four times as much, so for one object of any size beside others. */
+/** A quarter of the message limit, which leaves room for one object of any size on top. */
 const PAGE_BYTES_MAX = 1_048_576;
 const PAGE_ITEMS_MAX = 200;
 
-/** All of them in order; one empty page when there are none. */
+/** Splits items into pages. Yields one empty page if there are none. */
 export function* pagesOf<T>(items: Iterable<T>, codec: Codec<T>): Generator<readonly T[], void, undefined> {
   let isEmpty = true;
   for (const page of portionsOf(items, codec)) {
@@ -36,7 +35,7 @@ export function* pagesOf<T>(items: Iterable<T>, codec: Codec<T>): Generator<read
   if (isEmpty) yield [];
 }
 
-/** All of them in order; none is empty. */
+/** Splits items into non-empty batches. */
 export function* portionsOf<T>(items: Iterable<T>, codec: Codec<T>): Generator<readonly T[], void, undefined> {
   let page: T[] = [];
   let bytes = 0;
@@ -52,7 +51,7 @@ export function* portionsOf<T>(items: Iterable<T>, codec: Codec<T>): Generator<r
   if (page.length > 0) yield page;
 }
 
-/** Answers with pages, and lets others go first between two. */
+/** Yields the pages, letting the event loop run between them. */
 export async function* unhurried<Page>(
   pages: Iterable<Page>,
   { clock, signal }: { readonly clock: Clock; readonly signal: AbortSignal },

@@ -1,5 +1,5 @@
-// Serving: one listener (a unix socket or TLS) with its services. Who may call what is a table, checked before any handler
-// runs; a method without a row cannot be registered.
+// A gRPC server on a Unix socket or TLS. An access table is checked before any handler runs, and a method without a row
+// in it cannot be registered.
 
 import type { EventEmitter } from "node:events";
 import { existsSync } from "node:fs";
@@ -28,7 +28,7 @@ import { Listener } from "./listener.ts";
 import type { Handlers, Method, Service } from "./methods.ts";
 import { toWire } from "./status.ts";
 
-/** For every method of a service, the kinds of callers that may use it. */
+/** The kinds of callers allowed for each method of a service. */
 export type Access<S> = { readonly [K in keyof S]: readonly CallerKind[] };
 
 type AnyCall =
@@ -38,26 +38,26 @@ type AnyCall =
 
 export interface RpcServerOptions {
   readonly logger: Logger;
-  /** Throws SwarmError for a caller that shows a bad certificate. */
+  /** Throws SwarmError if the caller presents a bad certificate. */
   readonly callerOf: (call: { readonly call: unknown; getPeer(): string }) => Caller;
 }
 
-/** Every call on the unix socket is root's. */
+/** Every call on the Unix socket is from root. */
 export const localCaller: RpcServerOptions["callerOf"] = () => ({ kind: "local" });
 
-/** A node without power is noticed. */
+/** Detects nodes that have lost power. */
 const KEEPALIVE = { "grpc.keepalive_time_ms": 10_000, "grpc.keepalive_timeout_ms": 5_000 } as const;
 
 export class RpcServer {
   readonly #server: GrpcServer;
   readonly #options: RpcServerOptions;
-  /** By the path of the method. */
+  /** By method path. */
   readonly #access = new Map<string, readonly CallerKind[]>();
   readonly #listeners: Listener[] = [];
-  /** By the headers of their calls. */
+  /** Keyed by each call's headers. */
   readonly #admitted = new WeakMap<Metadata, Admitted>();
   readonly #live = new Set<AbortController>();
-  /** Why every call ends; undefined: it serves. */
+  /** Set once the server is stopping: the error that ends every call. */
   #stopping: SwarmError | undefined;
 
   constructor(options: RpcServerOptions) {
@@ -67,13 +67,14 @@ export class RpcServer {
       "grpc.max_send_message_length": MESSAGE_BYTES_MAX,
       "grpc.max_concurrent_streams": 1_000,
       "grpc.enable_channelz": 0,
-      // A command whose terminal stands still answers nothing for as long, and the kernel tells when it has ended.
+      // No keepalive on the Unix socket: a CLI with a blocked terminal cannot answer pings, and the kernel reports its
+      // exit.
       ...(options.callerOf !== localCaller && KEEPALIVE),
       interceptors: [(method, call) => this.#atHeaders(method.path, call)],
     });
   }
 
-  /** Adds a service. The table must have a row for every method. */
+  /** The access table must have a row for every method. */
   add<S extends Service>(service: S, handlers: Handlers<S>, access: Access<S>): void {
     const implementation: Record<string, UntypedHandleCall> = {};
     for (const [name, method] of Object.entries(service)) {
@@ -89,20 +90,20 @@ export class RpcServer {
     this.#server.addService(withEnds(service) as never, implementation as UntypedServiceImplementation);
   }
 
-  /** Listens on a unix socket. The path must be free. */
+  /** The path must not exist. */
   async listenUnix(path: string): Promise<void> {
     if (existsSync(path))
       throw new SwarmError("FailedPrecondition", `socket ${path} exists; another daemon may be using it`);
     await this.#bind({ path }, { name: path, credentials: ServerCredentials.createInsecure() });
   }
 
-  /** Listens on host:port; answers the port, which matters when 0 was asked for. */
+  /** Listens on host:port and returns the bound port, which matters for port 0. */
   listenTls(addr: string, credentials: ServerCredentials): Promise<number> {
     const [, host = "", port = ""] = /^(?:\[(?=.*\]))?(.*?)\]?:(\d+)$/.exec(addr) ?? [];
     return this.#bind({ host, port: Number(port) }, { name: addr, credentials });
   }
 
-  /** Ends every call: handlers see their signal abort, and what is left after `graceMs` is cut. */
+  /** Aborts every call's signal, then destroys the connections that remain after `graceMs`. */
   async close(graceMs: number): Promise<void> {
     this.#stopping = new SwarmError("Unavailable", "the daemon is stopping");
     for (const controller of this.#live) controller.abort(this.#stopping);
@@ -132,7 +133,7 @@ export class RpcServer {
     }
   }
 
-  /** Refuses who may not make the call before anything of its message is read. */
+  /** Rejects unauthorized callers before any of the request is read. */
   #atHeaders(path: string, call: ConstructorParameters<typeof ServerInterceptingCall>[0]): ServerInterceptingCall {
     return new ServerInterceptingCall(call, {
       start: (next) =>
@@ -150,7 +151,7 @@ export class RpcServer {
     });
   }
 
-  /** Who is calling, where that one may. */
+  /** Identifies the caller and checks the access table. */
   #admit(path: string, call: Parameters<RpcServerOptions["callerOf"]>[0], headers: Metadata): Admitted {
     const caller = this.#options.callerOf(call);
     if (caller.kind === "node") for (const listener of this.#listeners) listener.proven(call.getPeer());
@@ -167,7 +168,7 @@ export class RpcServer {
 
   #wrap(method: Method, handler: AnyHandler): UntypedHandleCall {
     const contextOf = (call: AnyCall, live: LiveCall): CallContext => ({
-      ...defined(this.#admitted.get(call.metadata), "who makes the call"),
+      ...defined(this.#admitted.get(call.metadata), "the caller's identity"),
       signal: live.controller.signal,
     });
     const report = (error: unknown): ReturnType<typeof toWire> => {
@@ -209,7 +210,7 @@ export class RpcServer {
     };
   }
 
-  /** A call that aborts when its caller goes away or the server closes, until it is released. */
+  /** Tracks a call until it is released, and aborts it if the caller disconnects or the server closes. */
   #begin(call: AnyCall): LiveCall {
     const controller = new AbortController();
     const emitter: EventEmitter = call;
@@ -218,7 +219,7 @@ export class RpcServer {
     this.#live.add(controller);
     if (this.#stopping !== undefined) controller.abort(this.#stopping);
     const release = (): void => {
-      // Every call is told as cancelled once it is over.
+      // grpc-js emits "cancelled" for every call once it has ended.
       emitter.removeListener("cancelled", cancel);
       this.#live.delete(controller);
     };

@@ -1,4 +1,5 @@
-// `--with-registry-auth` for every front end: the logins go with the request, unless an older manager would drop them unnoticed.
+// `--with-registry-auth` for every front end. Credentials go with the request, unless an older manager would silently
+// drop them.
 
 import type {
   ListNodesResponse,
@@ -11,7 +12,7 @@ import { SERVICE_LOGINS } from "../model/features.ts";
 import { levelOfVersion, releaseOf } from "../model/levels.ts";
 import { gather } from "./pages.ts";
 
-/** The calls of the Control service that are needed, as a client or as its handlers. */
+/** The Control calls that are needed, from a client or from handlers. */
 interface LoginCalls<Call> {
   readonly listNodes: (request: ListRequest, call: Call) => AsyncIterable<ListNodesResponse>;
   readonly listRegistryLogins: (request: ListRequest, call: Call) => AsyncIterable<ListRegistryLoginsResponse>;
@@ -19,12 +20,15 @@ interface LoginCalls<Call> {
 }
 
 export interface OfferedLogins {
-  /** For the request that creates or changes the services. */
+  /** To send with the request that creates or updates the services. */
   readonly logins: readonly RegistryLogin[];
   readonly warnings: readonly string[];
 }
 
-/** Older managers hold one login per registry. There, a login is stored only for a registry that has none. */
+/**
+ * Older managers hold one set of credentials per registry, so with them credentials are stored only for a registry that
+ * has none.
+ */
 export async function offerLogins<Call>(
   control: LoginCalls<Call>,
   logins: readonly RegistryLogin[],
@@ -42,8 +46,8 @@ export async function offerLogins<Call>(
   for (const login of logins) {
     if (credentials.some(({ spec }) => spec?.registry === login.registry))
       warnings.push(
-        `Your login for ${login.registry} was not stored, and nodes use the cluster's: ${SERVICE_LOGINS.what} needs every manager at tsswarm ` +
-          `${releaseOf(SERVICE_LOGINS.level)} or later. To replace the cluster's login, run "tsswarm login --cluster ${login.registry}".`,
+        `Your credentials for ${login.registry} were not stored, so nodes use the cluster's: ${SERVICE_LOGINS.what} needs every manager at tsswarm ` +
+          `${releaseOf(SERVICE_LOGINS.level)} or later. To replace the cluster's credentials, run "tsswarm login --cluster ${login.registry}".`,
       );
     else await control.setRegistryLogin({ login }, call);
   }

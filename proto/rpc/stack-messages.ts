@@ -1,11 +1,11 @@
-// A stack on its way to the leader, in messages that each stay small: five configs are more than one message holds.
+// Sends a stack to the leader in several small messages, because as few as five configs can exceed the message limit.
 
 import { SwarmError } from "../base/errors.ts";
 import { NetworkSpec } from "../gen/specs.ts";
 import { DeployOptions, DeployStackRequest, StackFile, StackService, StackSpec } from "../gen/stacks.ts";
 import { portionsOf } from "./pages.ts";
 
-/** Of one stack: services, networks, secrets and configs together. */
+/** Per stack, counting services, networks, secrets and configs. */
 const OBJECTS_MAX = 2_000;
 const MIB_MAX = 64;
 
@@ -25,7 +25,7 @@ export async function* stackMessages(
   for (const services of portionsOf(stack.services, StackService)) yield message({ services });
 }
 
-/** Throws InvalidArgument for a stack beyond the bounds. */
+/** Throws InvalidArgument if the stack exceeds the limits. */
 export async function receiveStack(
   requests: AsyncIterable<DeployStackRequest>,
 ): Promise<{ readonly options: DeployOptions; readonly stack: StackSpec }> {
@@ -40,12 +40,12 @@ export async function receiveStack(
     if (objects > OBJECTS_MAX || parts.length > OBJECTS_MAX || bytes > MIB_MAX * 1_048_576)
       throw new SwarmError(
         "InvalidArgument",
-        `a stack has at most ${OBJECTS_MAX} services, networks, secrets and configs, of ${MIB_MAX} MiB in all: split it`,
+        `a stack can have at most ${OBJECTS_MAX} services, networks, secrets and configs, and ${MIB_MAX} MiB in total: split it`,
       );
     parts.push(part);
   }
-  // Its beginning went to a manager that has stopped leading since.
-  if (options === undefined) throw new SwarmError("Unavailable", "the stack did not arrive whole; try again");
+  // The first message went to a manager that has since lost leadership.
+  if (options === undefined) throw new SwarmError("Unavailable", "the stack upload was incomplete; try again");
   const stack = {
     name: options.stack,
     networks: parts.flatMap(({ networks }) => networks),

@@ -1,4 +1,5 @@
-// Errors on the wire: the code of a SwarmError as a gRPC status, and exactly in a trailer, so that both ends throw the same.
+// Converts SwarmErrors to and from gRPC statuses. A trailer carries the exact code, so that both ends throw the same
+// error.
 
 import { Metadata, status } from "@grpc/grpc-js";
 import { type ErrorCode, SwarmError, errorText, isSwarmError } from "../base/errors.ts";
@@ -22,7 +23,7 @@ const GRPC_STATUS: Readonly<Record<ErrorCode, status>> = {
   Internal: status.INTERNAL,
 };
 
-/** Longest sentence that fits a header with room for what else is there. */
+/** Keeps the message within the header size limit, with room for other headers. */
 const MESSAGE_LENGTH_MAX = 4096;
 
 export interface WireError {
@@ -31,7 +32,10 @@ export interface WireError {
   readonly metadata: Metadata;
 }
 
-/** What the server sends for a thrown value. Anything but a SwarmError is a bug and says only its message. */
+/**
+ * Converts a thrown value to a status. Anything but a SwarmError is a bug and is sent as Internal with only its
+ * message.
+ */
 export function toWire(error: unknown): WireError {
   const code = isSwarmError(error) ? error.code : "Internal";
   const metadata = new Metadata();
@@ -39,12 +43,12 @@ export function toWire(error: unknown): WireError {
   return { code: GRPC_STATUS[code], details: errorText(error).slice(0, MESSAGE_LENGTH_MAX), metadata };
 }
 
-/** The call failed because the server is of a release that does not have it. */
+/** Whether the call failed because the server's release does not implement it. */
 export function isUnknownCall(error: unknown): boolean {
   return isSwarmError(error) && (error.cause as Partial<WireError> | undefined)?.code === status.UNIMPLEMENTED;
 }
 
-/** The SwarmError behind what a call failed with. `peer` names the server for failures of the connection itself. */
+/** Converts a call's failure to a SwarmError. `peer` names the server in connection errors. */
 export function fromWire(error: unknown, peer: string): SwarmError {
   if (isSwarmError(error)) return error;
   const wire = error as Partial<WireError>;

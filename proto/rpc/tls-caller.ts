@@ -1,4 +1,5 @@
-// Who is behind a TLS connection, by its certificate. No certificate: nobody. A bad one: an error, and never nobody.
+// Identifies the peer of a TLS connection by its certificate. A peer without one is anonymous. A bad one is an error,
+// never anonymous.
 
 import { TLSSocket } from "node:tls";
 import { assert } from "../base/assert.ts";
@@ -10,7 +11,7 @@ import { ROLE_UNITS } from "./tls.ts";
 
 type NodeCaller = Extract<Caller, { readonly kind: "node" }>;
 
-/** What a handshake proved; kept for the life of the connection. */
+/** The result of the handshake, cached for the life of the connection. */
 type Proof =
   | { readonly kind: "anonymous" }
   | {
@@ -25,8 +26,8 @@ type Proof =
 const proofs = new WeakMap<object, Proof>();
 
 /**
- * The caller of a call on a listener with `serverCredentials`. Throws Unauthenticated for a certificate that is not of this
- * cluster or says no role. One that has expired (also since the connection was made) may at most be renewed.
+ * For listeners with `serverCredentials`. Throws Unauthenticated if the certificate is from another cluster or has no
+ * role. A certificate that has expired, even after connecting, can only be renewed.
  */
 export function callerOf(call: { getPeer(): string }, clock: Pick<Clock, "now"> = systemClock): Caller {
   const session = sessionOf(call);
@@ -53,12 +54,12 @@ interface Session {
   readonly socket: TLSSocket;
 }
 
-/** grpc-js answers the same empty context for "no certificate" and "a bad one", so the socket itself is looked at. */
+/** Inspects the socket, because grpc-js reports the same empty context for a missing certificate and a bad one. */
 function sessionOf(call: object): Session {
   const session = at(at(at(call, "call"), "stream"), "session");
   const socket = at(session, "socket");
-  if (socket === undefined) throw new SwarmError("Unavailable", "the caller has gone away");
-  assert(socket instanceof TLSSocket, "callers are known by certificate on TLS listeners only");
+  if (socket === undefined) throw new SwarmError("Unavailable", "the client disconnected");
+  assert(socket instanceof TLSSocket, "only TLS listeners identify callers by certificate");
   return session as Session;
 }
 
@@ -67,10 +68,10 @@ function at(value: unknown, key: string): unknown {
 }
 
 function prove(socket: TLSSocket): Proof {
-  // Typed as always there, but without a certificate it is empty, and without a connection null.
+  // Despite its type, this is empty without a certificate and null after a disconnect.
   const certificate = socket.getPeerCertificate() as Partial<ReturnType<TLSSocket["getPeerCertificate"]>> | null;
   if (certificate?.raw === undefined) {
-    return socket.authorized ? { kind: "refused", reason: "the connection is over" } : { kind: "anonymous" };
+    return socket.authorized ? { kind: "refused", reason: "the connection is closed" } : { kind: "anonymous" };
   }
   const shown = certificate.raw.toString("base64");
   if (!socket.authorized) {
@@ -83,7 +84,7 @@ function prove(socket: TLSSocket): Proof {
   if (role === undefined || typeof CN !== "string" || typeof O !== "string" || CN === "" || O === "") {
     return {
       kind: "refused",
-      reason: "the certificate does not say which node of which cluster this is, and its role",
+      reason: "the certificate lacks a node ID, cluster ID or role",
     };
   }
   return {
@@ -100,7 +101,7 @@ function prove(socket: TLSSocket): Proof {
 }
 
 function refusal(code: string): string {
-  return `the node's certificate is not one of this cluster (${code}); the node must leave its old cluster and join this one`;
+  return `the node's certificate was not issued by this cluster (${code}); the node must leave its old cluster and join this one`;
 }
 
 function unauthenticated(reason: string): SwarmError {

@@ -1,5 +1,5 @@
-// TLS between nodes: version 1.3 only, both sides known by certificates of the cluster's root. A client without a certificate
-// is let in as nobody, because that is how a node joins; one with a bad certificate is refused, not taken for nobody.
+// Mutual TLS 1.3 between nodes, with certificates from the cluster's root CA. A client without a certificate is
+// admitted as anonymous, which is how nodes join. A client with a bad certificate is rejected.
 
 import { X509Certificate, createHash } from "node:crypto";
 import type { SecureContextOptions, PeerCertificate } from "node:tls";
@@ -7,7 +7,6 @@ import { createSecureContext } from "node:tls";
 import { ChannelCredentials, type ChannelOptions, ServerCredentials } from "@grpc/grpc-js";
 import { SwarmError, errorText } from "../base/errors.ts";
 
-/** PEM, all three. */
 export interface TlsIdentity {
   readonly certPem: string;
   readonly keyPem: string;
@@ -15,18 +14,17 @@ export interface TlsIdentity {
   readonly caPem: string;
 }
 
-/** What a channel needs to connect over TLS. */
 export interface ClientSecurity {
   readonly credentials: ChannelCredentials;
   readonly options: ChannelOptions;
 }
 
-/** Organizational units of node certificates, as SwarmKit names them: they say the role. */
+/** The organizational unit of a node certificate gives its role, as in SwarmKit. */
 export const ROLE_UNITS = { worker: "swarm-worker", manager: "swarm-manager" } as const;
 
 export type NodeRoleName = keyof typeof ROLE_UNITS;
 
-/** Longest certificate that is looked at, in characters of PEM. */
+/** In characters of PEM. */
 const PEM_LENGTH_MAX = 65_536;
 
 class NodeServerCredentials extends ServerCredentials {
@@ -37,7 +35,7 @@ class NodeServerCredentials extends ServerCredentials {
     this.#identity = identity;
   }
 
-  /** New connections get the identity of now; those that stand go on with the one they began with. */
+  /** New connections use the current identity. Existing ones keep theirs. */
   reload(): void {
     this.updateSecureContextOptions(serverContext(this.#identity()));
   }
@@ -47,7 +45,7 @@ class NodeServerCredentials extends ServerCredentials {
   }
 }
 
-/** For a listener. `identity` is asked at once and at each `reload()`. Use `callerOf` (tls-caller.ts) with it. */
+/** Calls `identity` immediately and on each `reload()`. Use it with `callerOf` (tls-caller.ts). */
 export function serverCredentials(identity: () => TlsIdentity): ServerCredentials & { reload(): void } {
   return new NodeServerCredentials(identity);
 }
@@ -56,7 +54,7 @@ function serverContext(identity: TlsIdentity): SecureContextOptions {
   return { ca: identity.caPem, cert: identity.certPem, key: identity.keyPem, minVersion: "TLSv1.3" };
 }
 
-/** For calls to a manager as this node. After a renewal make new ones and open a new channel. */
+/** For calling a manager as this node. After a renewal, create new credentials and a new channel. */
 export function clientCredentials(identity: TlsIdentity): ClientSecurity {
   return toManager(
     createSecureContext({
@@ -68,7 +66,7 @@ export function clientCredentials(identity: TlsIdentity): ClientSecurity {
   );
 }
 
-/** For calls to the one node of the cluster with this id, whatever its role is. */
+/** For calling the node with this ID, whatever its role. */
 export function peerCredentials(identity: TlsIdentity, nodeId: string): ClientSecurity {
   return toPeer(
     createSecureContext({
@@ -81,12 +79,12 @@ export function peerCredentials(identity: TlsIdentity, nodeId: string): ClientSe
   );
 }
 
-/** For calls to a manager of the cluster with this root certificate, as nobody: how a node asks to join. */
+/** For calling a manager anonymously, verified against this root certificate. Used to join. */
 export function anonymousCredentials(pin: { readonly caPem: string }): ClientSecurity {
   return toManager(createSecureContext({ ca: pin.caPem, minVersion: "TLSv1.3" }));
 }
 
-/** The other end is not checked at all. For one call only: fetching the root certificate, which `checkRoot` then checks. */
+/** Does not verify the server. Use it only to fetch the root certificate, which `checkRoot` then verifies. */
 export function uncheckedCredentials(): ClientSecurity {
   const context = createSecureContext({ minVersion: "TLSv1.3" });
   return {
@@ -95,7 +93,9 @@ export function uncheckedCredentials(): ClientSecurity {
   };
 }
 
-/** Managers are known by role and root, not by host name. A name is sent because TLS allows no address in its place. */
+/**
+ * Managers are verified by role and root CA, not by hostname. A name is sent because SNI does not allow an IP address.
+ */
 const SERVER_NAME: ChannelOptions = { "grpc.ssl_target_name_override": ROLE_UNITS.manager };
 
 function toManager(context: ReturnType<typeof createSecureContext>): ClientSecurity {
@@ -117,16 +117,16 @@ function toPeer(
 function managerProblem(certificate: PeerCertificate): Error | undefined {
   const { CN, OU } = subjectOf(certificate);
   if (OU === ROLE_UNITS.manager) return undefined;
-  return new Error(`its certificate (${CN ?? "without a name"}) is not that of a manager`);
+  return new Error(`its certificate (${CN ?? "unnamed"}) is not a manager certificate`);
 }
 
 function peerProblem(certificate: PeerCertificate, nodeId: string): Error | undefined {
   const { CN, OU } = subjectOf(certificate);
   if (CN === nodeId && (OU === ROLE_UNITS.manager || OU === ROLE_UNITS.worker)) return undefined;
-  return new Error(`its certificate (${CN ?? "without a name"}) is not that of node ${nodeId}`);
+  return new Error(`its certificate (${CN ?? "unnamed"}) does not belong to node ${nodeId}`);
 }
 
-/** Typed as always there, but a certificate may have none. */
+/** Despite its type, a certificate may have no subject. */
 function subjectOf(certificate: PeerCertificate): {
   readonly OU?: string | string[] | undefined;
   readonly CN?: string | undefined;
@@ -134,7 +134,7 @@ function subjectOf(certificate: PeerCertificate): {
   return (certificate.subject as { readonly OU?: string | string[]; readonly CN?: string } | undefined) ?? {};
 }
 
-/** "sha256:<hex>" of the certificate's DER. Throws InvalidArgument for what is no certificate. */
+/** "sha256:<hex>" of the certificate's DER. Throws InvalidArgument for an invalid certificate. */
 export function certificateDigest(pem: string): string {
   if (pem.length > PEM_LENGTH_MAX) throw new SwarmError("InvalidArgument", "the certificate is too long");
   let der: Uint8Array;
@@ -146,12 +146,12 @@ export function certificateDigest(pem: string): string {
   return `sha256:${createHash("sha256").update(der).digest("hex")}`;
 }
 
-/** Throws PermissionDenied unless this is the root certificate that the join token names. */
+/** Throws PermissionDenied unless the root certificate matches the join token's digest. */
 export function checkRoot(pem: string, expected: { readonly caDigest: string; readonly peer: string }): void {
   if (certificateDigest(pem) === expected.caDigest) return;
   throw new SwarmError(
     "PermissionDenied",
-    `${expected.peer} belongs to another cluster than the join token: its root certificate has another digest. ` +
-      "Check the address, or get the token of that cluster with `tsswarm swarm join-token worker` on one of its managers",
+    `${expected.peer} belongs to a different cluster than the join token: its root certificate does not match. ` +
+      "Check the address, or get that cluster's token with `tsswarm swarm join-token worker` on one of its managers",
   );
 }

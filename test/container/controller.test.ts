@@ -227,7 +227,7 @@ test("a restarted agent adopts what runs, hears of its end, and finds what ended
   await past.wait(live);
   assert.equal(past.status().container?.exitCode, 6);
   const lost = await executor.controller(gone, live);
-  await assert.rejects(lost.wait(live), /the container was lost: its shim is gone and left no exit record/);
+  await assert.rejects(lost.wait(live), /container was lost \(the node may have rebooted\)/);
   for (const controller of [adopted, past, lost]) await controller.remove(live);
   assert.deepEqual(readdirSync(bed.runDir), []);
 });

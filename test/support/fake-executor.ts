@@ -108,7 +108,7 @@ export class FakeExecutor implements Executor {
   }
 }
 
-const LOST = "the container was lost: its shim is gone and left no exit record";
+const LOST = "container was lost (the node may have rebooted)";
 
 class FakeController implements Controller {
   readonly #machine: FakeMachine;

@@ -63,7 +63,7 @@ async function up(bench: Bench): Promise<Controller> {
 }
 
 const already = (error: unknown): boolean => isSwarmError(error, "AlreadyExists");
-const lost = /the container was lost: its shim is gone and left no exit record/;
+const lost = /container was lost \(the node may have rebooted\)/;
 
 test("a container is made, runs, ends and gives back what it held before its end is told", async () => {
   await withBench(async (bench) => {

@@ -234,7 +234,7 @@ test("a container that was lost fails its task and says so", async () => {
   run.machine.lose(id);
   await settled();
   assert.equal(run.last().state, TaskState.FAILED);
-  assert.equal(run.last().error, "the container was lost: its shim is gone and left no exit record");
+  assert.equal(run.last().error, "container was lost (the node may have rebooted)");
   await run.stop();
 });
 
