@@ -1,58 +1,64 @@
-// What is new in the stored objects since the first release, feature by feature, and how it is found in an object. The store asks at every
-// write (manager/store/transaction.ts); a test holds this list against the .proto files, so that no new field is forgotten.
+// Lists the features added to stored objects since the first release, and detects them in an object. The store checks
+// every write (manager/store/transaction.ts). A test compares this list with the .proto files, so that no new field is
+// missed.
 
 import { HOST_GATEWAY } from "./host-name.ts";
 import { LEVEL } from "./levels.ts";
 
 export interface Feature {
-  /** The lowest level that knows it. */
+  /** The lowest level that supports the feature. */
   readonly level: number;
-  /** Begins the sentence for who cannot have it yet: "service create --init". */
+  /** The subject of the error for a cluster that cannot use it yet: "service create --init". */
   readonly what: string;
   /**
-   * Where it is stored: a message and the way from there in the words of the code, "Node.status.reason" or "TaskSpec.container.runtime".
-   * TaskSpec and ServiceSpec stand for wherever such a spec is stored. What is `optional` in the .proto ends in "?": "TaskSpec.container.init?",
-   * messages too. A new kind of object is its name alone: "Secret". Empty: no field is new, but what one may say; its writer calls `tx.require`.
+   * Where the feature is stored: a message name and a path of TypeScript field names, such as "Node.status.reason".
+   * - TaskSpec and ServiceSpec stand for every place where such a spec is stored.
+   * - A field that is `optional` in the .proto, even a message, ends in "?": "TaskSpec.container.init?".
+   * - A new kind of object is just its name: "Secret".
+   * - The list is empty if only a field's value is new. The writer then calls `tx.require`.
    */
   readonly fields: readonly string[];
-  /** In place of fields: a new word in an old text or list of texts. Only for what is refused. */
+  /** Instead of `fields`: a new value in an existing string or string list. Only with "refuse". */
   readonly word?: { readonly list: string; readonly pattern: RegExp };
   /**
-   * While it may not be stored: the write is refused with a sentence, or the fields are left out of it. What is "leave out" never closes
-   * the way back to an older program: it is stored once something else needs its level. What is "leave out at first" is stored, and closes
-   * that way, as soon as every manager knows it. What is "store" is temporary and never closes it: its writer keeps older managers out meanwhile.
+   * What happens while the feature cannot be stored:
+   * - "refuse": the write fails with an error.
+   * - "leave out": the fields are omitted until something else needs their level, so they never prevent a downgrade.
+   * - "leave out at first": the fields are omitted until every manager supports them. Storing them prevents a
+   *   downgrade.
+   * - "store": the fields are temporary and never prevent a downgrade. Their writer keeps older managers out meanwhile.
    */
   readonly otherwise: "refuse" | "leave out" | "leave out at first" | "store";
-  /** Tasks that have it go only to nodes of its level. */
+  /** Tasks that use it are scheduled only on nodes that support its level. */
   readonly onNodes?: boolean;
 }
 
-/** Nodes that do not know it go by the name of the image. */
+/** Older nodes use the image's name. */
 export const IMAGE_DIGEST: Feature = {
   level: 2,
-  what: "an image by its digest",
+  what: "pinning an image by digest",
   fields: ["TaskSpec.container.imageDigest?", "TaskSpec.placement.imagePlatforms"],
   otherwise: "leave out at first",
 };
 
-/** Nodes that do not know them are sent none. */
+/** Older nodes are sent no credentials. */
 export const REGISTRY_LOGINS: Feature = {
   level: 2,
-  what: "a login that the cluster keeps",
+  what: "storing registry credentials in the cluster",
   fields: ["RegistryCredential"],
   otherwise: "refuse",
 };
 
-/** Nodes that do not know them are sent one login for each registry. */
+/** Older nodes are sent one set of credentials per registry. */
 export const SERVICE_LOGINS: Feature = {
   level: 3,
-  what: "a login for one service",
+  what: "storing registry credentials per service",
   fields: ["RegistryCredential.serviceId", "RegistryCredential.deploymentId", "RegistryCredential.state"],
   otherwise: "refuse",
 };
 
-/** Nodes that do not know it are not told of it. */
-export const REDIS: Feature = { level: 2, what: "a Redis", fields: ["RedisSetting"], otherwise: "refuse" };
+/** Older nodes are not sent the setting. */
+export const REDIS: Feature = { level: 2, what: "using Redis", fields: ["RedisSetting"], otherwise: "refuse" };
 
 const STACKS: Feature = {
   level: 2,
@@ -61,10 +67,10 @@ const STACKS: Feature = {
   otherwise: "refuse",
 };
 
-/** Nodes that do not know them take them for tasks of no service, and know them by their first name alone. */
+/** Older nodes treat them as tasks without a service, and resolve only their first name. */
 const ATTACHMENTS: Feature = {
   level: 2,
-  what: "a container on a network of the cluster",
+  what: "a standalone container on a cluster network",
   fields: ["Attachment"],
   otherwise: "refuse",
 };
@@ -93,7 +99,7 @@ const FILES: Feature = {
 
 const GATEWAY_HOSTS: Feature = {
   level: 2,
-  what: "host-gateway as the address of a host",
+  what: "host-gateway as a host address",
   fields: [],
   word: { list: "TaskSpec.container.hosts", pattern: HOST_GATEWAY },
   otherwise: "refuse",
@@ -102,14 +108,14 @@ const GATEWAY_HOSTS: Feature = {
 
 const REDIS_LOGS: Feature = {
   level: 2,
-  what: "the log driver redis",
+  what: "the redis log driver",
   fields: [],
   word: { list: "TaskSpec.container.logDriver", pattern: /^redis$/ },
   otherwise: "refuse",
   onNodes: true,
 };
 
-/** Older nodes report no volumes and ignore `Task.volumes`; their homes are derived from their tasks. */
+/** Older nodes report no volumes and ignore `Task.volumes`, so their homes are derived from their tasks. */
 export const VOLUME_HOMES: Feature = {
   level: 3,
   what: "the home of a volume",
@@ -165,7 +171,7 @@ const WORKING_SPEC: Feature = {
   otherwise: "leave out at first",
 };
 
-/** One that is asked for by name (`tx.allows`, `tx.require`) is a constant of its own, and stands here too. */
+/** A feature that code refers to (`tx.allows`, `tx.require`) is exported above and must be listed here too. */
 export const FEATURES: readonly Feature[] = [
   IMAGE_DIGEST,
   REGISTRY_LOGINS,
@@ -187,7 +193,7 @@ export const FEATURES: readonly Feature[] = [
   WORKING_SPEC,
 ];
 
-/** Where specs are in the stored objects, by kind. */
+/** The paths at which specs occur in stored objects, each starting with the object's kind. */
 const PLACES: Readonly<Record<string, readonly (readonly string[])[]>> = {
   ServiceSpec: [
     ["service", "spec"],
@@ -224,21 +230,21 @@ export class FeatureFinder {
     this.#places = Map.groupBy(places, ({ kind }) => kind);
   }
 
-  /** Those that the object has, each once. Costs nothing for kinds in which nothing is new. */
+  /** The distinct features that the object uses. Costs nothing for kinds that have no new features. */
   in(kind: string, object: object): readonly Feature[] {
     const found =
       this.#places.get(kind)?.filter(({ feature, steps }) => isSaid(object, steps, feature.word?.pattern)) ?? [];
     return found.length === 0 ? [] : [...new Set(found.map(({ feature }) => feature))];
   }
 
-  /** The object as it is without the feature. */
+  /** Returns the object without the feature's fields. */
   without<T extends object>(kind: string, object: T, feature: Feature): T {
     const places = this.#places.get(kind)?.filter((place) => place.feature === feature) ?? [];
     return places.reduce((rest, { steps }) => omit(rest, steps) as T, object);
   }
 }
 
-/** From a field as it is listed to the ways that lead there: the kind of object, then names. */
+/** Expands a listed field into its paths, each an object kind followed by field names. */
 export function placesOf(field: string): readonly (readonly string[])[] {
   const [message = "", ...steps] = field.split(".");
   const places = PLACES[message] ?? [[message.charAt(0).toLowerCase() + message.slice(1)]];
@@ -247,13 +253,13 @@ export function placesOf(field: string): readonly (readonly string[])[] {
 
 export const features: FeatureFinder = new FeatureFinder(FEATURES);
 
-/** What a node must know to run a task with this spec. */
+/** The level that a node needs to run a task with this spec. */
 export function levelForTask(spec: object, finder: FeatureFinder = features): number {
   const needed = finder.in("task", { spec }).filter((feature) => feature.onNodes === true);
   return Math.min(LEVEL, Math.max(1, ...needed.map((feature) => feature.level)));
 }
 
-/** Whether something is said there. A way through a list leads to each of its items, one through a oneof to its case. */
+/** Whether the path is set. A path through a list checks each item, and a path through a oneof checks its case. */
 function isSaid(value: unknown, steps: readonly string[], word?: RegExp): boolean {
   const [step, ...rest] = steps;
   if (step === undefined) return true;
@@ -274,7 +280,7 @@ function isDefault(part: unknown): boolean {
   return typeof part === "object" && part !== null ? Object.keys(part).length === 0 : !part;
 }
 
-/** The same, saying nothing there. */
+/** Returns the value with the path cleared. */
 function omit(value: unknown, steps: readonly string[]): unknown {
   if (Array.isArray(value)) return value.map((item) => omit(item, steps));
   const [step, ...rest] = steps;
@@ -288,12 +294,12 @@ function omit(value: unknown, steps: readonly string[]): unknown {
   return { ...value, [name]: rest.length > 0 ? omit(part, rest) : form === "plain" ? blank(part) : undefined };
 }
 
-/** "name?" */
+/** Parses "name" or "name?". */
 function stepOf(step: string): { readonly name: string; readonly form: "plain" | "optional" } {
   return step.endsWith("?") ? { name: step.slice(0, -1), form: "optional" } : { name: step, form: "plain" };
 }
 
-/** What an absent field reads as: lists and maps are empty, messages are not there. */
+/** The value that an absent field decodes to: empty for lists and maps, undefined for messages. */
 function blank(part: unknown): unknown {
   if (Array.isArray(part)) return [];
   if (ArrayBuffer.isView(part)) return new Uint8Array(0);

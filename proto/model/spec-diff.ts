@@ -1,5 +1,5 @@
-// What differs between two specs of a service, a line per field, as people read it. Paths are those that refusals name
-// ("task.container.image"); values are printed as the flags take them.
+// A readable diff of two service specs, one line per field. Paths are the same as in validation errors
+// ("task.container.image"), and values are formatted as for flags.
 
 import { printBytes, printCpus, printDuration } from "../base/units.ts";
 import {
@@ -28,13 +28,13 @@ interface Pair {
 
 interface Place {
   readonly path: string;
-  /** Name of the field that holds the value, as the types have it. */
+  /** The TypeScript name of the field that holds the value. */
   readonly key: string;
 }
 
-/** Words of a command: what stands where is the meaning. */
+/** Argument lists, whose order matters. */
 const ORDERED: readonly string[] = ["command", "args", "test"];
-/** Fields whose keys are the user's. */
+/** Fields with user-defined keys. */
 const MAPS: readonly string[] = ["labels", "sysctls"];
 const ENUMS: Readonly<Record<string, Readonly<Record<string, number>>>> = {
   action: DisconnectPolicy_Action,
@@ -51,23 +51,29 @@ const ENUMS: Readonly<Record<string, Readonly<Record<string, number>>>> = {
 };
 const ENV = "env";
 
-/** "~ task.container.image: web:1 -> web:2", "+ task.container.env[A]: 1", "- labels[tier]: web". Without a spec before: all that is said. */
+/**
+ * Returns lines such as "~ task.container.image: web:1 -> web:2", "+ task.container.env[A]: 1" and "- labels[tier]:
+ * web". Without `before`, lists every field that is set.
+ */
 export function specDifferences(before: ServiceSpec | undefined, after: ServiceSpec): readonly string[] {
   const place = { path: "", key: "" };
   const [from, to] = [before, after].map((spec) => wholeServiceSpec(spec).task.container);
-  // Digests are for who sees no difference without them.
+  // Show digests only if the short names are identical.
   const nameOf = from !== undefined && to !== undefined && imageTitle(from) === imageTitle(to) ? imageText : imageTitle;
   if (before === undefined) return compare({ before: {}, after: said(plain(after, nameOf)) }, place);
   return compare({ before: plain(before, nameOf), after: plain(after, nameOf) }, place);
 }
 
-/** The same for the fields of any other object. */
+/** Like `specDifferences`, for any other object. */
 export function fieldDifferences(before: object | undefined, after: object): readonly string[] {
   const pair = before === undefined ? { before: {}, after: said({ ...after }) } : { before, after };
   return compare(pair, { path: "", key: "" });
 }
 
-/** The spec with its mode as a word beside the fields of that mode, and its image as one text; the image's platforms go with it. */
+/**
+ * Prepares a spec for comparison: the mode becomes a name plus its fields, and the image, digest and platforms become
+ * one string.
+ */
 function plain(spec: ServiceSpec, nameOf: typeof imageText): Readonly<Record<string, unknown>> {
   const whole = wholeServiceSpec(spec);
   const { container, placement } = whole.task;
@@ -77,7 +83,7 @@ function plain(spec: ServiceSpec, nameOf: typeof imageText): Readonly<Record<str
   return { ...whole, task, mode: modeOf(whole), [whole.mode.$case]: whole.mode.value };
 }
 
-/** Without what says nothing: fields that are empty, off or zero. */
+/** Drops fields that are empty, false or zero. */
 function said(fields: Readonly<Record<string, unknown>>): Readonly<Record<string, unknown>> {
   const parts = Object.entries(fields).map(([name, value]) => [name, isFields(value) ? said(value) : value] as const);
   return Object.fromEntries(
@@ -104,7 +110,7 @@ function compareFields({ before, after }: Pair, place: Place): readonly string[]
   const lines = [...names].flatMap((name) =>
     compare({ before: left[name], after: right[name] }, { path: inner(place, name), key: name }),
   );
-  // A part without a field of its own is there or is not.
+  // For a message without fields, only its presence can differ.
   if (lines.length === 0 && isFields(before) !== isFields(after) && place.path !== "")
     return [`${isFields(after) ? "+" : "-"} ${place.path}: {}`];
   return lines;
@@ -125,7 +131,7 @@ function compareLists({ before, after }: Pair, place: Place): readonly string[] 
   return [...gone.map((text) => `- ${place.path}: ${text}`), ...come.map((text) => `+ ${place.path}: ${text}`)];
 }
 
-/** Variables by their names; those that are there twice, or in another order, are a list like any other. */
+/** Compares variables by name. Duplicates and reordering are shown as for any other list. */
 function compareEnv(
   lists: { readonly left: readonly string[]; readonly right: readonly string[] },
   place: Place,
@@ -146,7 +152,7 @@ function splitVariable(text: string): readonly [string, string] {
   return at < 0 ? [text, ""] : [text.slice(0, at), text.slice(at + 1)];
 }
 
-/** Items of `list` that `other` lacks; one that is there twice has to be there twice. */
+/** The items of `list` that `other` lacks, counting duplicates. */
 function without(list: readonly string[], other: readonly string[]): readonly string[] {
   const rest = [...other];
   return list.filter((text) => {
@@ -186,7 +192,7 @@ function textsOf(list: unknown, key: string): readonly string[] {
   return Array.isArray(list) ? list.map((item) => textOf(item, key)) : [];
 }
 
-/** A value as a person writes it; of a message, the fields that say something. */
+/** Formats a value as a user would write it. For a message, lists the fields that are set. */
 function textOf(value: unknown, key: string): string {
   if (Array.isArray(value)) return textsOf(value, key).join(",");
   if (isFields(value))

@@ -69,7 +69,7 @@ test("templates are filled in where the task runs, and what they cannot speak of
   const refused = await lab.tsswarm("m1", ["service", "create", "--name", "x", "--env", "A={{.Task.Number}}", DEMO]);
   assert.match(
     refused.stderr,
-    /task\.container\.env\[0\] "A=\{\{\.Task\.Number\}\}" is not valid: .*there is no \.Task\.Number; there are /,
+    /task\.container\.env\[0\] "A=\{\{\.Task\.Number\}\}" is not valid: .*unknown field \.Task\.Number; valid fields are /,
   );
   await lab.remove("tpl");
 });

@@ -125,6 +125,6 @@ test("a schedule runs nothing at creation, a forced run at once, and the same ne
   const pretty = await lab.run("service", "inspect", "--pretty", "tidy");
   assert.match(pretty, /^ Schedule: +0 3 1 1 \* \(Europe\/Berlin\)\n Concurrency Policy: +forbid$/m);
   const said = await refused(["service", "update", "--schedule", "61 * * * *", "tidy"]);
-  assert.match(said, /invalid schedule "61 \* \* \* \*": "61" is no minute/);
+  assert.match(said, /invalid schedule "61 \* \* \* \*": "61" is not a valid minute/);
   await lab.remove("tidy");
 });

@@ -140,7 +140,7 @@ test("a pull that finds no room makes some first, and is refused with a sentence
   await add("b", 4_000_000);
   await add("c", 5_000_000);
   assert.deepEqual(await names(), ["a:1", "b:1", "c:1"]);
-  await refused(add("d", 12_000_000), /^No space is left on the device/, "ResourceExhausted");
+  await refused(add("d", 12_000_000), /^no space left on the device/, "ResourceExhausted");
   assert.deepEqual(await names(), ["a:1", "b:1", "c:1"]);
 });
 

@@ -199,7 +199,7 @@ test("a full disk is said so, and leaves what was there before", async (t) => {
   for (const archive of [dockerArchive([gzipLayer]), small]) {
     await refused(
       load(store, archive),
-      /^No space is left on the device that holds .*tsswarm image rm/,
+      /^no space left on the device that holds .*tsswarm image rm/,
       "ResourceExhausted",
     );
     assertClean(dir);

@@ -149,7 +149,7 @@ test("an image that does not fit on the disk is refused, and all that was there 
   // Too long as it comes; short as it comes, too long unpacked.
   for (const layer of [layerOf("long", long), zeros]) {
     const root = registry.image([layer]);
-    await refused(pull(store, { root, origins: [registry] }), /^No space is left on the device/, "ResourceExhausted");
+    await refused(pull(store, { root, origins: [registry] }), /^no space left on the device/, "ResourceExhausted");
     assertClean(dir);
   }
   for (const path of (await store.resolve("web:1")).layers) assert.ok(existsSync(path));

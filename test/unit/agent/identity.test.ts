@@ -124,9 +124,9 @@ test("a wrong, old or foreign token is refused with a sentence, and nothing is l
     const wrong = `${ca.workerToken.slice(0, -3)}000`;
     const foreign = (await makeClusterCa({ seed: 2 })).workerToken;
     const cases: readonly (readonly [string, string, RegExp])[] = [
-      ["hello", "InvalidArgument", /does not begin with SWMTKN-1-/],
+      ["hello", "InvalidArgument", /does not start with SWMTKN-1-/],
       [wrong, "PermissionDenied", /invalid join token/],
-      [foreign, "PermissionDenied", /belongs to another cluster/],
+      [foreign, "PermissionDenied", /belongs to a different cluster/],
     ];
     for (const [token, code, message] of cases) {
       await assert.rejects(async () => joinCluster(joining(dir, server, token), signal), refusedWith(code, message));

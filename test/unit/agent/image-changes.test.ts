@@ -43,7 +43,7 @@ test("what is no instruction, or a wrong one, is refused by name", () => {
     ["constructor x", /CONSTRUCTOR is not a valid change command/],
     ["USER", /USER requires exactly one argument/],
     ["ENV =x", /ENV names can not be blank/],
-    ["ENV A=a\0b", /zero byte/],
+    ["ENV A=a\0b", /NUL byte/],
     ["EXPOSE http", /invalid containerPort: http/],
     ["EXPOSE 70000", /invalid containerPort: 70000/],
     ["EXPOSE 90-80", /invalid containerPort: 90-80/],

@@ -164,5 +164,5 @@ test("a node that is not the one that was meant is not listened to", () =>
     assert.ok(giver !== undefined && taker !== undefined);
     giver.load(IMAGE);
     const asked = { image: IMAGE.digest, digest: IMAGE.digest };
-    await assert.rejects(ask({ port: giver.port, id: "n9" }, taker.identity, asked), /is not that of node n9/);
+    await assert.rejects(ask({ port: giver.port, id: "n9" }, taker.identity, asked), /does not belong to node n9/);
   }));

@@ -38,7 +38,7 @@ test("a template reads the task, its variables and its secrets by their targets;
   assert.throws(() => filled("{{".repeat(100_000)), /more than 5000 actions/);
   assert.throws(
     () => checkFileTemplate({ noun: "config", name: "a", data: Buffer.from("{{.Nod}}") }),
-    /there is no \.Nod;/,
+    /unknown field \.Nod; valid fields are/,
   );
 });
 

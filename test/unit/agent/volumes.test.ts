@@ -25,7 +25,7 @@ test("options of docker's local driver become flags of the mount and words for t
   const refused: readonly (readonly [Readonly<Record<string, string>>, RegExp])[] = [
     [{ o: "bind", device: "/srv" }, /missing required option: "type"/],
     [{ type: "none", device: "srv", o: "bind" }, /must be an absolute path/],
-    [{ type: "../x", device: "x" }, /not the name of a file system/],
+    [{ type: "../x", device: "x" }, /not a valid file system type/],
     [{ type: "tmpfs", device: "x", colour: "red" }, /invalid option: "colour"/],
     [{ type: "tmpfs", device: "x", o: "x".repeat(5_000) }, /longer than/],
   ];

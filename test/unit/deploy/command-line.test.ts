@@ -90,9 +90,9 @@ test("what cannot be read is refused in docker's words and with its exit status"
 
 test("a value that no service can have is refused by its flag, before anybody is asked", () => {
   const cases: readonly (readonly [flag: string, value: string, message: RegExp])[] = [
-    ["--restart-delay", "5", /^invalid argument "5" for "--restart-delay" flag: write numbers with units/],
+    ["--restart-delay", "5", /^invalid argument "5" for "--restart-delay" flag: expected numbers with units/],
     ["--replicas", "-1", /^invalid argument "-1" for "--replicas" flag: it must be a whole number from 0 to/],
-    ["--limit-memory", "lots", /^invalid argument "lots" for "--limit-memory" flag: write a number with/],
+    ["--limit-memory", "lots", /^invalid argument "lots" for "--limit-memory" flag: expected a number with/],
     ["--update-order", "up", /^invalid argument "up" for "--update-order" flag: it must be one of/],
     ["--env-add", "=x", /^invalid argument "=x" for "--env-add" flag: invalid environment variable: =x/],
     ["--publish-rm", "80:80", /^invalid argument "80:80" for "--publish-rm" flag: it must be the port inside/],

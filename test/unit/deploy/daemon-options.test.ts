@@ -11,7 +11,7 @@ test("a default ulimit is read as docker's, the last of a name wins, and what ca
     { name: "nofile", soft: 1024, hard: 524_288 },
     { name: "core", soft: -1, hard: -1 },
   ]);
-  assert.throws(() => parseDaemonOptions(flags("files=1")), /no ulimit "files"; it must be one of .*nofile/);
+  assert.throws(() => parseDaemonOptions(flags("files=1")), /invalid ulimit "files": it must be one of .*nofile/);
   assert.throws(() => parseDaemonOptions(flags("nofile=3:2")), /soft limit 3 is above the hard limit 2/);
   assert.throws(() => parseDaemonOptions(flags("nofile")), /NAME=SOFT\[:HARD\]/);
 });

@@ -52,7 +52,7 @@ test("with, variables, else if and range with a key work as Go's", () => {
 
 test("a field that is not there is empty: to print, to compare, and as JSON", () => {
   assert.equal(render('[{{.Gone}}] {{json .Gone}} {{if eq .Gone ""}}empty{{end}} {{len .Gone}}'), "[] null empty 0");
-  assert.throws(() => render("{{.Gone.State}}"), { message: /field State of a field that is not there/ });
+  assert.throws(() => render("{{.Gone.State}}"), { message: /field State of a missing field/ });
 });
 
 test("backslash t and n mean tab and newline, as shells pass them on", () => {
@@ -60,9 +60,9 @@ test("backslash t and n mean tab and newline, as shells pass them on", () => {
 });
 
 test("what cannot be understood is refused by name", () => {
-  assert.throws(() => render("{{.ID"), { code: "InvalidArgument", message: /not closed/ });
+  assert.throws(() => render("{{.ID"), { code: "InvalidArgument", message: /unclosed action/ });
   assert.throws(() => render("{{nosuch .ID}}"), { message: /function "nosuch" is not defined/ });
-  assert.throws(() => render("{{if .ID}}x"), { message: /\{\{end\}\} is missing/ });
+  assert.throws(() => render("{{if .ID}}x"), { message: /missing \{\{end\}\}/ });
   assert.throws(() => render("{{.id}}"), { message: /did you mean \.ID/ });
 });
 

@@ -135,8 +135,8 @@ test("placement flags set their fields, and update adds and takes away", () => {
     [{ placementPref: ["spread=zone"] }, /"zone": it must be spread=node\.labels\.NAME/],
     [{ platform: ["linux/arm64/v8"] }, /"linux\/arm64\/v8": it must have the form OS\[\/ARCHITECTURE\]/],
     [{ affinity: ["service=db"] }, /"service=db": it must have the form service==NAME/],
-    [{ affinity: ["service==no name"] }, /"no name" is no name of a service/],
-    [{ genericResource: ["gpu=UUID1"] }, /"gpu=UUID1": a service asks for a number/],
+    [{ affinity: ["service==no name"] }, /"no name" is not a valid service name/],
+    [{ genericResource: ["gpu=UUID1"] }, /"gpu=UUID1": a service must request a number/],
     [{ genericResource: ["gpu"] }, /"gpu": it must have the form KIND=NUMBER/],
   ] as const)
     assert.throws(() => spec(given), { code: "InvalidArgument", message });
@@ -280,7 +280,7 @@ test("quotes stand around whole fields, and one that does not is refused", () =>
   for (const text of ['dst=/mnt,"source=mydata', 'dst=/mnt,source="mydata"', '"dst=/mnt"x'])
     assert.throws(() => parseMount(text), {
       code: "InvalidArgument",
-      message: /a double quote in .* is not in its place/,
+      message: /misplaced double quote in .*: quote the whole field/,
     });
 });
 

@@ -167,7 +167,7 @@ test("--all of a prune and its filter mean the same, and must agree", async () =
   assert.match((await run("volume prune --filter all=1")).err, /remove all local volumes/);
   await run("image prune -f --filter dangling=true");
   for (const line of ["volume prune -af --filter all=false", "image prune -af --filter dangling=true"])
-    assert.match((await run(line)).err, /either true or false/);
+    assert.match((await run(line)).err, /must be true or false/);
   assert.deepEqual(asked, [true, false]);
 });
 

@@ -103,7 +103,7 @@ test("volumes are made, listed, shown and removed in docker's words", async () =
   await volumes.forget("c", signal);
   await assert.rejects(run(["create", "--driver", "rexray", "x1"]), /volume driver "rexray" not found/);
   await assert.rejects(run(["create", "--name", "a1", "b1"]), /cannot specify a volume name through both/);
-  await assert.rejects(run(["ls", "--filter", "size=1"]), /the filters here are dangling, driver, label, name/);
+  await assert.rejects(run(["ls", "--filter", "size=1"]), /valid filters are dangling, driver, label, name/);
 });
 
 test("prune takes those without a name, with --all every one that nobody uses, and asks first", async () => {

@@ -117,7 +117,7 @@ test("a certificate of another cluster is refused, and not taken for nobody", as
   await withServer(async (server, ca) => {
     const foreign = await (await makeClusterCa({ seed: 2 })).certify({ role: "manager" });
     const security = clientCredentials({ ...foreign, caPem: ca.root.certPem });
-    await assert.rejects(fetchRoot(server, security), refusedWith("Unauthenticated", /not one of this cluster/));
+    await assert.rejects(fetchRoot(server, security), refusedWith("Unauthenticated", /not issued by this cluster/));
   });
 });
 
@@ -186,7 +186,7 @@ test("a client refuses a server of another cluster, and one that is no manager",
     server.use(await ca.certify({ role: "worker" }));
     await assert.rejects(
       fetchRoot(server, anonymousCredentials({ caPem: ca.root.certPem })),
-      refusedWith("Unavailable", /is not that of a manager/),
+      refusedWith("Unavailable", /is not a manager certificate/),
     );
   });
 });
@@ -210,7 +210,7 @@ test("a self-made certificate with a manager's name is refused", async () => {
     const credentials = ChannelCredentials.createFromSecureContext(context, { rejectUnauthorized: false });
     await assert.rejects(
       renew(server, { credentials, options: { "grpc.ssl_target_name_override": "anything" } }),
-      refusedWith("Unauthenticated", /not one of this cluster/),
+      refusedWith("Unauthenticated", /not issued by this cluster/),
     );
   });
 });

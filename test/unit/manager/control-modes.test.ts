@@ -71,7 +71,7 @@ test("what does not go with a mode is refused with the field and the reason", ()
     [
       withMode(job({ schedule: { expression: "61 * * * *" } })),
       "replicated_job.schedule.expression",
-      /^invalid schedule "61 \* \* \* \*": "61" is no minute/,
+      /^invalid schedule "61 \* \* \* \*": "61" is not a valid minute/,
     ],
     [
       withMode(job({ schedule: { expression: "0 0 31 2 *" } })),

@@ -76,22 +76,22 @@ test("what a network cannot be is refused with the field, the value and what wou
     ],
     [
       { options: { "com.docker.network.driver.mtu": "99" } },
-      /"99" is not valid: it must be a whole number from 576 to 65535$/,
+      /"99" is not valid: it must be an integer from 576 to 65535$/,
     ],
     [
       { ipv6: true, options: { "com.docker.network.driver.mtu": "1200" } },
-      /from 1280 to 65535, for IPv6 has no smaller ones$/,
+      /from 1280 to 65535, because IPv6 requires at least 1280$/,
     ],
     [ipam("", { gateway: "10.0.0.1" }), /^every ip-range or gateway must have a corresponding subnet$/],
     [ipam("10.0.0.0"), /^ipam\[0\]\.subnet "10\.0\.0\.0" is not valid: it must be a subnet in CIDR form/],
-    [ipam("10.0.0.7/24"), /: bits are set behind its prefix: it should be 10\.0\.0\.0\/24$/],
+    [ipam("10.0.0.7/24"), /: host bits are set: it should be 10\.0\.0\.0\/24$/],
     [ipam("10.0.0.0/30"), /: its prefix must be from \/8 to \/29$/],
-    [ipam("127.3.0.0/16"), /: it holds the addresses of a machine for itself \(127\.0\.0\.0\/8\)$/],
-    [ipam("169.254.8.0/24"), /: it holds link-local addresses/],
-    [ipam("2001:db8::/64"), /: it is a subnet of IPv6, which the network must ask for: set ipv6 \(--ipv6\)$/],
+    [ipam("127.3.0.0/16"), /: it overlaps loopback addresses \(127\.0\.0\.0\/8\)$/],
+    [ipam("169.254.8.0/24"), /: it overlaps link-local addresses/],
+    [ipam("2001:db8::/64"), /: it is an IPv6 subnet, but IPv6 is not enabled on the network: set ipv6 \(--ipv6\)$/],
     [
       ipam("10.1.0.0/24", { ipRange: "10.2.0.0/25" }),
-      /ip_range "10\.2\.0\.0\/25" is not valid: it must be a part of subnet 10\.1\.0\.0\/24/,
+      /ip_range "10\.2\.0\.0\/25" is not valid: it must be a range within subnet 10\.1\.0\.0\/24/,
     ],
     [
       ipam("10.1.0.0/24", { gateway: "10.2.0.1" }),
@@ -134,7 +134,7 @@ test("networks are listed by name and by Docker's filters", async () => {
   assert.deepEqual(await names("id", used.slice(0, 9)), ["db"]);
   await assert.rejects(
     names("color", "red"),
-    refusal("InvalidArgument", /^invalid filter 'color': the filters here are /),
+    refusal("InvalidArgument", /^invalid filter 'color': valid filters are /),
   );
 });
 

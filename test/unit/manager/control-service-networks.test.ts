@@ -153,14 +153,17 @@ test("the cluster's own ports are refused by name, and a service that has one al
   const udp = { protocol: PortConfig_Protocol.UDP };
   await refused(
     { publishedPort: 2_377 },
-    /^port 2377\/tcp is reserved by the cluster \(nodes reach their managers there\)/,
+    /^port 2377\/tcp is reserved by the cluster \(nodes use it to connect to managers\)/,
   );
   await refused({ publishedPort: 2_377, ...host }, /^port 2377\/tcp /);
   await refused(
     { publishedPort: 7_946 },
-    /^port 7946\/tcp is reserved by the cluster \(nodes give each other images there\)/,
+    /^port 7946\/tcp is reserved by the cluster \(nodes use it to exchange images\)/,
   );
-  await refused({ publishedPort: 4_789, ...udp }, /^port 4789\/udp is reserved by the cluster \(packets of networks /);
+  await refused(
+    { publishedPort: 4_789, ...udp },
+    /^port 4789\/udp is reserved by the cluster \(it carries overlay network /,
+  );
   await create(control, "free", { ports: [{ targetPort: 80, publishedPort: 4_789 }] });
   const { id, meta } = await create(control, "old", { ports: [{ targetPort: 80, publishedPort: 2_400 }] });
   // Where a manager listens elsewhere, that is taken too.

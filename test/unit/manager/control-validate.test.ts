@@ -136,7 +136,10 @@ const REFUSED: readonly (readonly [Change, string | RegExp])[] = [
   [mount({ type: Mount_Type.VOLUME }), /mount \/data: "\/src" includes invalid characters .* use type=bind/],
   [mount({ type: Mount_Type.VOLUME, source: "", readOnly: true }), /ReadOnly mode when using anonymous volumes/],
   [mount({ type: Mount_Type.VOLUME, source: "ab", volumeDriver: "x" }), /volume driver "x" not found/],
-  [mount({ type: Mount_Type.VOLUME, source: "ab", volumeOptions: { size: "1m" } }), /no quota: .* use type=tmpfs/],
+  [
+    mount({ type: Mount_Type.VOLUME, source: "ab", volumeOptions: { size: "1m" } }),
+    /quotas are not supported: .* use type=tmpfs/,
+  ],
   [mount({ type: Mount_Type.VOLUME, source: "ab", volumeOptions: { type: "nfs" } }), /required option: "device"/],
   [mount({ type: Mount_Type.VOLUME, source: "ab", volumeSubpath: "a/../.." }), /path in the volume, without "\.\."/],
   [mount({ type: Mount_Type.VOLUME, source: "ab", bindPropagation: "shared" }), /bind options are for mounts/],

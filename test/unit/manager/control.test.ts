@@ -204,7 +204,7 @@ test("filters are Docker's, and an unknown one is refused with those there are",
   assert.deepEqual(await tasks("name", "web.2"), ["t2"]);
   await assert.rejects(
     gather(control.listServices(list("colour", "red"), LOCAL)),
-    refusal("InvalidArgument", "invalid filter 'colour': the filters here are id, label, mode, name"),
+    refusal("InvalidArgument", "invalid filter 'colour': valid filters are id, label, mode, name"),
   );
   await assert.rejects(
     gather(control.listNodes(list("role", "boss"), LOCAL)),

@@ -86,7 +86,7 @@ test("what a node does by itself cannot be passed on in its name: Raft, and the 
   const group = await ManagerGroup.of(1, { seed: 25 });
   const machine = group.machine("m1");
   const context = { ...group.asNode(machine), forwardedBy: machine.nodeId };
-  const refused = { code: "PermissionDenied", message: /in the name of another/ };
+  const refused = { code: "PermissionDenied", message: /on behalf of another caller/ };
   const dispatcher = group.dispatcher(machine);
   const nothing = async function* (): AsyncGenerator<never, void, undefined> {};
   const sessionId = "s";

@@ -138,7 +138,7 @@ test("a kind of object that an older manager does not know is refused until that
     group.settle(store.update((tx) => tx.registryCredentials.create(wholeRegistryCredential({ ...EMPTY, id: "r" }))));
   await assert.rejects(keep(lead.store), {
     code: "FailedPrecondition",
-    message: /^a login that the cluster keeps needs every manager at tsswarm 0\.2\.0 or later; /,
+    message: /^storing registry credentials in the cluster needs every manager at tsswarm 0\.2\.0 or later; /,
   });
   await group.restart(group.kill(old.self.raftId));
   await keep(group.lead().store);
@@ -210,6 +210,6 @@ test("what needs no newer program is written as the first release reads it; what
   assert.deepEqual(decodeStored(stamped), { ...changes, needsLevel: LEVEL });
   assert.throws(() => decodeStored(encodeStored({ ...changes, needsLevel: LEVEL + 1 })), {
     code: "FailedPrecondition",
-    message: `it was written by tsswarm ${VERSION}, and this is ${VERSION}: install ${VERSION} or later on this machine`,
+    message: `it was written by tsswarm ${VERSION}, but this is ${VERSION}: install ${VERSION} or later on this node`,
   });
 });

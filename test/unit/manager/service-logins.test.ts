@@ -238,7 +238,7 @@ test("with an older manager a login is stored only for a registry that has none"
   assert.deepEqual(await offerLogins(cluster.control, [loginOf("first")], LOCAL), { logins: [], warnings: [] });
   const { logins, warnings } = await offerLogins(cluster.control, [loginOf("second")], LOCAL);
   assert.deepEqual([logins, await cluster.listed()], [[], ["first"]]);
-  assert.match(warnings.join(), /was not stored.*tsswarm login --cluster registry\.example/);
+  assert.match(warnings.join(), /were not stored.*tsswarm login --cluster registry\.example/);
 });
 
 test("services, events, history and watches show nothing of these logins", async () => {

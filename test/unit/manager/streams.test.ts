@@ -127,7 +127,7 @@ test("an agent that goes away in the middle leaves the client a clear error", as
     await settled();
     if (how === "ends") fromAgent.end();
     else if (how === "breaks") fromAgent.end({ error: new Error("reset") });
-    else gone.abort(new SwarmError("Cancelled", "the caller has gone away"));
+    else gone.abort(new SwarmError("Cancelled", "the client disconnected"));
     await assert.rejects(client, {
       code: "Unavailable",
       message: /node worker-1 disconnected before the stream ended/,

@@ -143,7 +143,7 @@ test("ls --cluster joins records and answers, and says which nodes could not ans
     "node host-old is older than 0.3.0",
   ]);
   assert.deepEqual(await list(store, { key: "status", values: ["stale"] }), ["data host-n2 ? db web stale"]);
-  await assert.rejects(list(store, { key: "status", values: ["old"] }), /it is one of home, stale/);
+  await assert.rejects(list(store, { key: "status", values: ["old"] }), /it must be one of home, stale/);
 
   await takeDown(store, "n2");
   await store.update((tx) => tx.nodes.remove("n1"));

@@ -82,10 +82,10 @@ test("keys and values combine as in Docker, whether or not the labels are sent s
 
 test("invalid filters are refused, even with nothing to select from", () => {
   for (const [given, message] of [
-    [{ size: [] }, /invalid filter 'size': the filters here are label, label!, name/],
-    [{ old: ["yes"] }, /'old=\[yes\]': it is either true or false/],
-    [{ old: ["true", "0"] }, /either true or false/],
-    [{ old: [] }, /either true or false/],
+    [{ size: [] }, /invalid filter 'size': valid filters are label, label!, name/],
+    [{ old: ["yes"] }, /'old=\[yes\]': it must be true or false/],
+    [{ old: ["true", "0"] }, /must be true or false/],
+    [{ old: [] }, /must be true or false/],
     [{ tier: ["cache"] }, /one of web, db/],
     [{ until: ["1h", "2h"] }, /more than one until filter/],
     [{ until: [""] }, /invalid filter 'until='/],
@@ -99,7 +99,7 @@ test("a pattern that backtracks without end is refused", () => {
   const items = [{ name: "a".repeat(60), labels: {}, atMs: 0 }];
   assert.throws(() => select(filtersOf({ name: ["^(a+)+b"] }), items), {
     code: "InvalidArgument",
-    message: /too long/,
+    message: /matching timed out/,
   });
 });
 

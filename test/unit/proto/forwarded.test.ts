@@ -154,7 +154,10 @@ test("the access table looks at who made the call, not at the manager that passe
 
 test("nobody but a manager may call in the name of another", async () => {
   await withDoors(async ({ worker, nobody, told }) => {
-    const refused = { code: "PermissionDenied", message: "only a manager may call in the name of another" };
+    const refused = {
+      code: "PermissionDenied",
+      message: "only a manager may forward a call on behalf of another caller",
+    };
     for (const door of [worker, nobody])
       for (const forwardedFor of [{ kind: "local" }, WORKER] as const)
         await assert.rejects(door.heartbeat(request, { signal, forwardedFor }), refused);

@@ -19,15 +19,15 @@ test("a node declares a number or names", () => {
 test("what cannot be declared or asked for is refused by name", () => {
   for (const [texts, message] of [
     [["gpu"], /"gpu": it must have the form KIND=NUMBER or KIND=NAME/],
-    [["gpu=1", "gpu=UUID1"], /gpu is given as a number before/],
-    [["gpu=UUID1", "gpu=1"], /one number, or names, but not both/],
-    [["gpu=UUID1", "gpu=UUID1"], /UUID1 is given twice/],
-    [["gpu=0"], /a number must be from 1 to/],
-    [["g!=1"], /"g!" is no kind of a resource/],
-    [["gpu=a$b"], /is no name/],
+    [["gpu=1", "gpu=UUID1"], /gpu is already declared as a number/],
+    [["gpu=UUID1", "gpu=1"], /either one number or a list of names/],
+    [["gpu=UUID1", "gpu=UUID1"], /UUID1 is declared twice/],
+    [["gpu=0"], /the number must be from 1 to/],
+    [["g!=1"], /"g!" is not a valid resource kind/],
+    [["gpu=a$b"], /is not a valid name/],
   ] as const)
     assert.throws(() => parseNodeResources(texts), { code: "InvalidArgument", message });
-  assert.throws(() => parseAskedResource("gpu=UUID1"), { message: /a service asks for a number/ });
+  assert.throws(() => parseAskedResource("gpu=UUID1"), { message: /a service must request a number/ });
 });
 
 test("a container is told what it was given as docker tells it", () => {

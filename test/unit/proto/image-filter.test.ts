@@ -36,7 +36,7 @@ test("images are chosen by name, label and time", () => {
 });
 
 test("what is no filter, or names no image, is refused", () => {
-  assert.throws(() => names(["size", "1"]), /the filters here are before, dangling, label, reference, since, until/);
+  assert.throws(() => names(["size", "1"]), /valid filters are before, dangling, label, reference, since, until/);
   assert.throws(() => names(["before", "other"]), /No such image: other/);
-  assert.throws(() => names(["reference", "[b-a]"]), /it is no pattern/);
+  assert.throws(() => names(["reference", "[b-a]"]), /bad pattern syntax/);
 });

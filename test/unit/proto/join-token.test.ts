@@ -30,8 +30,8 @@ test("what is no token is refused with what is wrong", () => {
   const good = newJoinToken(`sha256:${"ab".repeat(32)}`, seededRandom(1));
   const cases: readonly (readonly [string, RegExp])[] = [
     ["", /it is empty/],
-    ["hello", /does not begin with SWMTKN-1-/],
-    [good.replace("-1-", "-2-"), /of version 2, and this tsswarm knows version 1/],
+    ["hello", /does not start with SWMTKN-1-/],
+    [good.replace("-1-", "-2-"), /token version 2 is not supported; only version 1 is/],
     [good.slice(0, -1), /50 characters, a dash and 25/],
     [good.toUpperCase().replace("SWMTKN", "SWMTKN"), /50 characters/],
     [`${good}${"x".repeat(200)}`, /too long/],

@@ -22,16 +22,16 @@ test("ports have defaults, and passwords need little escaping", () => {
 
 test("what is wrong with a URL is said", () => {
   for (const [text, message] of [
-    ["cache:6379", /must begin with redis:/],
+    ["cache:6379", /must start with redis:/],
     ["redis://a\nredis://b", /one line/],
     ["redis://fd00::1", /IPv6 address in/],
-    ["redis://a:65536", /a port is/],
+    ["redis://a:65536", /the port must be/],
     ["redis://a/main", /must be a number/],
-    ["redis://a,b", /for Sentinels/],
+    ["redis://a,b", /require Sentinel/],
     ["redis://a?ssl=true", /use rediss/],
     ["redis://:100%@a", /%25/],
     ["redis://:why?@a", /%3F/],
-    ["redis+sentinel://a", /master's name/],
+    ["redis+sentinel://a", /master name is missing/],
     ["redis+sentinel://a/m?password=x", /sentinelPassword/],
   ] as const)
     assert.throws(() => parseRedisUrl(text), { code: "InvalidArgument", message });

@@ -259,14 +259,11 @@ test("a missing socket is a sentence that names it", async () => {
 test("why a connection did not come to be is said in plain words", () => {
   const wrapped = (text: string): string =>
     connectionText(`No connection established. Last error: Error: connect ${text}. Resolution note: `);
-  assert.equal(wrapped("ECONNREFUSED 10.0.0.1:2377"), "the connection was refused: nobody listens there");
-  assert.equal(wrapped("EHOSTUNREACH 10.0.0.1:2377"), "there is no way to that host");
+  assert.equal(wrapped("ECONNREFUSED 10.0.0.1:2377"), "connection refused");
+  assert.equal(wrapped("EHOSTUNREACH 10.0.0.1:2377"), "no route to host");
   assert.equal(wrapped("EACCES /run/x.sock"), "connect EACCES /run/x.sock");
-  assert.equal(
-    connectionText("Deadline exceeded after 5.003s,waiting for name resolution"),
-    "its name cannot be resolved",
-  );
-  assert.equal(connectionText("Name resolution failed for target dns:x"), "its name cannot be resolved");
+  assert.equal(connectionText("Deadline exceeded after 5.003s,waiting for name resolution"), "name resolution failed");
+  assert.equal(connectionText("Name resolution failed for target dns:x"), "name resolution failed");
   assert.equal(connectionText("Deadline exceeded after 2.001s,remote_addr=10.0.0.1:2377"), "waited for 2.001 s");
   assert.equal(connectionText("the manager is stopping"), "the manager is stopping");
 });

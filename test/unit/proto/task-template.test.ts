@@ -40,12 +40,12 @@ test("what Docker's templates may speak of is filled in", () => {
 test("what is not there is refused by name, and so is what is no template", () => {
   assert.throws(() => checkTemplate("{{.Task.Number}}"), {
     code: "InvalidArgument",
-    message: /there is no \.Task\.Number; there are \.Service\.ID, .*\.Task\.Slot$/,
+    message: /unknown field \.Task\.Number; valid fields are \.Service\.ID, .*\.Task\.Slot$/,
   });
   assert.throws(() => checkTemplate("{{if .Task.ID}}{{$x := 1}}{{end}}{{$x}}"), {
     message: /undefined variable "\$x"/,
   });
-  assert.throws(() => checkTemplate("{{.Service.Name"), { message: /an action \{\{ is not closed/ });
+  assert.throws(() => checkTemplate("{{.Service.Name"), { message: /unclosed action: missing \}\}/ });
   assert.throws(() => checkTemplate("{{nosuch .Task.ID}}"), { message: /function "nosuch" is not defined/ });
 });
 
@@ -54,15 +54,19 @@ test("what would take for ever, or all memory, is broken off", () => {
   const facts = { ...FACTS, Service: { ...FACTS.Service, Labels: labels } };
   const open = "{{range .Service.Labels}}";
   assert.throws(() => fillIn(`${open}${open.replace(".", "$.").repeat(2)}x{{end}}{{end}}{{end}}`, facts), {
-    message: /it takes too long/,
+    message: /rendering exceeded the step limit/,
   });
   const doubled = (times: number, inside: string): string =>
     `{{with .Service.Name}}${'{{with printf "%s%s" . .}}'.repeat(times)}${inside}${"{{end}}".repeat(times + 1)}`;
   assert.throws(() => fillIn(doubled(30, "x"), FACTS), { message: /longer than 1048576 characters/ });
-  assert.throws(() => fillIn(doubled(17, "{{.}}".repeat(1_000)), FACTS), { message: /it takes too long/ });
+  assert.throws(() => fillIn(doubled(17, "{{.}}".repeat(1_000)), FACTS), {
+    message: /rendering exceeded the step limit/,
+  });
   const nested = "{{if .Service.Labels}}{{range .Service.Labels}}".repeat(3) + "x" + "{{end}}{{end}}".repeat(3);
   assert.throws(() => fillIn(nested, facts), { code: "InvalidArgument" });
-  assert.throws(() => fillIn('{{pad "" 1000000000 0}}', FACTS), { message: /a width of 1000000000 is not possible/ });
+  assert.throws(() => fillIn('{{pad "" 1000000000 0}}', FACTS), {
+    message: /invalid width 1000000000: the maximum is/,
+  });
 });
 
 test("environment, hostname and mounts of a task are filled in on its node", () => {
@@ -81,7 +85,7 @@ test("a template that becomes no host name, or no path, is refused", () => {
   const named = { ...task("{{.Service.Name}}"), serviceName: "test_nginx" };
   assert.equal(filledIn(named, NODE).spec.container.hostname, "test_nginx");
   assert.throws(() => filledIn(task("{{.Node.Hostname}} x"), NODE), {
-    message: /becomes "m1 x", which is no host name/,
+    message: /expands to "m1 x", which is not a valid hostname/,
   });
   const up = { target: '/data/{{index .Service.Labels "tier"}}{{"/../.."}}' };
   assert.throws(() => filledIn(task("", [], up), NODE), { message: /it must be absolute and must not contain "\.\."/ });
