@@ -24,9 +24,9 @@ export class Backoff {
 
   /** The delay before the next attempt, as an integer. */
   nextMs(): number {
-    const whole = Math.min(this.#options.maxMs, this.#options.firstMs * 2 ** Math.min(this.#tries, 30));
+    const ceilingMs = Math.min(this.#options.maxMs, this.#options.firstMs * 2 ** Math.min(this.#tries, 30));
     this.#tries += 1;
-    return Math.round(whole / 2 + (this.#options.random.float() * whole) / 2);
+    return Math.round(ceilingMs / 2 + (this.#options.random.float() * ceilingMs) / 2);
   }
 
   /** Call after a success. */

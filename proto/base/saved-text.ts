@@ -18,12 +18,12 @@ export interface SavedText {
 export function savedText(saved: Uint8Array): SavedText {
   const bytes = asUtf8(Buffer.from(saved.buffer, saved.byteOffset, saved.length));
   const text = bytes.toString("utf8").replace(/^\uFEFF/, "");
-  const isSound = isUtf8(bytes);
+  const isValidUtf8 = isUtf8(bytes);
   const lines = text.split(text.includes("\n") ? /\r{0,2}\n/ : "\r");
   if (lines.at(-1) === "") lines.pop();
   const flawOf = (line: string): string | undefined => {
     if (line.includes("\0")) return "contains a NUL byte, so the file may be UTF-16 or binary: save the file as UTF-8";
-    if (isSound || !line.includes("\uFFFD")) return undefined;
+    if (isValidUtf8 || !line.includes("\uFFFD")) return undefined;
     return "is not UTF-8 but looks like Latin-1 (Windows-1252): save the file as UTF-8";
   };
   return { lines, flawOf };

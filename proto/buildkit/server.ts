@@ -19,25 +19,25 @@ export interface ServerCall<Request, Response> extends Messages<Request, Respons
 
 export interface Handler {
   readonly path: string;
-  run(stream: ServerHttp2Stream, asked: Asked): Promise<void>;
+  run(stream: ServerHttp2Stream, context: Asked): Promise<void>;
 }
 
 /** The call ends when `run` settles. An error that it throws becomes the status. */
 export function streaming<A, B>(method: Method<A, B>, run: (call: ServerCall<A, B>) => Promise<void>): Handler {
   return {
     path: method.path,
-    run(stream, asked) {
+    run(stream, context) {
       const requests = decoded(stream.iterator({ destroyOnReturn: false }), method.request);
-      return run({ ...asked, ...messagesOn(stream, requests, method.response) });
+      return run({ ...context, ...messagesOn(stream, requests, method.response) });
     },
   };
 }
 
 export function unary<A, B>(
   method: Method<A, B>,
-  answer: (request: A, asked: Asked) => NoInfer<B> | Promise<NoInfer<B>>,
+  handle: (request: A, context: Asked) => NoInfer<B> | Promise<NoInfer<B>>,
 ): Handler {
-  return streaming(method, async (call) => call.send(await answer(await only(call), call)));
+  return streaming(method, async (call) => call.send(await handle(await only(call), call)));
 }
 
 /** Resolves when the connection closes. */

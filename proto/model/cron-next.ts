@@ -113,8 +113,8 @@ function changeAround(localDay: number, offset: ZoneOffset): Change {
 }
 
 /** The instants at which a local time triggers a run, in order. */
-function timesOf(local: number, facts: { readonly change: Change; readonly everyHour: boolean }): readonly UnixMs[] {
-  const { change, everyHour } = facts;
+function timesOf(local: number, options: { readonly change: Change; readonly everyHour: boolean }): readonly UnixMs[] {
+  const { change, everyHour } = options;
   const times = [local - change.before].filter((at) => at < change.at);
   const later = local - change.after;
   if (later >= change.at) times.push(later);

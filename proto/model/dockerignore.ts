@@ -51,13 +51,14 @@ export function compileIgnore(patterns: readonly string[]): Ignore {
   const rules = patterns.map(ruleOf);
   if (rules.flatMap(({ pieces }) => pieces).filter(({ kind }) => kind !== "text").length > WILDCARDS_MAX)
     throw invalid(`the exclude patterns have more than ${WILDCARDS_MAX} wildcards: use fewer`);
-  const deciding = (path: string): number => rules.findLastIndex((rule) => fits(rule, path));
+  const deciding = (path: string): number => rules.findLastIndex((rule) => matches(rule, path));
   return {
     ignores: (path) => rules[deciding(path)]?.isException === false,
     skipsFolder: (path) => {
       const at = deciding(path);
       return (
-        rules[at]?.isException === false && !rules.slice(at).some((rule) => rule.isException && mayFitBelow(rule, path))
+        rules[at]?.isException === false &&
+        !rules.slice(at).some((rule) => rule.isException && mayMatchBelow(rule, path))
       );
     },
   };
@@ -74,13 +75,13 @@ function ruleOf(text: string): Rule {
   return { isException, pieces, needs, depth: /\*\*|\[/.test(pattern) ? Infinity : pattern.split("/").length };
 }
 
-function fits({ pieces, needs }: Rule, path: string): boolean {
+function matches({ pieces, needs }: Rule, path: string): boolean {
   return path.includes(needs) && matchEnds(pieces, path).some((end) => end === path.length || path[end] === "/");
 }
 
-function mayFitBelow({ pieces: [first], depth }: Rule, folder: string): boolean {
-  if (depth <= folder.split("/").length) return false;
-  return first?.kind !== "text" || first.text.startsWith(`${folder}/`) || folder.startsWith(first.text);
+function mayMatchBelow({ pieces: [first], depth }: Rule, directory: string): boolean {
+  if (depth <= directory.split("/").length) return false;
+  return first?.kind !== "text" || first.text.startsWith(`${directory}/`) || directory.startsWith(first.text);
 }
 
 function cleaned(written: string): string {

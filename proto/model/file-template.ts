@@ -33,8 +33,8 @@ export function checkFileTemplate(file: FileTemplate): void {
   try {
     checkFields(compiled(file, () => ""));
   } catch (error) {
-    const isTold = error instanceof Fault || file.noun === "config";
-    const why = isTold
+    const isSafe = error instanceof Fault || file.noun === "config";
+    const why = isSafe
       ? errorText(error)
       : "details are hidden because they would quote the secret; to see them, create it as a config with the secret values removed";
     throw new SwarmError("InvalidArgument", `${file.noun} ${file.name} is not a valid template: ${why}`);
@@ -47,8 +47,8 @@ export function fillInFile(file: FileTemplate, { byTarget, env, facts }: Templat
     if (from === "env") return env.findLast((entry) => entry.startsWith(`${key}=`))?.slice(key.length + 1) ?? "";
     const data = byTarget(from, key);
     if (data !== undefined) return textOf(data, `${from} ${key}`);
-    const isWritten = file.noun === "config" && Buffer.from(file.data).includes(JSON.stringify(key));
-    throw new Fault(`${from} target ${isWritten ? `${key} ` : ""}not found: add it to the service with --${from}`);
+    const isLiteral = file.noun === "config" && Buffer.from(file.data).includes(JSON.stringify(key));
+    throw new Fault(`${from} target ${isLiteral ? `${key} ` : ""}not found: add it to the service with --${from}`);
   };
   try {
     const filled = Buffer.from(compiled(file, read)(facts, STEPS_MAX));

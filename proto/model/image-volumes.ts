@@ -33,8 +33,8 @@ export function anonymousPaths(mounts: readonly Mount[], paths: readonly string[
 }
 
 function covers({ readOnly, target, type }: Mount, path: string): boolean {
-  const place = absolute(target);
-  return path === place || (type === Mount_Type.VOLUME && !readOnly && path.startsWith(`${place}/`));
+  const mountPath = absolute(target);
+  return path === mountPath || (type === Mount_Type.VOLUME && !readOnly && path.startsWith(`${mountPath}/`));
 }
 
 function absolutePaths(paths: readonly string[]): readonly string[] {

@@ -26,13 +26,13 @@ export function releaseOf(level: number): string {
 
 /** The level of a version that a node reports. An unparsable version is level 1, and a newer one has our level. */
 export function levelOfVersion(version: string): number {
-  const asked = partsOf(version);
-  return Math.max(1, FIRST_RELEASES.findLastIndex((first) => !isBefore(asked, partsOf(first))) + 1);
+  const parts = partsOf(version);
+  return Math.max(1, FIRST_RELEASES.findLastIndex((first) => !isBefore(parts, partsOf(first))) + 1);
 }
 
 /** A peer that reports no level is the first release. */
-export function programOf(said: Program | undefined): Program {
-  return said === undefined || said.level === 0 ? { level: 1, version: releaseOf(1) } : said;
+export function programOf(reported: Program | undefined): Program {
+  return reported === undefined || reported.level === 0 ? { level: 1, version: releaseOf(1) } : reported;
 }
 
 function partsOf(version: string): readonly number[] {
@@ -42,6 +42,6 @@ function partsOf(version: string): readonly number[] {
 
 function isBefore(a: readonly number[], b: readonly number[]): boolean {
   if (a.length === 0) return true;
-  const at = b.findIndex((part, place) => part !== a[place]);
+  const at = b.findIndex((part, index) => part !== a[index]);
   return at >= 0 && (a[at] ?? 0) < (b[at] ?? 0);
 }

@@ -1,12 +1,12 @@
-// Log drivers by Docker's names: where a container's output goes, and how much of it is kept.
+// Log drivers and their options, with Docker's names: where a container's output goes and how much is retained.
 
 import { invalid } from "../base/errors.ts";
 import { parseBytes } from "../base/units.ts";
 import type { ContainerSpec } from "../gen/specs.ts";
 
-/** Keeps what "json-file" keeps, and sends it on to the cluster's Redis. For tasks only. */
+/** Stores logs like "json-file" and also sends them to the cluster's Redis. For tasks only. */
 export const REDIS_DRIVER = "redis";
-/** "local" keeps what "json-file" keeps, in the same form. */
+/** "local" is the same as "json-file". */
 export const LOG_DRIVERS: readonly string[] = ["json-file", "local", "none", REDIS_DRIVER];
 const LOG_OPTIONS: readonly string[] = ["max-size", "max-file"];
 const DOCKER_ONLY_OPTIONS = ["compress", "tag", "mode", "max-buffer-size", "labels-regex", "env-regex"];
@@ -17,25 +17,25 @@ const FILES = { default: 5, max: 1_000 } as const;
 
 type Spec = Pick<ContainerSpec, "logDriver" | "logOptions">;
 
-/** Undefined: nothing is kept, and nobody can read it. */
+/** Log rotation limits. */
 export interface LogBounds {
-  /** Of one file; then the next one is begun. */
+  /** The size at which a file is rotated. */
   readonly maxBytes: number;
-  /** Files kept, the newest included. */
+  /** Includes the current file. */
   readonly maxFiles: number;
 }
 
-/** Throws InvalidArgument, which names what is wrong and what would be valid. */
+/** Returns undefined if logs are discarded. Throws InvalidArgument for an unknown driver or a bad option. */
 export function logBounds({ logDriver, logOptions }: Spec): LogBounds | undefined {
   const driver = logDriver === "" ? "json-file" : logDriver;
   if (!LOG_DRIVERS.includes(driver))
-    throw invalid(`log driver "${driver}" is not known: there are ${LOG_DRIVERS.join(", ")}`);
+    throw invalid(`unknown log driver "${driver}": valid drivers are ${LOG_DRIVERS.join(", ")}`);
   for (const key of Object.keys(logOptions))
     if (!LOG_OPTIONS.includes(key) || driver === "none")
       throw invalid(
         driver === "none"
-          ? `log driver none takes no options, and "${key}" was given`
-          : `unknown log opt "${key}" for ${driver} log driver: there are ${LOG_OPTIONS.join(", ")}`,
+          ? `log driver none takes no options, but "${key}" was given`
+          : `unknown log opt "${key}" for ${driver} log driver: valid options are ${LOG_OPTIONS.join(", ")}`,
       );
   if (driver === "none") return undefined;
   const { "max-file": files, "max-size": size } = logOptions;
@@ -97,11 +97,11 @@ function usableOptions(all: Spec["logOptions"], dropped: readonly string[]): Spe
 function sizeOf(text: string): number {
   const bytes = parseBytes(text);
   if (bytes >= SIZE_BYTES.min && bytes <= SIZE_BYTES.max) return bytes;
-  throw invalid(`log opt max-size "${text}" is not possible: from 64k to 1t, for example 10m`);
+  throw invalid(`invalid log opt max-size "${text}": it must be from 64k to 1t, for example 10m`);
 }
 
 function filesOf(text: string): number {
   const files = /^\d{1,4}$/.test(text) ? Number(text) : 0;
   if (files >= 1 && files <= FILES.max) return files;
-  throw invalid(`log opt max-file "${text}" is not possible: a whole number from 1 to ${FILES.max}`);
+  throw invalid(`invalid log opt max-file "${text}": it must be an integer from 1 to ${FILES.max}`);
 }

@@ -20,8 +20,8 @@ export function isPulling({ state, message }: Told): boolean {
 }
 
 /** The pull has received data and has not failed since. */
-export function isComing({ error, ...told }: Told & Pick<TaskStatus, "error">): boolean {
-  return isPulling(told) && error === "" && told.message !== PULLING;
+export function isComing({ error, ...status }: Told & Pick<TaskStatus, "error">): boolean {
+  return isPulling(status) && error === "" && status.message !== PULLING;
 }
 
 /** The task was rejected during the pull, before it had a container. */

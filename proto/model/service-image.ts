@@ -43,14 +43,14 @@ export function withPinned(
   spec: ServiceSpec,
   { digest, local, platforms }: Pick<ResolveImageResponse, "digest" | "platforms" | "local">,
 ): WholeServiceSpec {
-  const whole = wholeServiceSpec(spec);
-  const { container, placement } = whole.task;
+  const normalized = wholeServiceSpec(spec);
+  const { container, placement } = normalized.task;
   const task = {
-    ...whole.task,
+    ...normalized.task,
     container: { ...container, imageDigest: digest, localImage: local },
     placement: { ...placement, imagePlatforms: digest === "" ? [] : platforms },
   };
-  return { ...whole, task };
+  return { ...normalized, task };
 }
 
 /**

@@ -75,12 +75,12 @@ export function fieldDifferences(before: object | undefined, after: object): rea
  * one string.
  */
 function plain(spec: ServiceSpec, nameOf: typeof imageText): Readonly<Record<string, unknown>> {
-  const whole = wholeServiceSpec(spec);
-  const { container, placement } = whole.task;
+  const normalized = wholeServiceSpec(spec);
+  const { container, placement } = normalized.task;
   const files = { secrets: referenceTexts(container, "secret"), configs: referenceTexts(container, "config") };
   const image = { ...container, ...files, image: nameOf(container), imageDigest: "", localImage: undefined };
-  const task = { ...whole.task, container: image, placement: { ...placement, imagePlatforms: [] } };
-  return { ...whole, task, mode: modeOf(whole), [whole.mode.$case]: whole.mode.value };
+  const task = { ...normalized.task, container: image, placement: { ...placement, imagePlatforms: [] } };
+  return { ...normalized, task, mode: modeOf(normalized), [normalized.mode.$case]: normalized.mode.value };
 }
 
 /** Drops fields that are empty, false or zero. */

@@ -22,7 +22,7 @@ export function setsVolumePolicy(spec: WithPolicy | undefined): boolean {
  * Returns the spec to store. Older clients omit the setting, which keeps the value in `before`. DEFAULT is stored as
  * absent.
  */
-export function withKeptVolumePolicy<T extends WithPolicy>(asked: T, before: WithPolicy | undefined): T {
-  const policy = asked.onVolumeUnavailable ?? before?.onVolumeUnavailable;
-  return { ...asked, onVolumeUnavailable: policy === VolumePolicy.DEFAULT ? undefined : policy };
+export function withKeptVolumePolicy<T extends WithPolicy>(requested: T, before: WithPolicy | undefined): T {
+  const policy = requested.onVolumeUnavailable ?? before?.onVolumeUnavailable;
+  return { ...requested, onVolumeUnavailable: policy === VolumePolicy.DEFAULT ? undefined : policy };
 }

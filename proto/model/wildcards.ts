@@ -10,12 +10,12 @@ export type Piece =
 
 /** All positions, ascending, at which a match that starts at `from` can end. */
 export function matchEnds(pieces: readonly Piece[], text: string, from = 0): readonly number[] {
-  let places: readonly number[] = [from];
+  let positions: readonly number[] = [from];
   for (const piece of pieces) {
-    places = after(piece, text, places);
-    if (places.length === 0) break;
+    positions = after(piece, text, positions);
+    if (positions.length === 0) break;
   }
-  return places;
+  return positions;
 }
 
 /** The length, in UTF-16 units, of the character at a position. */
@@ -23,29 +23,29 @@ export function widthAt(text: string, at: number): number {
   return (text.codePointAt(at) ?? 0) > 0xffff ? 2 : 1;
 }
 
-function after(piece: Piece, text: string, places: readonly number[]): readonly number[] {
+function after(piece: Piece, text: string, positions: readonly number[]): readonly number[] {
   switch (piece.kind) {
     case "text":
-      return places.filter((at) => text.startsWith(piece.text, at)).map((at) => at + piece.text.length);
+      return positions.filter((at) => text.startsWith(piece.text, at)).map((at) => at + piece.text.length);
     case "one":
-      return places
+      return positions
         .filter((at) => at < text.length && piece.takes(text.codePointAt(at) ?? 0))
         .map((at) => at + widthAt(text, at));
     case "any":
     case "name":
     case "folders":
-      return afterStar(piece.kind, text, places);
+      return afterStar(piece.kind, text, positions);
     default:
       return never(piece);
   }
 }
 
-function afterStar(kind: "any" | "name" | "folders", text: string, places: readonly number[]): readonly number[] {
+function afterStar(kind: "any" | "name" | "folders", text: string, positions: readonly number[]): readonly number[] {
   const ends: number[] = [];
   let next = 0;
   let isReached = false;
-  for (let at = places[0] ?? 0; at <= text.length; at += widthAt(text, at)) {
-    if (at === places[next]) {
+  for (let at = positions[0] ?? 0; at <= text.length; at += widthAt(text, at)) {
+    if (at === positions[next]) {
       next++;
       isReached = true;
     } else if (kind === "folders") isReached = text[at - 1] === "/";

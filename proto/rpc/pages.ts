@@ -5,15 +5,15 @@ import { SwarmError } from "../base/errors.ts";
 
 /** Concatenates all pages into one. Every field of a page must be a list. */
 export async function gather<Page extends object>(pages: AsyncIterable<Page>): Promise<Page> {
-  const whole: Record<string, unknown[]> = {};
+  const merged: Record<string, unknown[]> = {};
   let count = 0;
   for await (const page of pages) {
     count += 1;
     for (const [name, items] of Object.entries(page) as [string, readonly unknown[]][])
-      (whole[name] ??= []).push(...items);
+      (merged[name] ??= []).push(...items);
   }
   if (count === 0) throw new SwarmError("Internal", "a list response had no pages");
-  return whole as Page;
+  return merged as Page;
 }
 
 /** Implemented by generated messages. */

@@ -155,15 +155,15 @@ export class RpcServer {
   #admit(path: string, call: Parameters<RpcServerOptions["callerOf"]>[0], headers: Metadata): Admitted {
     const caller = this.#options.callerOf(call);
     if (caller.kind === "node") for (const listener of this.#listeners) listener.proven(call.getPeer());
-    const told = originalCaller(caller, headers);
-    const isAllowed = this.#access.get(path)?.includes(callerKind(told.caller)) === true;
-    if (!isAllowed && told.caller.kind === "expired")
+    const admitted = originalCaller(caller, headers);
+    const isAllowed = this.#access.get(path)?.includes(callerKind(admitted.caller)) === true;
+    if (!isAllowed && admitted.caller.kind === "expired")
       throw new SwarmError(
         "Unauthenticated",
         "the node's certificate has expired; the node must renew it or join again",
       );
-    if (!isAllowed) throw new SwarmError("PermissionDenied", refusal(path, told.caller));
-    return told;
+    if (!isAllowed) throw new SwarmError("PermissionDenied", refusal(path, admitted.caller));
+    return admitted;
   }
 
   #wrap(method: Method, handler: AnyHandler): UntypedHandleCall {

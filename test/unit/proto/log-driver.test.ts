@@ -15,11 +15,15 @@ test("who says nothing keeps five files of ten megabytes, and options say otherw
 
 test("what is not known or not possible is refused with what would be", () => {
   const refused: readonly (readonly [string, Record<string, string>, RegExp])[] = [
-    ["syslog", {}, /^log driver "syslog" is not known: there are json-file, local, none, redis$/],
-    ["json-file", { labels: "a" }, /^unknown log opt "labels" for json-file log driver: there are max-size, max-file$/],
-    ["json-file", { "max-size": "1k" }, /^log opt max-size "1k" is not possible: from 64k to 1t/],
-    ["json-file", { "max-file": "0" }, /^log opt max-file "0" is not possible: a whole number from 1 to 1000$/],
-    ["none", { "max-size": "1m" }, /^log driver none takes no options, and "max-size" was given$/],
+    ["syslog", {}, /^unknown log driver "syslog": valid drivers are json-file, local, none, redis$/],
+    [
+      "json-file",
+      { labels: "a" },
+      /^unknown log opt "labels" for json-file log driver: valid options are max-size, max-file$/,
+    ],
+    ["json-file", { "max-size": "1k" }, /^invalid log opt max-size "1k": it must be from 64k to 1t/],
+    ["json-file", { "max-file": "0" }, /^invalid log opt max-file "0": it must be an integer from 1 to 1000$/],
+    ["none", { "max-size": "1m" }, /^log driver none takes no options, but "max-size" was given$/],
   ];
   for (const [logDriver, logOptions, message] of refused)
     assert.throws(() => logBounds({ logDriver, logOptions }), { code: "InvalidArgument", message });
