@@ -2,26 +2,25 @@
 
 import { isIP } from "node:net";
 import { capabilityName } from "../../proto/base/capabilities.ts";
+import { errorText } from "../../proto/base/errors.ts";
+import { signalNumber } from "../../proto/base/signals.ts";
+import type { ContainerSpec, Ulimit } from "../../proto/gen/specs.ts";
 import { HOST_GATEWAY, isHostName } from "../../proto/model/host-name.ts";
 import { parseImageReference } from "../../proto/model/image-reference.ts";
-import { errorText } from "../../proto/base/errors.ts";
 import { logBounds } from "../../proto/model/log-driver.ts";
 import { imageDigestOf } from "../../proto/model/service-image.ts";
 import { isTemplate } from "../../proto/model/task-template.ts";
-import { signalNumber } from "../../proto/base/signals.ts";
 import { ULIMIT_NAMES } from "../../proto/model/ulimit.ts";
-import type { ContainerSpec, Ulimit } from "../../proto/gen/specs.ts";
 import { ARG_LENGTH_MAX, checkArguments } from "./validate-arguments.ts";
-import { type Field, checkForm, checkList, checkNumber, checkText, checkUnique, invalid, refused } from "./validate.ts";
 import { validateReferences } from "./files/validate.ts";
 import { checkHealth } from "./validate-health.ts";
 import { checkMounts } from "./validate-mounts.ts";
 import { checkLabels } from "./validate-names.ts";
 import { checkFilledIn } from "./validate-template.ts";
+import { type Field, checkForm, checkList, checkNumber, checkText, checkUnique, invalid, refused } from "./validate.ts";
 
 const ENV_MAX = 1_024;
 const LINES_MAX = 256;
-const GRACE_MS_MAX = 7 * 86_400_000;
 
 const HOSTS_NAME = /^[a-zA-Z0-9_](?:[a-zA-Z0-9_.-]{0,251}[a-zA-Z0-9_])?$/;
 const DIGEST = /^sha256:[0-9a-f]{64}$/;
@@ -59,8 +58,6 @@ export function checkContainer({ path, value: spec }: Field<ContainerSpec>): voi
   if (spec.stopSignal !== "" && signalNumber(spec.stopSignal) === undefined)
     throw invalid(at("stopSignal", "stop_signal"), "it must be a signal, such as SIGTERM, TERM or 15");
   if (spec.healthcheck !== undefined) checkHealth({ path: `${path}.healthcheck`, value: spec.healthcheck });
-  checkNumber({ path: `${path}.oom_score_adj`, value: spec.oomScoreAdj ?? 0 }, { min: -1_000, max: 1_000 });
-  checkNumber({ path: `${path}.stop_grace_ms`, value: spec.stopGraceMs ?? 0 }, { min: 0, max: GRACE_MS_MAX });
   checkList(at("hosts", "hosts"), LINES_MAX, checkHostsLine);
   checkList(at("dnsServers", "dns_servers"), 16, (server) => {
     if (isIP(server.value) === 0) throw invalid(server, "a DNS server must be an IP address");

@@ -11,31 +11,28 @@ import {
   type ReplicatedJob,
   UpdateConfig,
 } from "../../proto/gen/specs.ts";
-import { parseCron } from "../../proto/model/cron.ts";
 import { nextRun, zoneOffset } from "../../proto/model/cron-next.ts";
+import { parseCron } from "../../proto/model/cron.ts";
 import { DEFAULTS } from "../../proto/model/defaults.ts";
-import type { WholeServiceSpec } from "../../proto/model/objects.ts";
 import { movesStopFirst } from "../../proto/model/move-plan.ts";
+import type { WholeServiceSpec } from "../../proto/model/objects.ts";
 import { isGlobal, isJob, replicasOf } from "../../proto/model/service-mode.ts";
 import { equalValues } from "./equal.ts";
 import { type Field, checkEnum, checkNumber, invalid, refused } from "./validate.ts";
 
-const TASKS_MAX = 100_000;
 const REPLACE_AFTER_MAX_MS = 365 * 86_400_000;
 
 /** Throws InvalidArgument for the first invalid field. */
 export function checkMode(spec: WholeServiceSpec): void {
   const { mode } = spec;
   switch (mode.$case) {
-    case "replicated":
-      checkNumber({ path: "replicated.replicas", value: mode.value.replicas }, { min: 0, max: TASKS_MAX });
-      break;
     case "replicatedJob":
       checkReplicatedJob({ path: "replicated_job", value: mode.value });
       break;
     case "globalJob":
       checkGlobalJob({ path: "global_job", value: mode.value });
       break;
+    case "replicated":
     case "global":
       break;
     default:
@@ -56,14 +53,11 @@ export function checkMode(spec: WholeServiceSpec): void {
 function checkMoves(spec: WholeServiceSpec): void {
   const { minAvailable, rebalance } = spec;
   const replicas = replicasOf(spec);
-  if (minAvailable !== undefined) {
-    if (replicas === undefined)
-      throw refused(
-        "min_available",
-        "min-available can only be used with replicated mode: tasks of other modes are never moved",
-      );
-    checkNumber({ path: "min_available", value: minAvailable }, { min: 0, max: TASKS_MAX });
-  }
+  if (minAvailable !== undefined && replicas === undefined)
+    throw refused(
+      "min_available",
+      "min-available can only be used with replicated mode: tasks of other modes are never moved",
+    );
   if (rebalance?.automatic !== true) return;
   if (replicas === undefined)
     throw refused("rebalance", "rebalance can only be used with replicated mode: tasks of other modes are never moved");
@@ -93,8 +87,6 @@ function checkDisconnect(spec: WholeServiceSpec): void {
 }
 
 function checkReplicatedJob({ path, value: job }: Field<ReplicatedJob>): void {
-  checkNumber({ path: `${path}.max_concurrent`, value: job.maxConcurrent }, { min: 0, max: TASKS_MAX });
-  checkNumber({ path: `${path}.total_completions`, value: job.totalCompletions }, { min: 0, max: TASKS_MAX });
   if (job.schedule === undefined) return;
   checkSchedule({ path: `${path}.schedule`, value: job.schedule });
   const isPartial = job.maxConcurrent > 0 && job.maxConcurrent < job.totalCompletions;

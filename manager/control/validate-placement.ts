@@ -23,7 +23,6 @@ const IMAGE_PLATFORMS_MAX = 200;
 const OFFERED_MAX = 64;
 const PREFERENCES_MAX = 8;
 const TEXT_MAX = 512;
-const COUNT_MAX = 4_294_967_295;
 const GENERIC_COUNT_MAX = 1_000_000;
 const PLATFORM_PART = {
   pattern: /^[a-z0-9_]{1,32}$/,
@@ -32,10 +31,6 @@ const PLATFORM_PART = {
 
 export function checkPlacement({ path, value: placement }: Field<Placement>): void {
   checkTexts({ path: `${path}.constraints`, value: placement.constraints }, parseConstraint);
-  checkNumber(
-    { path: `${path}.max_replicas_per_node`, value: placement.maxReplicasPerNode },
-    { min: 0, max: COUNT_MAX },
-  );
   const preferences = { path: `${path}.preferences`, value: placement.preferences };
   checkList(preferences, PREFERENCES_MAX, (preference) => {
     checkText({ path: `${preference.path}.spread`, value: preference.value.spread }, TEXT_MAX);

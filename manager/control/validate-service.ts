@@ -3,20 +3,21 @@
 
 import {
   EndpointSpec_Mode,
+  type PortConfig,
   PortConfig_Protocol,
   PortConfig_PublishMode,
-  type PortConfig,
   ServiceSpec,
   VolumePolicy,
 } from "../../proto/gen/specs.ts";
 import type { WholeServiceSpec } from "../../proto/model/objects.ts";
 import { isIngressPort, printPort } from "../../proto/model/port.ts";
-import { type Field, checkEnum, checkForm, checkList, checkNumber, checkUnique, refused } from "./validate.ts";
 import { checkMode } from "./validate-mode.ts";
 import { checkLabels, checkName } from "./validate-names.ts";
 import { checkPlaces } from "./validate-place.ts";
+import { checkRanges } from "./validate-ranges.ts";
 import { checkTask } from "./validate-task.ts";
 import { checkUpdateConfig } from "./validate-update.ts";
+import { type Field, checkEnum, checkForm, checkList, checkNumber, checkUnique, refused } from "./validate.ts";
 
 /** Maximum encoded size of a spec. Every task stores part of it, and a service stores two specs. */
 export const SPEC_BYTES_MAX = 131_072;
@@ -27,6 +28,7 @@ const PORTS_MAX = 256;
 export function validateServiceSpec(spec: WholeServiceSpec): void {
   checkName({ path: "name", value: spec.name });
   checkLabels({ path: "labels", value: spec.labels });
+  checkRanges(spec);
   checkMode(spec);
   checkTask({ path: "task", value: spec.task });
   checkPorts({ path: "endpoint.ports", value: spec.endpoint.ports });

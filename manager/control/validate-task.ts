@@ -3,17 +3,14 @@
 import { type Resources, type RestartPolicy, RestartPolicy_Condition } from "../../proto/gen/specs.ts";
 import { DEFAULTS } from "../../proto/model/defaults.ts";
 import type { WholeTaskSpec } from "../../proto/model/objects.ts";
-import { type Field, checkEnum, checkNumber, invalid, refused } from "./validate.ts";
 import { checkContainer } from "./validate-container.ts";
 import { checkGeneric, checkPlacement } from "./validate-placement.ts";
+import { type Field, checkEnum, checkNumber, invalid, refused } from "./validate.ts";
 
 const MEMORY_BYTES_MIN = 4 * 1_048_576;
 const MEMORY_BYTES_MAX = 2 ** 50;
 const NANO_CPUS_MIN = 1_000_000;
 const NANO_CPUS_MAX = 4_096 * 1_000_000_000;
-const PIDS_MAX = 4_194_304;
-const DURATION_MS_MAX = 365 * 86_400_000;
-const COUNT_MAX = 4_294_967_295;
 
 export function checkTask({ path, value: task }: Field<WholeTaskSpec>): void {
   checkContainer({ path: `${path}.container`, value: task.container });
@@ -33,15 +30,13 @@ function checkResources({ path, value }: Field<Resources>): void {
   const memory = { path: `${path}.memory_bytes`, value: value.memoryBytes };
   if (value.memoryBytes !== 0 && (value.memoryBytes < MEMORY_BYTES_MIN || value.memoryBytes > MEMORY_BYTES_MAX))
     throw invalid(memory, "memory must be at least 4MiB (4194304 bytes) and at most 1PiB");
-  checkNumber({ path: `${path}.pids`, value: value.pids }, { min: 0, max: PIDS_MAX });
 }
 
 /** The swap limit includes memory, so it cannot be below the memory limit. */
 function checkSwap({ limits, reservations }: WholeTaskSpec): void {
   if (reservations.memorySwapBytes !== undefined || reservations.memorySwappiness !== undefined)
     throw refused("task.reservations.memory_swap_bytes", "swap cannot be reserved: set task.limits.memory_swap_bytes");
-  const { memorySwapBytes: swap, memorySwappiness } = limits;
-  checkNumber({ path: "task.limits.memory_swappiness", value: memorySwappiness ?? 0 }, { min: 0, max: 100 });
+  const { memorySwapBytes: swap } = limits;
   if (swap === undefined) return;
   const field = { path: "task.limits.memory_swap_bytes", value: swap };
   checkNumber(field, { min: -1, max: MEMORY_BYTES_MAX });
@@ -62,12 +57,8 @@ function checkReserved({ limits, reservations }: WholeTaskSpec): void {
 
 function checkRestart({ path, value: restart }: Field<RestartPolicy>): void {
   checkEnum({ path: `${path}.condition`, value: restart.condition }, RestartPolicy_Condition);
-  checkNumber({ path: `${path}.delay_ms`, value: restart.delayMs ?? 0 }, { min: 0, max: DURATION_MS_MAX });
-  checkNumber({ path: `${path}.max_attempts`, value: restart.maxAttempts }, { min: 0, max: COUNT_MAX });
-  checkNumber({ path: `${path}.window_ms`, value: restart.windowMs }, { min: 0, max: DURATION_MS_MAX });
   const delayMs = restart.delayMs ?? DEFAULTS.restartDelayMs;
   const longest = { path: `${path}.max_delay_ms`, value: restart.maxDelayMs ?? delayMs };
-  checkNumber(longest, { min: 0, max: DURATION_MS_MAX });
   if (longest.value < delayMs)
     throw invalid(longest, `it must be at least the restart delay of ${delayMs} (--restart-delay)`);
 }

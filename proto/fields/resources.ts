@@ -27,8 +27,7 @@ const LIMITS_ROWS = {
   pids: {
     type: "integer",
     range: [0, 4_194_304],
-    flag: "--limit-pids <int>",
-    help: "Limit maximum number of processes (default 0 = unlimited)",
+    flag: "custom",
     docker: "custom",
     compose: "custom",
     pretty: "Pids",

@@ -57,6 +57,16 @@ export const MEMORY_SWAPPINESS: Flag = {
   },
 };
 
+/** -1 is unlimited too, as in Docker. */
+export const LIMIT_PIDS: Flag = {
+  flag: "--limit-pids <int>",
+  help: "Limit maximum number of processes (default 0 = unlimited)",
+  set: (spec, value) => {
+    const pids = parseInteger(value, "--limit-pids", { ...rangeOf(LIMITS.rows.pids), min: -1 });
+    return LIMITS.set(spec, { pids: Math.max(0, pids) });
+  },
+};
+
 /** Drops the unsupported log settings. Without a log flag the stored ones stay: a newer version may have set them. */
 export function withSupportedLogs(
   spec: WholeServiceSpec,

@@ -14,6 +14,7 @@ import type { Flag, Given, ListFlag, Verb } from "./flag-types.ts";
 import {
   HEALTH_CMD,
   LIMIT_MEMORY,
+  LIMIT_PIDS,
   MEMORY_SWAP,
   MEMORY_SWAPPINESS,
   SECURITY_OPT,
@@ -56,7 +57,12 @@ const CUSTOM_FLAGS: {
     noNewPrivileges: SECURITY_OPT,
   },
   health: { test: HEALTH_CMD },
-  limits: { memoryBytes: LIMIT_MEMORY, memorySwapBytes: MEMORY_SWAP, memorySwappiness: MEMORY_SWAPPINESS },
+  limits: {
+    memoryBytes: LIMIT_MEMORY,
+    memorySwapBytes: MEMORY_SWAP,
+    memorySwappiness: MEMORY_SWAPPINESS,
+    pids: LIMIT_PIDS,
+  },
   reservations: { generic: GENERIC_RESOURCES },
   restart: {},
   placement: { constraints: CONSTRAINTS, preferences: PREFERENCES },

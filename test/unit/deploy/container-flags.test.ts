@@ -1,19 +1,21 @@
 // The flags that say how a container is watched and treated, and docker's flags for what is not here.
 
 import assert from "node:assert/strict";
-import { test } from "node:test";
 import { Command } from "commander";
-import { healthcheckJson } from "../../../deploy/docker/health.ts";
-import { taskSpecJson } from "../../../deploy/docker/spec.ts";
+import { test } from "node:test";
 import { createSpec } from "../../../deploy/cli/service/create.ts";
-import { addContainerFlags } from "../../../deploy/cli/service/flags-container.ts";
 import type { Given } from "../../../deploy/cli/service/flag-types.ts";
+import { addContainerFlags } from "../../../deploy/cli/service/flags-container.ts";
 import { addFlags } from "../../../deploy/cli/service/flags.ts";
 import { updatedSpec } from "../../../deploy/cli/service/update.ts";
+import { healthcheckJson } from "../../../deploy/docker/health.ts";
+import { taskSpecJson } from "../../../deploy/docker/spec.ts";
 import { checkContainer } from "../../../manager/control/validate-container.ts";
+import { validateServiceSpec } from "../../../manager/control/validate-service.ts";
 import { checkTask } from "../../../manager/control/validate-task.ts";
-import { specDifferences } from "../../../proto/model/spec-diff.ts";
+import { CONTAINER } from "../../../proto/fields/container.ts";
 import { type WholeServiceSpec, wholeServiceSpec } from "../../../proto/model/objects.ts";
+import { specDifferences } from "../../../proto/model/spec-diff.ts";
 
 /** As the command line gives them. */
 function given(...words: readonly string[]): Given {
@@ -133,5 +135,5 @@ test("a check, a score or a swap that cannot be is refused by its field", () => 
   for (const test of [["NONE", "x"], ["CMD"], ["CMD-SHELL"], ["wget"], ["CMD", ""]])
     assert.throws(() => check(test), /task\.container\.healthcheck\.test .* is not valid: it must be \["NONE"\]/);
   const range = /task\.container\.oom_score_adj 1001 is not valid/;
-  assert.throws(() => checkContainer({ path: "task.container", value: { ...container, oomScoreAdj: 1_001 } }), range);
+  assert.throws(() => validateServiceSpec(CONTAINER.set(created(), { oomScoreAdj: 1_001 })), range);
 });
