@@ -64,7 +64,7 @@ export const PARTS: readonly Part[] = [
   {
     kind: "files",
     name: "unit",
-    patterns: ["test/*.test.ts", "test/{unit,raft,conformance}/**/*.test.ts"],
+    patterns: ["test/*.test.ts", "test/{unit,parity,raft,conformance}/**/*.test.ts"],
     flags: ["--test-isolation=none"],
     light: true,
     quick: {

@@ -33,7 +33,7 @@ function readValue(json: Fields, path: string, row: TypedRow): unknown {
   if (rest.length > 0) return readValue(json.object(key), rest.join("."), row);
   if (!json.has(key)) return undefined;
   const { words } = typeOf(row);
-  if (words !== undefined) return json.choice(key, { "": undefined, ...words });
+  if (words !== undefined) return json.choice<unknown>(key, { "": undefined, ...words });
   switch (row.type) {
     case "string":
       return json.string(key);

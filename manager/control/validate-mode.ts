@@ -3,6 +3,8 @@
 
 import { never } from "../../proto/base/assert.ts";
 import { isSwarmError } from "../../proto/base/errors.ts";
+import { MOVES_PER_MINUTE } from "../../proto/fields/text-forms.ts";
+import { rangeOf } from "../../proto/fields/values.ts";
 import {
   type CronSchedule,
   CronSchedule_Concurrency,
@@ -19,8 +21,6 @@ import type { WholeServiceSpec } from "../../proto/model/objects.ts";
 import { isGlobal, isJob, replicasOf } from "../../proto/model/service-mode.ts";
 import { equalValues } from "./equal.ts";
 import { type Field, checkEnum, checkNumber, invalid, refused } from "./validate.ts";
-
-const REPLACE_AFTER_MAX_MS = 365 * 86_400_000;
 
 /** Throws InvalidArgument for the first invalid field. */
 export function checkMode(spec: WholeServiceSpec): void {
@@ -68,7 +68,7 @@ function checkMoves(spec: WholeServiceSpec): void {
     );
   checkNumber(
     { path: "rebalance.moves_per_minute", value: rebalance.movesPerMinute ?? DEFAULTS.rebalanceMovesPerMinute },
-    { min: 1, max: 1_000 },
+    MOVES_PER_MINUTE,
   );
 }
 
@@ -76,7 +76,7 @@ function checkDisconnect(spec: WholeServiceSpec): void {
   const { action, replaceAfterMs } = spec.onDisconnect;
   const after = { path: "on_disconnect.replace_after_ms", value: replaceAfterMs };
   checkEnum({ path: "on_disconnect.action", value: action }, DisconnectPolicy_Action);
-  checkNumber(after, { min: 0, max: REPLACE_AFTER_MAX_MS });
+  checkNumber(after, rangeOf({ type: "duration" }));
   if (action === DisconnectPolicy_Action.KEEP && replaceAfterMs > 0)
     throw invalid(after, "the keep action never replaces tasks: set it to 0, or use the replace action");
   if (isGlobal(spec) && (action !== DisconnectPolicy_Action.REPLACE || replaceAfterMs > 0))

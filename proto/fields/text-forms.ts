@@ -1,6 +1,7 @@
 // The text forms of service settings that flags and stack files share. Parsers throw InvalidArgument; `name` is the flag or key.
 
 import { invalid } from "../base/errors.ts";
+import type { IntegerRange } from "../base/integer.ts";
 import { parseDuration, printDuration } from "../base/units.ts";
 import { type DisconnectPolicy, DisconnectPolicy_Action, type Platform, RebalancePolicy } from "../gen/specs.ts";
 
@@ -51,6 +52,8 @@ export function printDisconnect({ action, replaceAfterMs }: DisconnectPolicy): s
   if (action === DisconnectPolicy_Action.KEEP) return "keep";
   return replaceAfterMs === 0 ? "replace" : `replace-after=${printDuration(replaceAfterMs)}`;
 }
+
+export const MOVES_PER_MINUTE: IntegerRange = { min: 1, max: 1_000 };
 
 /** "off", "auto" or "auto=5". */
 export function parseRebalance(text: string, name: string): RebalancePolicy {

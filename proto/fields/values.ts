@@ -113,12 +113,25 @@ const TYPES: {
   cpus: { parse: (text) => parseCpus(text), print: printCpus },
   strings: { ...TEXT, isList: true },
   map: { isList: true, parse: forms.parsePair, print: (pair) => pair.join("=") },
-  cron: { ...TEXT, check: (text) => void (text === "" || parseCron(text)) },
+  cron: {
+    ...TEXT,
+    check: (text) => {
+      if (text !== "") parseCron(text);
+    },
+  },
   timeZone: { ...TEXT, check: (text) => void zoneOffset(text) },
   affinities: { isList: true, parse: (text) => parseAffinity(text).text, print: String },
   platforms: { isList: true, parse: forms.parsePlatform, print: forms.printPlatform },
-  disconnectPolicy: { parse: forms.parseDisconnect, print: forms.printDisconnect },
-  rebalancePolicy: { parse: forms.parseRebalance, print: forms.printRebalance },
+  disconnectPolicy: {
+    parse: forms.parseDisconnect,
+    check: ({ replaceAfterMs }) => checkDuration(replaceAfterMs, { type: "duration" }),
+    print: forms.printDisconnect,
+  },
+  rebalancePolicy: {
+    parse: forms.parseRebalance,
+    check: ({ movesPerMinute = 1 }) => void parseInteger(String(movesPerMinute), "MOVES", forms.MOVES_PER_MINUTE),
+    print: forms.printRebalance,
+  },
   concurrency: enumeration({ forbid: Concurrency.FORBID, replace: Concurrency.REPLACE, allow: Concurrency.ALLOW }),
   endpointMode: enumeration({ vip: EndpointMode.VIP, dnsrr: EndpointMode.DNSRR }),
   restartCondition: enumeration({ any: Condition.ANY, "on-failure": Condition.ON_FAILURE, none: Condition.NONE }),

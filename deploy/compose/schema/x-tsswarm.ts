@@ -59,7 +59,10 @@ const KEYS: Readonly<Record<string, Reader<Extension[string]>>> = {
 function unknownKey(field: Field): void {
   const key = field.path.at(-1) ?? "";
   // Compose allows extensions in every mapping.
-  if (key.startsWith("x-")) return needCompose(field);
+  if (key.startsWith("x-")) {
+    needCompose(field);
+    return;
+  }
   const underscored = key.replaceAll("-", "_");
   const fix = Object.hasOwn(KEYS, underscored)
     ? `write ${underscored}`

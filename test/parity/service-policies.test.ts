@@ -1,0 +1,114 @@
+// Rules that span the service front ends: log options, what an update does with omitted settings, and the differences that remain.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { EXTENSION_SETTINGS } from "../../deploy/compose/schema/x-tsswarm.ts";
+import { serviceSpecJson } from "../../deploy/docker/spec.ts";
+import { FRONT_ENDS, type Requests, ServiceCluster, combined, created } from "./support/service-front-ends.ts";
+import { SAMPLES, pair, requests, seconds } from "./support/service-samples.ts";
+
+const driver = (name: string) => requests("--log-driver TaskTemplate.LogDriver.Name logging.driver", name);
+const option = (key: string, value: string) =>
+  requests("--log-opt TaskTemplate.LogDriver.Options logging.options", pair(key, value));
+
+test("every front end drops unsupported log settings with the same warning", async () => {
+  const cases: [Requests, object, RegExp][] = [
+    [
+      combined(option("tag", "x"), option("max-file", "2")),
+      ["", { "max-file": "2" }],
+      /log option tag is ignored: only max-size and max-file/,
+    ],
+    [option("colour", "red"), ["", {}], /log option colour is ignored/],
+    [combined(driver("none"), option("max-size", "1m")), ["none", {}], /log driver none takes no options/],
+    [combined(driver("fluentd"), option("fluentd-async", "true")), ["", {}], /log driver fluentd is ignored/],
+    [option("max-size", "10k"), ["", { "max-size": "65536" }], /^$/],
+  ];
+  for (const [request, stored, warning] of cases)
+    for (const frontEnd of FRONT_ENDS) {
+      const cluster = await ServiceCluster.start();
+      const { logDriver, logOptions } = (await cluster.create(frontEnd, request)).task.container;
+      assert.deepEqual([logDriver, logOptions], stored, frontEnd);
+      assert.match(cluster.warnings, warning, frontEnd);
+    }
+});
+
+test("service update drops an unsupported log option too, and keeps the others", async () => {
+  const cluster = await ServiceCluster.start();
+  const spec = await cluster.create("cli", { ...option("max-file", "2"), cliUpdate: ["--log-opt", "tag=x"] });
+  assert.deepEqual(spec.task.container.logOptions, { "max-file": "2" });
+  assert.match(cluster.warnings, /log option tag is ignored/);
+});
+
+// No task has to start, so every deploy completes.
+const IDLE = { stack: { deploy: { replicas: 0 }, "x-tsswarm": {} } };
+
+for (const { name, row, get } of EXTENSION_SETTINGS)
+  test(`stack deploy resets x-tsswarm.${name} when it is absent${row.outputOnly ? ", and Docker's API keeps it" : ""}`, async () => {
+    const isOwn = ({ good }: { good: Requests }) =>
+      JSON.stringify(good.stack ?? {}).includes(`"x-tsswarm":{"${name}":`);
+    const { good, needs = {} } = Object.values(SAMPLES).find(isOwn) ?? assert.fail("it has no sample");
+    const unset = get(await created("stack", combined(needs, IDLE)));
+    const cluster = await ServiceCluster.start();
+    const value = get(await cluster.create("stack", combined(needs, IDLE, good)));
+    assert.notDeepEqual(value, unset);
+    cluster.finish();
+    if (row.outputOnly === true) {
+      await cluster.updateThroughApi(combined(needs, { api: { Labels: { changed: "yes" } } }));
+      assert.deepEqual([cluster.spec.labels, get(cluster.spec)], [{ changed: "yes" }, value]);
+    }
+    await cluster.submitStack(combined(needs, IDLE));
+    cluster.finish();
+    assert.deepEqual(get(cluster.spec), unset);
+  });
+
+test("x-tsswarm.network_addresses is the ip option of --network: Docker's API keeps it and stack deploy resets it", async () => {
+  const cluster = await ServiceCluster.start();
+  const addresses = () => cluster.spec.task.networks[0]?.addresses;
+  const request = {
+    cli: ["--network=name=front,alias=web,ip=10.1.0.8,ip=10.1.0.9"],
+    stack: { "x-tsswarm": { network_addresses: { front: ["10.1.0.8", "10.1.0.9"] } } },
+  };
+  assert.deepEqual(await cluster.create("stack", request), await created("cli", request));
+  cluster.finish();
+  await cluster.updateThroughApi({ api: { Labels: { changed: "yes" } } });
+  assert.deepEqual(addresses(), ["10.1.0.8", "10.1.0.9"]);
+  await cluster.submitStack({});
+  cluster.finish();
+  assert.deepEqual(addresses(), []);
+});
+
+test("a pids limit of -1 is unlimited everywhere", async () => {
+  const request = requests("--limit-pids TaskTemplate.Resources.Limits.Pids deploy.resources.limits.pids", -1);
+  for (const frontEnd of FRONT_ENDS) assert.deepEqual(await created(frontEnd, request), await created(frontEnd, {}));
+});
+
+// Docker's clients spell out defaults that nobody chose, so the API and stack files store them as unset. The CLI stores what was typed,
+// as its releases did: changing that would restart tasks when an old script runs again.
+test("a default that is spelled out is stored differently but means the same", async () => {
+  for (const request of [
+    requests("--stop-grace-period TaskTemplate.ContainerSpec.StopGracePeriod stop_grace_period", seconds(10)),
+    requests("--restart-delay TaskTemplate.RestartPolicy.Delay deploy.restart_policy.delay", seconds(5)),
+    requests("--update-parallelism UpdateConfig.Parallelism deploy.update_config.parallelism", 1),
+    requests("--mode Mode deploy.mode", { cli: "replicated-job", api: { ReplicatedJob: {} }, stack: "replicated-job" }),
+  ]) {
+    const [cli, api, stack] = [
+      await created("cli", request),
+      await created("api", request),
+      await created("stack", request),
+    ];
+    assert.deepEqual(api, stack);
+    assert.deepEqual(serviceSpecJson(cli), serviceSpecJson(api));
+  }
+});
+
+test("only the CLI can set a monitor period or an OOM score of 0, because Docker's JSON treats 0 as absent", async () => {
+  const request = combined(
+    requests("--update-monitor UpdateConfig.Monitor deploy.update_config.monitor", seconds(0)),
+    requests("--oom-score-adj TaskTemplate.ContainerSpec.OomScoreAdj oom_score_adj", 0),
+  );
+  for (const frontEnd of FRONT_ENDS) {
+    const { task, update } = await created(frontEnd, request);
+    const expected = frontEnd === "cli" ? 0 : undefined;
+    assert.deepEqual([update.monitorMs, task.container.oomScoreAdj], [expected, expected], frontEnd);
+  }
+});

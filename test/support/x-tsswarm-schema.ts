@@ -1,0 +1,84 @@
+// Generates the JSON Schema of `x-tsswarm` for editors from the field table. It applies to a whole stack file and allows all other keys.
+
+import { EXTENSION, EXTENSION_SETTINGS, NETWORK_ADDRESSES } from "../../deploy/compose/schema/x-tsswarm.ts";
+import type { TypedRow } from "../../proto/fields/table.ts";
+import { type TypeName, rangeOf, typeOf } from "../../proto/fields/values.ts";
+
+const DURATION = String.raw`(0|((\d+(\.\d*)?|\.\d+)(ns|us|µs|ms|s|m|h))+)`;
+const VARIABLE = { $ref: "#/definitions/variable" };
+
+const matching = (pattern: string): object => ({ type: "string", pattern: `^(${pattern})$` });
+
+/** For each type that is no enumeration: the alternatives for one value, or for one item of a list. */
+const FORMS: Partial<Record<TypeName, (row: TypedRow) => readonly object[]>> = {
+  string: () => [{ type: "string" }],
+  strings: () => [{ type: "string" }],
+  map: () => [matching("[^=].*")],
+  boolean: () => [{ type: "boolean" }, matching("true|false")],
+  integer: (row) => [
+    { type: "integer", minimum: rangeOf(row).min, maximum: rangeOf(row).max },
+    matching(String.raw`-?\d+`),
+  ],
+  ratio: () => [{ type: "number", minimum: 0, maximum: 1 }],
+  duration: () => [matching(DURATION), { const: 0 }],
+  bytes: () => [{ type: "integer", minimum: 0 }, matching(String.raw`[\d.]+ ?[kmgtpKMGTP]?i?[bB]?`)],
+  cpus: () => [{ type: "number", minimum: 0 }, matching(String.raw`[\d.]+`)],
+  cron: () => [matching(String.raw`|@\w+|\S+(\s+\S+){4}`)],
+  timeZone: () => [{ type: "string" }],
+  affinities: () => [matching(String.raw`service(\.labels\.\S+?)?\s*[=!]=.*`)],
+  platforms: () => [matching("[a-z0-9]+(/[a-z0-9_]+)?")],
+  disconnectPolicy: () => [{ enum: ["replace", "keep"] }, matching(`replace-after[ =]${DURATION}`)],
+  rebalancePolicy: () => [{ enum: ["off", "auto"] }, matching(String.raw`auto=\d{1,4}`)],
+};
+
+function oneOrList(forms: readonly object[]): object {
+  return { anyOf: [...forms, { type: "array", items: { anyOf: forms } }] };
+}
+
+function settingSchema(row: TypedRow): object {
+  const { isList, words } = typeOf(row);
+  const forms = words === undefined ? FORMS[row.type]?.(row) : [{ enum: Object.keys(words) }];
+  if (forms === undefined) throw new Error(`add the type ${row.type} to FORMS`);
+  const description =
+    "help" in row ? `${row.help}. The same as ${/--[\w-]+/.exec(row.flag)?.[0] ?? row.flag}.` : undefined;
+  return { description, ...(isList === true ? oneOrList([...forms, VARIABLE]) : { anyOf: [...forms, VARIABLE] }) };
+}
+
+export function xTsswarmSchema(): object {
+  const properties = {
+    ...Object.fromEntries(EXTENSION_SETTINGS.map(({ name, row }) => [name, settingSchema(row)])),
+    [NETWORK_ADDRESSES]: {
+      description: "Fixed addresses for the service's slots, in slot order, by network. The same as ip= in --network.",
+      type: "object",
+      additionalProperties: oneOrList([matching("[0-9a-fA-F.:]+"), VARIABLE]),
+    },
+  };
+  const service = {
+    type: ["object", "null"],
+    properties: {
+      [EXTENSION]: { $ref: `#/definitions/${EXTENSION}` },
+      deploy: { type: ["object", "null"], properties: { [EXTENSION]: false } },
+    },
+  };
+  return {
+    $schema: "http://json-schema.org/draft-07/schema#",
+    $comment: "Generated from proto/fields. Do not edit.",
+    title: "tsswarm extensions in a stack file",
+    type: "object",
+    properties: { services: { type: "object", additionalProperties: service } },
+    definitions: {
+      [EXTENSION]: {
+        description: "Service settings that Compose does not have.",
+        type: ["object", "null"],
+        properties,
+        patternProperties: { "^x-": true },
+        additionalProperties: false,
+      },
+      variable: {
+        description: "Contains a variable, which is checked after interpolation.",
+        type: "string",
+        pattern: String.raw`\$`,
+      },
+    },
+  };
+}
