@@ -15,6 +15,7 @@ import { Chunk, PruneRequest, SolveRequest } from "../../../proto/gen/buildkit.t
 import { testEachFile } from "../../raft/support/conformance.ts";
 import { filtersQuery } from "../../support/api-client.ts";
 import { ManualClock } from "../../support/manual-clock.ts";
+import { testAsRoot } from "../../support/root.ts";
 import { BUILT, STEP as step, scriptedBuilder } from "./scripted-builder.ts";
 
 interface Recorded {
@@ -52,7 +53,7 @@ const MEANT: Readonly<Record<string, object>> = {
   },
 };
 
-testEachFile("docker-api", (file) => test("its options", (t) => replay(t, file)), { ending: "buildkit.jsonl" });
+testEachFile("docker-api", (file) => testAsRoot("its options", (t) => replay(t, file)), { ending: "buildkit.jsonl" });
 
 async function replay(t: TestContext, file: string): Promise<void> {
   const { openSession, requests, solve } = await scriptedBuilder(t);
@@ -73,7 +74,7 @@ async function replay(t: TestContext, file: string): Promise<void> {
   assert.ok(Object.keys(MEANT).every((name) => seen.has(name)));
 }
 
-test("a probe builds nothing and needs no session", async (t) => {
+testAsRoot("a probe builds nothing and needs no session", async (t) => {
   const { client, requests } = await scriptedBuilder(t);
   const call = { signal: t.signal, metadata: { "buildkit-controlapi-buildid": ["p"] } };
   assert.partialDeepStrictEqual(await client.unary(BRIDGE.ping, {}, call), {
@@ -84,7 +85,7 @@ test("a probe builds nothing and needs no session", async (t) => {
   assert.deepEqual([await Array.fromAsync(client.stream(CONTROL.status, { name: "p" }, call)), requests], [[], []]);
 });
 
-test("a step keeps its start, all its output arrives, and the session may come last", async (t) => {
+testAsRoot("a step keeps its start, all its output arrives, and the session may come last", async (t) => {
   const { clock, openSession, solve } = await scriptedBuilder(t, async ({ progress }) => {
     await progress({ step, kind: "started" });
     await clock.advance(2_000);
@@ -121,7 +122,7 @@ test("output waits for a slow reader, and is bounded without one", async (t) => 
   await told;
 });
 
-test("a failure names its lines, also in a long file and after a long command", async (t) => {
+testAsRoot("a failure names its lines, also in a long file and after a long command", async (t) => {
   const bytes = Buffer.from(`${`# ${"x".repeat(200)}\n`.repeat(2_000)}RUN bäd\n`);
   const { openSession, solve } = await scriptedBuilder(t, () => {
     const cause = new SwarmError("FailedPrecondition", `100% ${"ä".repeat(100_000)}: exit code: 3`);
@@ -136,7 +137,7 @@ test("a failure names its lines, also in a long file and after a long command", 
   });
 });
 
-test("to POST /build, a base image that is denied is a failed build and no failed request", async (t) => {
+testAsRoot("to POST /build, a base image that is denied is a failed build and no failed request", async (t) => {
   const { api } = await scriptedBuilder(t, () => {
     const source = { name: "D", bytes: Buffer.from("FROM a"), lines: { first: 1, last: 1 } };
     throw new BuildError(new SwarmError("Unauthenticated", "denied"), source);
@@ -145,7 +146,7 @@ test("to POST /build, a base image that is denied is a failed build and no faile
 });
 
 for (const way of ["cancels", "goes away"]) {
-  test(`a build is stopped when its client ${way}`, async (t) => {
+  testAsRoot(`a build is stopped when its client ${way}`, async (t) => {
     const running = Promise.withResolvers<AbortSignal>();
     const { client, openSession, solve } = await scriptedBuilder(t, (_, signal) => {
       running.resolve(signal);
@@ -161,7 +162,7 @@ for (const way of ["cancels", "goes away"]) {
   });
 }
 
-test("one build is the context of another", async (t) => {
+testAsRoot("one build is the context of another", async (t) => {
   const { openSession, requests, solve } = await scriptedBuilder(t);
   await openSession();
   const config = Buffer.from((await solve()).plan?.metadata["containerimage.config"] ?? []).toString("base64");
@@ -171,7 +172,7 @@ test("one build is the context of another", async (t) => {
   assert.deepEqual(requests[1]?.namedContexts?.get("base"), { kind: "image", ref: BUILT.imageId });
 });
 
-test("what is not served is refused with a sentence", async (t) => {
+testAsRoot("what is not served is refused with a sentence", async (t) => {
   const { api, client, openSession, requests, solve } = await scriptedBuilder(t);
   await openSession();
   const refused: [Partial<SolveRequest>, RegExp][] = [
@@ -193,7 +194,7 @@ test("what is not served is refused with a sentence", async (t) => {
   assert.deepEqual(requests, []);
 });
 
-test("the cache is listed and pruned by filters, age and size", async (t) => {
+testAsRoot("the cache is listed and pruned by filters, age and size", async (t) => {
   const old: CacheRecord = {
     id: "old",
     type: "regular",

@@ -3,7 +3,6 @@
 import assert from "node:assert/strict";
 import { duplexPair } from "node:stream";
 import { text } from "node:stream/consumers";
-import { test } from "node:test";
 import type { BuildRequest } from "../../../agent/index.ts";
 import { writeTar } from "../../../deploy/demo-image/tar-writer.ts";
 import { tunnel } from "../../../deploy/engine-api/build/session/tunnel.ts";
@@ -13,11 +12,12 @@ import { sendFolder } from "../../../proto/buildkit/send-folder.ts";
 import { serveGrpc, streaming, unary } from "../../../proto/buildkit/server.ts";
 import { GrpcError, STATUS } from "../../../proto/buildkit/status.ts";
 import { Packet, PacketType, Stat } from "../../../proto/gen/buildkit.ts";
+import { testAsRoot } from "../../support/root.ts";
 import { BUILT, scriptedBuilder } from "./scripted-builder.ts";
 
 const SOON = { timeout: 60_000 };
 
-test("of a folder only what is asked for is sent, and a long selection arrives as it is", async (t) => {
+testAsRoot("of a folder only what is asked for is sent, and a long selection arrives as it is", async (t) => {
   const selection = {
     paths: ["ä +.txt", " a, b"],
     excludes: Array.from({ length: 5_000 }, (_, at) => `some/folder/${at}`),
@@ -53,27 +53,31 @@ test("of a folder only what is asked for is sent, and a long selection arrives a
 });
 
 for (const way of ["its own connection", "a call"])
-  test(`requests and files that fill the socket both ways do not deadlock a session on ${way}`, SOON, async (t) => {
-    const entry = { stat: Stat.create({ path: "file", mode: 0o644 }), read: () => [Buffer.alloc(1_000)] };
-    const entries = Array.from({ length: 30_000 }, () => entry);
-    let receivedBytes = 0;
-    const { client, openSession, solve } = await scriptedBuilder(t, async ({ context }, signal) => {
-      assert.equal(context.kind, "remote");
-      await using transfer = await context.open({ paths: [], excludes: [] }, signal);
-      for await (const { data } of transfer.fetch([...entries.keys()])) receivedBytes += data.length;
-    });
-    const handler = streaming(SESSION.readFolder, (call) => sendFolder(call, entries));
-    if (way === "a call") {
-      const metadata = { "x-docker-expose-session-uuid": ["s"] };
-      const [near, far] = duplexPair();
-      void serveGrpc(near, [handler]);
-      void tunnel(far, client.open(CONTROL.session, { signal: t.signal, metadata }));
-    } else await openSession(handler);
-    await solve();
-    assert.equal(receivedBytes, 30_000_000);
-  });
+  testAsRoot(
+    `requests and files that fill the socket both ways do not deadlock a session on ${way}`,
+    async (t) => {
+      const entry = { stat: Stat.create({ path: "file", mode: 0o644 }), read: () => [Buffer.alloc(1_000)] };
+      const entries = Array.from({ length: 30_000 }, () => entry);
+      let receivedBytes = 0;
+      const { client, openSession, solve } = await scriptedBuilder(t, async ({ context }, signal) => {
+        assert.equal(context.kind, "remote");
+        await using transfer = await context.open({ paths: [], excludes: [] }, signal);
+        for await (const { data } of transfer.fetch([...entries.keys()])) receivedBytes += data.length;
+      });
+      const handler = streaming(SESSION.readFolder, (call) => sendFolder(call, entries));
+      if (way === "a call") {
+        const metadata = { "x-docker-expose-session-uuid": ["s"] };
+        const [near, far] = duplexPair();
+        void serveGrpc(near, [handler]);
+        void tunnel(far, client.open(CONTROL.session, { signal: t.signal, metadata }));
+      } else await openSession(handler);
+      await solve();
+      assert.equal(receivedBytes, 30_000_000);
+    },
+    SOON,
+  );
 
-test("an archive that is cut off with its session is not taken for whole", async (t) => {
+testAsRoot("an archive that is cut off with its session is not taken for whole", async (t) => {
   const { openSession, solve } = await scriptedBuilder(t, async ({ context }) => {
     assert.equal(context.kind, "tar");
     for await (const _piece of context.stream) socket.destroy();
@@ -87,7 +91,7 @@ test("an archive that is cut off with its session is not taken for whole", async
   await assert.rejects(solve({ options: { context: "http://buildkit-session/x" } }), /the build's connection/);
 });
 
-test("secrets, logins and the SSH agent are the client's, by both ways to build", async (t) => {
+testAsRoot("secrets, logins and the SSH agent are the client's, by both ways to build", async (t) => {
   const { api, openSession, solve } = await scriptedBuilder(t, async ({ login, secret, ssh }, signal) => {
     assert.deepEqual([...((await secret?.("token", signal)) ?? [])], [7]);
     assert.equal(await secret?.("other", signal), undefined);
@@ -119,7 +123,7 @@ test("secrets, logins and the SSH agent are the client's, by both ways to build"
   });
 });
 
-test("a session may travel inside a call", async (t) => {
+testAsRoot("a session may travel inside a call", async (t) => {
   const { client, requests, solve } = await scriptedBuilder(t);
   using call = client.open(CONTROL.session, { signal: t.signal, metadata: { "x-docker-expose-session-uuid": ["s"] } });
   const [near, far] = duplexPair();
@@ -132,7 +136,7 @@ test("a session may travel inside a call", async (t) => {
   await assert.rejects(async () => requests[0]?.secret?.("a", t.signal), /the build's connection/);
 });
 
-test("POST /build gives each registry its own login, and leaves out arguments without a value", async (t) => {
+testAsRoot("POST /build gives each registry its own login, and leaves out arguments without a value", async (t) => {
   const { api, requests } = await scriptedBuilder(t);
   const logins = btoa(JSON.stringify({ "https://index.docker.io/v1/": { username: "me", password: "pw" } }));
   await api.call('POST /build?buildargs={"A":null,"a":""}', undefined, { "X-Registry-Config": logins });
@@ -153,7 +157,7 @@ async function giveFiles({ output }: BuildRequest): Promise<void> {
   await output.take(ReadableStream.from([FILES]));
 }
 
-test("files go into the client's folder in the order that it demands", async (t) => {
+testAsRoot("files go into the client's folder in the order that it demands", async (t) => {
   const { openSession, solve } = await scriptedBuilder(t, giveFiles);
   const got: string[] = [];
   await openSession(
@@ -170,7 +174,7 @@ test("files go into the client's folder in the order that it demands", async (t)
   assert.deepEqual(got.filter(Boolean), ["a", "a/a", "a/b", "a.txt", "two", "one"]);
 });
 
-test("a client that cannot write the archive fails the build", async (t) => {
+testAsRoot("a client that cannot write the archive fails the build", async (t) => {
   const { openSession, solve } = await scriptedBuilder(t, async ({ output }) => {
     assert.equal(output.kind, "files");
     await output.take(ReadableStream.from([Buffer.alloc(8 * 2 ** 20)]));

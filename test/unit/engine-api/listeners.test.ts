@@ -13,6 +13,7 @@ import type { Routes } from "../../../deploy/engine-api/route.ts";
 import { parseDaemonOptions } from "../../../deploy/node/options.ts";
 import { makeClusterCa } from "../../support/cluster-ca.ts";
 import { RawConnection } from "../../support/raw-connection.ts";
+import { testAsRoot } from "../../support/root.ts";
 import { folderOf, served } from "./served.ts";
 
 const ROUTES: Routes = { "GET /hello": ({ caller }) => json(["hello", caller]) };
@@ -40,7 +41,7 @@ test("the flags name sockets and ports, and never a plain port beyond loopback",
   assert.throws(() => parsed("--docker-socket here"), /absolute path/);
 });
 
-test("the socket is root's or a group's, and takes the place of nothing that matters", async (t) => {
+testAsRoot("the socket is root's or a group's, and takes the place of nothing that matters", async (t) => {
   const path = join(folderOf(t), "api.sock");
   const own = (await served(t, ROUTES)).api.socketPath;
   assert.equal(statSync(own).mode & 0o777, 0o600);
@@ -55,7 +56,7 @@ test("the socket is root's or a group's, and takes the place of nothing that mat
   await assert.rejects(served(t, ROUTES, ["-H", "fd://"]), /needs a socket from systemd/);
 });
 
-test("a client of the socket is known by its user", { skip: process.getuid?.() !== 0 && "needs root" }, async (t) => {
+testAsRoot("a client of the socket is known by its user", async (t) => {
   const dir = folderOf(t);
   const path = join(dir, "api.sock");
   chmodSync(dir, 0o755);

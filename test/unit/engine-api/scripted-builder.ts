@@ -32,6 +32,7 @@ export interface ScriptedBuilder extends Awaited<ReturnType<typeof served>> {
   readonly solve: (asked?: Partial<SolveRequest>, signal?: AbortSignal) => Promise<Solved>;
 }
 
+/** Needs root, because the server enlarges the send buffer of an HTTP/2 connection beyond the system limit. */
 export async function scriptedBuilder(
   t: TestContext,
   script?: (request: BuildRequest, signal: AbortSignal) => unknown,
