@@ -1,15 +1,16 @@
-// That no test file falls out of the tests: each belongs to one part, and what the quick selection names is there.
+// Every test file belongs to one part, and every file that the quick selection lists exists.
 
 import assert from "node:assert/strict";
 import { globSync } from "node:fs";
 import { test } from "node:test";
-import { type FilesPart, PARTS, ROOT, filesOf, quickFilesOf } from "./parts.ts";
+import { type FilesPart, PARTS, ROOT, filesIn } from "./parts.ts";
 
 const parts = PARTS.filter((part): part is FilesPart => part.kind === "files");
 
 test("every test file runs in exactly one part", () => {
+  const listed = parts.map((part) => ({ name: part.name, files: filesIn(part, "all") }));
   const wrong = globSync("**/*.test.*", { cwd: ROOT, exclude: ["node_modules", "dist"] }).flatMap((file) => {
-    const owners = parts.filter((part) => filesOf(part).includes(file)).map(({ name }) => name);
+    const owners = listed.filter(({ files }) => files.includes(file)).map(({ name }) => name);
     return owners.length === 1 ? [] : [`${file} runs in ${owners.join(" and ") || "no part: see test/parts.ts"}`];
   });
   assert.deepEqual(wrong, []);
@@ -18,13 +19,19 @@ test("every test file runs in exactly one part", () => {
 test("each name of the quick selection is that of one file of its part", () => {
   const wrong = parts.flatMap((part) => {
     const names = Object.keys("only" in part.quick ? part.quick.only : part.quick.without);
-    return names.filter((name) => filesOf(part).filter((file) => file.endsWith(`/${name}`)).length !== 1);
+    const files = filesIn(part, "all");
+    return names.filter((name) => files.filter((file) => file.endsWith(`/${name}`)).length !== 1);
   });
   assert.deepEqual(wrong, []);
 });
 
+test("the quick selection and the rest together run every file once", () => {
+  for (const part of parts)
+    assert.deepEqual([...filesIn(part, "quick"), ...filesIn(part, "rest")].sort(), filesIn(part, "all"));
+});
+
 test("the quick selection has a container, and a whole cluster", () => {
-  const quick = parts.flatMap((part) => quickFilesOf(part));
+  const quick = parts.flatMap((part) => filesIn(part, "quick"));
   for (const folder of ["test/unit/", "test/container/", "test/cluster/"])
     assert.ok(
       quick.some((file) => file.startsWith(folder)),
@@ -36,7 +43,7 @@ test("every file of a part with variants runs in at least one of them", (t) => {
   t.mock.property(process, "env", {});
   for (const part of parts) {
     const variants = part.variants?.();
-    const left = filesOf(part).filter((file) => variants?.some(({ has }) => has(file)) === false);
+    const left = filesIn(part, "all").filter((file) => variants?.some(({ has }) => has(file)) === false);
     assert.deepEqual(left, []);
   }
 });

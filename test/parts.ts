@@ -1,6 +1,5 @@
-// What the tests are made of, and which of it `npm test` runs: the quick selection, from types to one real cluster, in a few
-// minutes. `npm run test:all` runs every part that is not on demand, whole. A new test file needs no entry here: it runs in
-// the whole run, and a unit test in the quick one too.
+// The parts of the test suite, and the quick selection that `npm test` runs. A new test file needs no entry here: it runs in
+// `npm run test:all`, and a unit test also runs in `npm test`.
 
 import { globSync } from "node:fs";
 import { fileURLToPath } from "node:url";
@@ -10,11 +9,11 @@ export const ROOT: string = fileURLToPath(new URL("..", import.meta.url));
 
 interface Common {
   readonly name: string;
-  /** Keeps one processor busy and measures no time: two of these run at once. */
-  readonly light?: boolean;
+  /** The part needs only CPU time, so two such parts run at once. List the longest first. */
+  readonly isConcurrent?: boolean;
 }
 
-/** A program that judges by its exit status. */
+/** A program that passes or fails by its exit status. */
 export interface ToolPart extends Common {
   readonly kind: "tool";
   readonly command: readonly string[];
@@ -26,18 +25,20 @@ export interface FilesPart extends Common {
   readonly kind: "files";
   readonly patterns: readonly string[];
   readonly flags: readonly string[];
-  /** Which of the files the quick selection has. Each name ends a path, and has the reason beside it. */
+  /** The files of the quick selection. Each key is the end of a path, and its value is the reason. */
   readonly quick:
     | { readonly only: Readonly<Record<string, string>> }
     | { readonly without: Readonly<Record<string, string>> };
-  /** Runs only where it is named: it takes long. */
+  /** A profile of deploy/setup.mjs that only the files outside the quick selection need. */
+  readonly setup?: string;
+  /** The part is slow, and runs only when it is requested by name. */
   readonly onDemand?: boolean;
-  /** The part runs once for each of these. Absent: once. */
+  /** The part runs once per variant. */
   readonly variants?: () => readonly Variant[];
 }
 
 export interface Variant {
-  /** Follows the name of the part. */
+  /** Appended to the name of the part. */
   readonly suffix: string;
   readonly env: Readonly<Record<string, string>>;
   readonly has: (file: string) => boolean;
@@ -51,7 +52,15 @@ function oneByOne(timeoutMs: number): readonly string[] {
   return ["--test-concurrency=1", `--test-timeout=${timeoutMs}`];
 }
 
-/** Files in a folder `from-VERSION` start only from that release, the others from each. */
+const isManagerTest = (file: string): boolean => /^test\/(unit\/manager|raft)\//.test(file);
+
+/** One process per core. The halves take about equally long and load mostly different modules. */
+const UNIT_HALVES: readonly Variant[] = [
+  { suffix: "-manager", env: {}, has: isManagerTest },
+  { suffix: "-other", env: {}, has: (file) => !isManagerTest(file) },
+];
+
+/** Files in a `from-VERSION` directory upgrade only from that release. The others upgrade from every release. */
 function upgradeVariants(): readonly Variant[] {
   return releasesNamed().map(({ version }) => ({
     suffix: `-from-${version}`,
@@ -66,30 +75,38 @@ export const PARTS: readonly Part[] = [
     name: "unit",
     patterns: ["test/*.test.ts", "test/{unit,parity,raft,conformance}/**/*.test.ts"],
     flags: ["--test-isolation=none"],
-    light: true,
+    isConcurrent: true,
+    variants: () => UNIT_HALVES,
     quick: {
       without: {
-        "manager/raft-storage-crash.test.ts": "a crash at every call to the disk",
-        "manager/replicated-log-faults.test.ts": "random faults of disks and links",
+        "manager/raft-storage-crash.test.ts": "simulates a crash at every disk call",
+        "manager/replicated-log-faults.test.ts": "random disk and network faults",
         "manager/orchestrator-properties.test.ts": "thousands of random histories",
         "manager/update-properties.test.ts": "thousands of random updates",
         "manager/modes-properties.test.ts": "thousands of random jobs",
-        "volumes/properties.test.ts": "hundreds of random histories of services with data",
+        "volumes/properties.test.ts": "hundreds of random histories of services with volumes",
+        "manager/stack-deploy.test.ts": "repeats a deploy with a failure at every step",
+        "manager/placement.test.ts": "many random clusters",
+        "manager/drain.test.ts": "many random drains",
+        "manager/rebalance.test.ts": "many random rebalance plans",
+        "manager/roles.test.ts": "simulates long leader changes",
+        "manager/past.test.ts": "queries a week of history",
+        "history/files.test.ts": "crashes and fills the disk under the history",
+        "manager/backup-seal.test.ts": "derives keys with scrypt, which is slow by design",
+        "agent/image-peers.test.ts": "ten nodes transfer images over TLS",
+        "agent/figures.test.ts": "stores more than a week of stats",
+        "agent/capsules.test.ts": "writes more than a thousand capsules",
+        "deploy/package.test.ts": "packs and installs the npm package",
+        "programs.test.ts": "starts every test program",
       },
     },
   },
-  {
-    kind: "tool",
-    name: "format",
-    command: ["oxfmt", "--check"],
-    light: true,
-    isQuick: true,
-  },
+  { kind: "tool", name: "lint", command: ["oxlint"], isConcurrent: true, isQuick: true },
   {
     kind: "tool",
     name: "types",
     command: ["tsc", "-b", "proto", "native", "manager", "agent", "deploy"],
-    light: true,
+    isConcurrent: true,
     isQuick: true,
   },
   {
@@ -97,32 +114,36 @@ export const PARTS: readonly Part[] = [
     name: "proto",
     patterns: ["test/releases/*.test.ts"],
     flags: [],
-    light: true,
+    isConcurrent: true,
     quick: { without: {} },
   },
-  { kind: "tool", name: "lint", command: ["oxlint"], light: true, isQuick: true },
+  { kind: "tool", name: "format", command: ["oxfmt", "--check"], isConcurrent: true, isQuick: true },
   {
     kind: "tool",
     name: "sim",
     command: ["node", "test/sim/main.ts", "--seeds", "200", "--twice", "5", "--regressions"],
+    isConcurrent: true,
     isQuick: false,
   },
   {
     kind: "tool",
     name: "sim-stacks",
     command: ["node", "test/sim/main.ts", "--stacks", "--seeds", "8"],
+    isConcurrent: true,
     isQuick: false,
   },
   {
     kind: "tool",
     name: "sim-volumes",
     command: ["node", "test/sim/main.ts", "--volumes", "--seeds", "40", "--twice", "20"],
+    isConcurrent: true,
     isQuick: false,
   },
   {
     kind: "tool",
     name: "sim-updates",
     command: ["node", "test/sim/main.ts", "--updates", "--seeds", "24"],
+    isConcurrent: true,
     isQuick: false,
   },
   {
@@ -132,11 +153,11 @@ export const PARTS: readonly Part[] = [
     flags: oneByOne(300_000),
     quick: {
       only: {
-        "container/shim.test.ts": "the kernel's side of a container: streams, exit, mounts",
-        "container/controller.test.ts": "a task's life: limits, exec, logs, health, an agent that starts again",
-        "container/engine.test.ts": "a container without a task: attach, restarts, volumes, removal",
-        "container/build-cases.test.ts": "half of the builds that Docker's results are known of",
-        "container/image-store.test.ts": "images come in and go",
+        "container/shim.test.ts": "a container's streams, exit and mounts",
+        "container/controller.test.ts": "a task's limits, exec, logs and health, and an agent restart",
+        "container/engine.test.ts": "standalone containers: attach, restarts, volumes, removal",
+        "container/build-cases.test.ts": "half of the builds recorded with Docker",
+        "container/image-store.test.ts": "loading and removing images",
       },
     },
   },
@@ -144,14 +165,14 @@ export const PARTS: readonly Part[] = [
     kind: "files",
     name: "cluster",
     patterns: ["test/cluster/**/*.test.ts"],
+    setup: "cluster",
     flags: oneByOne(600_000),
     quick: {
       only: {
-        "cluster/testcontainers.test.ts": "a real client of Docker's API runs a real Redis",
+        "cluster/testcontainers.test.ts": "a real Docker API client runs Redis",
         "cluster/redis.test.ts": "a real Redis is killed, full, slow and behind TLS",
-        "cluster/docker-replay.test.ts": "what Docker's command said to Docker gets answers of the same shape here",
-        "cluster/service.test.ts":
-          "three nodes, a service that answers on its published port, scaled, updated and removed",
+        "cluster/docker-replay.test.ts": "recorded Docker CLI requests get responses of the same shape",
+        "cluster/service.test.ts": "a service on three nodes is published, scaled, updated and removed",
       },
     },
   },
@@ -230,15 +251,16 @@ export const PARTS: readonly Part[] = [
   },
 ];
 
-/** Every file of a part, in the order in which they run. */
-export function filesOf({ patterns }: FilesPart): readonly string[] {
-  return globSync([...patterns], { cwd: ROOT }).sort();
-}
+/** `quick` is the selection of `npm test`, and `rest` is its complement. */
+export type Scope = "quick" | "rest" | "all";
 
-/** The files of a part that the quick selection has. */
-export function quickFilesOf(part: FilesPart): readonly string[] {
-  const { quick } = part;
-  const isNamed = (names: Readonly<Record<string, string>>, file: string): boolean =>
+/** Returns the files in the order in which they run. */
+export function filesIn({ patterns, quick }: FilesPart, scope: Scope): readonly string[] {
+  const files = globSync([...patterns], { cwd: ROOT }).sort();
+  if (scope === "all") return files;
+  const isListed = (names: Readonly<Record<string, string>>, file: string): boolean =>
     Object.keys(names).some((name) => file.endsWith(`/${name}`));
-  return filesOf(part).filter((file) => ("only" in quick ? isNamed(quick.only, file) : !isNamed(quick.without, file)));
+  const isQuick = (file: string): boolean =>
+    "only" in quick ? isListed(quick.only, file) : !isListed(quick.without, file);
+  return files.filter((file) => isQuick(file) === (scope === "quick"));
 }

@@ -1,23 +1,27 @@
-// `npm test`: the quick selection of test/parts.ts, from types to one real cluster. `npm run test:all`: all that is not on
-// demand. `npm test -- unit container`: these parts, whole. Every part runs even when one before it failed; the closing lines
-// say which did, and how many tests passed and failed in all.
+// The test runner. Every part runs even if an earlier one failed, and a summary follows.
+//
+//     npm test                     the quick selection of test/parts.ts
+//     npm test -- rest             the tests of `all` that the quick selection omits
+//     npm run test:all             every part that is not on demand
+//     npm test -- unit container   all tests of these parts
 
-import { spawn } from "node:child_process";
+import { execFileSync, spawn } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { PARTS, type Part, ROOT, type Variant, filesOf, quickFilesOf } from "./parts.ts";
+import { PARTS, type Part, ROOT, type Scope, type Variant, filesIn } from "./parts.ts";
 import type { Tally } from "./support/tally.ts";
 
 const BIN = join(ROOT, "node_modules/.bin");
 const TALLY = join(ROOT, "test/support/tally.ts");
+const COMPILE_CACHE = join(ROOT, "test/support/compile-cache.ts");
 
 interface Job {
   readonly name: string;
-  readonly isLight: boolean;
+  readonly part: Part;
   readonly command: readonly string[];
   readonly env?: Variant["env"];
-  /** Where the tally of its tests will be; a tool has none, and counts as one test. */
+  /** Absent for a tool, which counts as one test. */
   readonly tallyPath?: string;
 }
 
@@ -29,58 +33,52 @@ interface Result extends Tally {
 const NO_TESTS: Tally = { passed: 0, failed: 0, skipped: 0, skipReasons: [], empty: [] };
 const ONCE: Variant = { suffix: "", env: {}, has: () => true };
 
-/** A part as commands; none when it has nothing to do in the quick selection. */
-function jobsOf(part: Part, { isQuick }: { readonly isQuick: boolean }): readonly Job[] {
-  const { light: isLight = false } = part;
+function jobsOf(part: Part, scope: Scope): readonly Job[] {
   if (part.kind === "tool")
-    return isQuick && !part.isQuick ? [] : [{ name: part.name, isLight, command: part.command }];
-  const files = isQuick ? quickFilesOf(part) : filesOf(part);
-  if (files.length === 0) {
-    if (isQuick) return [];
-    throw new Error(`the part ${part.name} has no files`);
-  }
-  return (part.variants?.() ?? [ONCE]).map(({ env, has, suffix }) => {
+    return scope === (part.isQuick ? "rest" : "quick") ? [] : [{ name: part.name, part, command: part.command }];
+  if (filesIn(part, "all").length === 0) throw new Error(`part ${part.name} has no files`);
+  const selected = filesIn(part, scope);
+  return (part.variants?.() ?? [ONCE]).flatMap(({ env, has, suffix }) => {
     const name = part.name + suffix;
     const tallyPath = join(scratch, name);
-    const reports = ["spec", TALLY].flatMap((reporter, place) => [
-      `--test-reporter=${reporter}`,
-      `--test-reporter-destination=${place === 0 ? "stdout" : tallyPath}`,
-    ]);
-    return {
-      name,
-      isLight,
-      env,
-      command: ["node", "--test", ...reports, ...part.flags, ...files.filter(has)],
-      tallyPath,
-    };
+    const files = selected.filter(has);
+    const command = [
+      ...["node", "--import", COMPILE_CACHE, "--test"],
+      ...["--test-reporter=spec", "--test-reporter-destination=stdout"],
+      ...[`--test-reporter=${TALLY}`, `--test-reporter-destination=${tallyPath}`],
+      ...part.flags,
+      ...files,
+    ];
+    return files.length === 0 ? [] : [{ name, part, env, command, tallyPath }];
   });
 }
 
-/** What a job came to: never better than its exit status, and nothing passes that left no tally. */
-function judge({ tallyPath }: Job, succeeded: boolean): Tally {
+/** A job fails if its exit status says so, if it left no tally, or if one of its files has no tests. */
+function tallyOf({ tallyPath }: Job, succeeded: boolean): Tally {
   if (tallyPath === undefined) return { ...NO_TESTS, passed: Number(succeeded), failed: Number(!succeeded) };
   let tally: Tally;
   try {
     tally = JSON.parse(readFileSync(tallyPath, "utf8")) as Tally;
   } catch (error) {
-    console.log(`the tests ended before their end: ${String(error)}`);
+    console.log(`the test process exited early: ${String(error)}`);
     return { ...NO_TESTS, failed: 1 };
   }
-  for (const file of tally.empty) console.log(`no test in ${file}`);
+  for (const file of tally.empty) console.log(`no tests in ${file}`);
   const failed = tally.failed + tally.empty.length;
   return { ...tally, failed: succeeded ? failed : Math.max(failed, 1) };
 }
 
-/** The output of a light part comes when it is over, so that it does not mix with another's. */
+/** The output of a concurrent job is printed when it exits, so that it does not interleave with another job's. */
 async function run(job: Job): Promise<Result> {
-  const { name, command, isLight } = job;
-  if (!isLight) console.log(`\n== ${name}`);
+  const { name, command } = job;
+  const { isConcurrent = false } = job.part;
+  if (!isConcurrent) console.log(`\n== ${name}`);
   const started = performance.now();
   const [program = "", ...args] = command;
   const child = spawn(join(BIN, program), args, {
     cwd: ROOT,
     env: { ...process.env, ...job.env },
-    stdio: isLight ? "pipe" : "inherit",
+    stdio: isConcurrent ? "pipe" : "inherit",
   });
   const output: Buffer[] = [];
   for (const stream of [child.stdout, child.stderr]) stream?.on("data", (chunk: Buffer) => output.push(chunk));
@@ -91,64 +89,68 @@ async function run(job: Job): Promise<Result> {
     });
     child.on("close", (status) => resolve(status === 0));
   });
-  if (isLight) process.stdout.write(`\n== ${name}\n${Buffer.concat(output).toString()}`);
-  return { name, seconds: (performance.now() - started) / 1000, ...judge(job, succeeded) };
+  if (isConcurrent) process.stdout.write(`\n== ${name}\n${Buffer.concat(output).toString()}`);
+  return { name, seconds: (performance.now() - started) / 1000, ...tallyOf(job, succeeded) };
 }
 
-/** Each job begins when one of as many as may run at once is over. */
-async function runAll(jobs: readonly Job[], atOnce: number): Promise<readonly Result[]> {
+async function runAll(jobs: readonly Job[], concurrency: number): Promise<readonly Result[]> {
   const waiting = [...jobs];
   const results: Result[] = [];
   const next = async (): Promise<void> => {
     for (let job = waiting.shift(); job !== undefined; job = waiting.shift()) results.push(await run(job));
   };
-  await Promise.all(Array.from({ length: atOnce }, next));
+  await Promise.all(Array.from({ length: concurrency }, next));
   return results;
 }
 
-/** What the quick selection left out, and how to run it. */
-function sayWhatDidNotRun(): void {
-  const left = PARTS.flatMap((part) => {
-    if (part.kind === "tool") return part.isQuick ? [] : [part.name];
-    const count = filesOf(part).length - quickFilesOf(part).length;
-    return part.onDemand === true || count === 0 ? [] : [`${count} files of ${part.name}`];
-  });
-  const onDemand = PARTS.flatMap((part) => (part.kind === "files" && part.onDemand === true ? [part.name] : []));
-  console.log(`\nnot run: ${left.join(", ")}. All of it: npm run test:all`);
-  console.log(`on demand only: ${onDemand.map((name) => `npm run test:${name}`).join(", ")}`);
+function isOnDemand(part: Part): boolean {
+  return part.kind === "files" && part.onDemand === true;
 }
 
-const words = process.argv.slice(2);
-const unknown = words.filter((word) => word !== "all" && !PARTS.some(({ name }) => name === word));
+function printOmitted(): void {
+  const omitted = PARTS.flatMap((part) => {
+    if (part.kind === "tool") return part.isQuick ? [] : [part.name];
+    const count = filesIn(part, "rest").length;
+    return isOnDemand(part) || count === 0 ? [] : [`${count} files of ${part.name}`];
+  });
+  const onDemand = PARTS.filter(isOnDemand).map(({ name }) => `npm run test:${name}`);
+  console.log(`\nnot run: ${omitted.join(", ")}. To include them: npm run test:all`);
+  console.log(`on demand only: ${onDemand.join(", ")}`);
+}
+
+const args = process.argv.slice(2);
+const known = [...PARTS.map(({ name }) => name), "all", "rest"];
+const unknown = args.filter((arg) => !known.includes(arg));
 if (unknown.length > 0) {
-  console.error(`no part ${unknown.join(", ")}; there are ${PARTS.map(({ name }) => name).join(", ")}, and all`);
+  console.error(`unknown part ${unknown.join(", ")}; expected one of ${known.join(", ")}`);
   process.exit(1);
 }
 
-/** For the tallies. */
-const scratch = mkdtempSync(join(tmpdir(), "tsswarm-test-"));
-
-function isWanted(part: Part): boolean {
-  const isOnDemand = part.kind === "files" && part.onDemand === true;
-  return words.includes(part.name) || ((words.length === 0 || words.includes("all")) && !isOnDemand);
+function scopeOf(part: Part): Scope | undefined {
+  if (args.includes(part.name)) return "all";
+  if (isOnDemand(part)) return undefined;
+  return args.length === 0 ? "quick" : (["all", "rest"] as const).find((scope) => args.includes(scope));
 }
 
-const isQuick = words.length === 0;
-const jobs = PARTS.filter(isWanted).flatMap((part) => jobsOf(part, { isQuick }));
-const light = jobs.filter(({ isLight }) => isLight);
-const results = [
-  ...(await runAll(light, 2)),
-  ...(await runAll(
-    jobs.filter((job) => !light.includes(job)),
-    1,
-  )),
-];
+for (const part of PARTS)
+  if (part.kind === "files" && part.setup !== undefined && (scopeOf(part) ?? "quick") !== "quick")
+    execFileSync(process.execPath, ["deploy/setup.mjs", part.setup], { cwd: ROOT, stdio: "inherit" });
+
+/** Holds the tallies. */
+const scratch = mkdtempSync(join(tmpdir(), "tsswarm-test-"));
+const jobs = PARTS.flatMap((part) => {
+  const scope = scopeOf(part);
+  return scope === undefined ? [] : jobsOf(part, scope);
+});
+const concurrent = jobs.filter(({ part }) => part.isConcurrent === true);
+const exclusive = jobs.filter((job) => !concurrent.includes(job));
+const results = [...(await runAll(concurrent, 2)), ...(await runAll(exclusive, 1))];
 rmSync(scratch, { recursive: true, force: true });
 
-if (isQuick) sayWhatDidNotRun();
-for (const reason of new Set(results.flatMap(({ skipReasons }) => skipReasons).sort()))
-  console.log(`skipped: ${reason}`);
+if (args.length === 0) printOmitted();
 console.log("");
+const skipReasons = new Set(results.flatMap((result) => result.skipReasons).sort());
+for (const reason of skipReasons) console.log(`skipped: ${reason}`);
 const total = { passed: 0, failed: 0, skipped: 0 };
 for (const { name, seconds, passed, failed, skipped } of results) {
   console.log(`${failed === 0 ? "passed" : "FAILED"}  ${name}  ${seconds.toFixed(1)} s`);
@@ -157,5 +159,5 @@ for (const { name, seconds, passed, failed, skipped } of results) {
   total.skipped += skipped;
 }
 console.log(`${total.passed} passed, ${total.failed} failed${total.skipped === 0 ? "" : `, ${total.skipped} skipped`}`);
-// Not by process.exit: a pipe may still have to take what was written.
+// process.exit would drop output that a pipe has not read yet.
 process.exitCode = total.failed === 0 ? 0 : 1;

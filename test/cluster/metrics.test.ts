@@ -20,7 +20,7 @@ const NODES = ["m1", "m2", "w1"];
 const WEB = 'container_label_com_docker_swarm_service_name="web"';
 const SERVE = "mkdir /www; echo app_orders 7 >/www/metrics; exec busybox httpd -f -p 8080 -h /www";
 
-assert.ok(existsSync(PROGRAMS), 'no Prometheus here: run "node deploy/setup.mjs test"');
+assert.ok(existsSync(PROGRAMS), 'no Prometheus here: run "node deploy/setup.mjs cluster"');
 const lab = await openTestLab({ name: "metr", managers: 2, workers: 1, metrics: true });
 const socket = join(placesOf(lab.lab.name, "m1").runDir, "docker.sock");
 const bind = (source: string, target = source): string => `--mount=type=bind,src=${source},dst=${target},ro`;
