@@ -10,7 +10,7 @@ export const ROOT: string = fileURLToPath(new URL("..", import.meta.url));
 interface Common {
   readonly name: string;
   /** The part needs only CPU time, so two such parts run at once. List the longest first. */
-  readonly isConcurrent?: boolean;
+  readonly isCpuOnly?: boolean;
 }
 
 /** A program that passes or fails by its exit status. */
@@ -75,7 +75,7 @@ export const PARTS: readonly Part[] = [
     name: "unit",
     patterns: ["test/*.test.ts", "test/{unit,parity,raft,conformance}/**/*.test.ts"],
     flags: ["--test-isolation=none"],
-    isConcurrent: true,
+    isCpuOnly: true,
     variants: () => UNIT_HALVES,
     quick: {
       without: {
@@ -101,12 +101,12 @@ export const PARTS: readonly Part[] = [
       },
     },
   },
-  { kind: "tool", name: "lint", command: ["oxlint"], isConcurrent: true, isQuick: true },
+  { kind: "tool", name: "lint", command: ["oxlint"], isCpuOnly: true, isQuick: true },
   {
     kind: "tool",
     name: "types",
     command: ["tsc", "-b", "proto", "native", "manager", "agent", "deploy"],
-    isConcurrent: true,
+    isCpuOnly: true,
     isQuick: true,
   },
   {
@@ -114,36 +114,36 @@ export const PARTS: readonly Part[] = [
     name: "proto",
     patterns: ["test/releases/*.test.ts"],
     flags: [],
-    isConcurrent: true,
+    isCpuOnly: true,
     quick: { without: {} },
   },
-  { kind: "tool", name: "format", command: ["oxfmt", "--check"], isConcurrent: true, isQuick: true },
+  { kind: "tool", name: "format", command: ["oxfmt", "--check"], isCpuOnly: true, isQuick: true },
   {
     kind: "tool",
     name: "sim",
     command: ["node", "test/sim/main.ts", "--seeds", "200", "--twice", "5", "--regressions"],
-    isConcurrent: true,
+    isCpuOnly: true,
     isQuick: false,
   },
   {
     kind: "tool",
     name: "sim-stacks",
     command: ["node", "test/sim/main.ts", "--stacks", "--seeds", "8"],
-    isConcurrent: true,
+    isCpuOnly: true,
     isQuick: false,
   },
   {
     kind: "tool",
     name: "sim-volumes",
     command: ["node", "test/sim/main.ts", "--volumes", "--seeds", "40", "--twice", "20"],
-    isConcurrent: true,
+    isCpuOnly: true,
     isQuick: false,
   },
   {
     kind: "tool",
     name: "sim-updates",
     command: ["node", "test/sim/main.ts", "--updates", "--seeds", "24"],
-    isConcurrent: true,
+    isCpuOnly: true,
     isQuick: false,
   },
   {

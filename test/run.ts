@@ -69,10 +69,9 @@ function tallyOf({ tallyPath }: Job, succeeded: boolean): Tally {
 }
 
 /** The output of a concurrent job is printed when it exits, so that it does not interleave with another job's. */
-async function run(job: Job): Promise<Result> {
+async function run(job: Job, isConcurrent: boolean): Promise<Result> {
   const { name, command } = job;
-  const { isConcurrent = false } = job.part;
-  if (!isConcurrent) console.log(`\n== ${name}`);
+  console.log(isConcurrent ? `started ${name}` : `\n== ${name}`);
   const started = performance.now();
   const [program = "", ...args] = command;
   const child = spawn(join(BIN, program), args, {
@@ -93,13 +92,19 @@ async function run(job: Job): Promise<Result> {
   return { name, seconds: (performance.now() - started) / 1000, ...tallyOf(job, succeeded) };
 }
 
-async function runAll(jobs: readonly Job[], concurrency: number): Promise<readonly Result[]> {
-  const waiting = [...jobs];
+/**
+ * Runs CPU-only jobs two at a time, and the others one at a time. In the quick selection the others share the host with one
+ * CPU-only job, which uses the time they spend waiting. The full suites include timing-sensitive tests, so there they run alone.
+ */
+async function runAll(jobs: readonly Job[], isQuick: boolean): Promise<readonly Result[]> {
+  const cpuOnly = jobs.filter(({ part }) => part.isCpuOnly === true);
+  const others = jobs.filter((job) => !cpuOnly.includes(job));
   const results: Result[] = [];
-  const next = async (): Promise<void> => {
-    for (let job = waiting.shift(); job !== undefined; job = waiting.shift()) results.push(await run(job));
+  const drain = async (queue: Job[], isConcurrent = true): Promise<void> => {
+    for (let job = queue.shift(); job !== undefined; job = queue.shift()) results.push(await run(job, isConcurrent));
   };
-  await Promise.all(Array.from({ length: concurrency }, next));
+  await Promise.all([drain(cpuOnly), drain(isQuick ? others : []).then(() => drain(cpuOnly))]);
+  await drain(others, false);
   return results;
 }
 
@@ -119,6 +124,7 @@ function printOmitted(): void {
 }
 
 const args = process.argv.slice(2);
+const isQuick = args.length === 0;
 const known = [...PARTS.map(({ name }) => name), "all", "rest"];
 const unknown = args.filter((arg) => !known.includes(arg));
 if (unknown.length > 0) {
@@ -129,7 +135,7 @@ if (unknown.length > 0) {
 function scopeOf(part: Part): Scope | undefined {
   if (args.includes(part.name)) return "all";
   if (isOnDemand(part)) return undefined;
-  return args.length === 0 ? "quick" : (["all", "rest"] as const).find((scope) => args.includes(scope));
+  return isQuick ? "quick" : (["all", "rest"] as const).find((scope) => args.includes(scope));
 }
 
 for (const part of PARTS)
@@ -142,12 +148,10 @@ const jobs = PARTS.flatMap((part) => {
   const scope = scopeOf(part);
   return scope === undefined ? [] : jobsOf(part, scope);
 });
-const concurrent = jobs.filter(({ part }) => part.isConcurrent === true);
-const exclusive = jobs.filter((job) => !concurrent.includes(job));
-const results = [...(await runAll(concurrent, 2)), ...(await runAll(exclusive, 1))];
+const results = await runAll(jobs, isQuick);
 rmSync(scratch, { recursive: true, force: true });
 
-if (args.length === 0) printOmitted();
+if (isQuick) printOmitted();
 console.log("");
 const skipReasons = new Set(results.flatMap((result) => result.skipReasons).sort());
 for (const reason of skipReasons) console.log(`skipped: ${reason}`);
