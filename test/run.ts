@@ -14,7 +14,7 @@ import type { Tally } from "./support/tally.ts";
 
 const BIN = join(ROOT, "node_modules/.bin");
 const TALLY = join(ROOT, "test/support/tally.ts");
-const COMPILE_CACHE = join(ROOT, "test/support/compile-cache.ts");
+const COMPILE_CACHE = new URL("./support/compile-cache.ts", import.meta.url).href;
 
 interface Job {
   readonly name: string;
