@@ -1,18 +1,18 @@
-// Some of many at a time, each in its turn: what is looked at again and again costs the same however many there are.
+// Iterates over a map in round-robin batches, so that a periodic check has a fixed cost however large the map is.
 
-/** Looked at in one go. */
+/** The batch size. */
 const AT_ONCE = 50;
 
 export class InTurn<Key, Value> {
   readonly #all: ReadonlyMap<Key, Value>;
-  /** Left of this round. */
+  /** The keys remaining in this round. */
   #left: Key[] = [];
 
   constructor(all: ReadonlyMap<Key, Value>) {
     this.#all = all;
   }
 
-  /** The next ones; those that are gone by now have no turn. */
+  /** Returns the next batch, skipping entries that have been removed. */
   next(): readonly Value[] {
     if (this.#left.length === 0) this.#left = [...this.#all.keys()];
     return this.#left.splice(0, AT_ONCE).flatMap((key) => {

@@ -1,5 +1,6 @@
-// All networks of one node: the bridge, which is every container's way out, and the parts that follow the leader's table. One change
-// is made at a time. What a container is wired to is known again after a restart, from its task and from what the kernel has.
+// Networking for tasks on one node: the default bridge, which provides external access, and the components that apply
+// the leader's network table. Changes are serialized. After a restart, a container's attachments are recovered from its
+// task and the kernel.
 
 import { type NetworkPart, type NetworkTable, type Resolver, type Wiring, isEnclosed } from "./part.ts";
 import { abortable, withDeadline } from "../../proto/base/abort.ts";
@@ -29,43 +30,46 @@ export interface NodeNetworksOptions {
   /** `<state>/network`. */
   readonly dir: string;
   readonly bridge: NodeNetwork;
-  /** Made once the table says what this node is in it: where its packets go, and its address in the ingress network. */
+  /** Creates the components once the table has this node's data path and ingress addresses. */
   readonly parts: (self: NodeEntry) => readonly NetworkPart[];
   readonly clock: Clock;
   readonly logger: Logger;
 }
 
 export interface ClusterListener {
-  /** A whole table has come, as at the beginning of a session. */
+  /** Called when a complete table arrives, as at the start of a session. */
   onTable(): void;
   onLeave(signal: AbortSignal): Promise<void>;
 }
 
-/** How to tell the leader that a task is to be led around. */
+/** Asks the leader to stop routing traffic to a task. */
 export type Uplink = (taskId: string, signal: AbortSignal) => Promise<void>;
 
-/** How often the kernel is compared with the table. */
+/** Interval between comparisons of the kernel with the table. */
 const REPAIR_MS = 10_000;
-/** Longest a container waits for the leader to tell of its networks. */
+/** How long a container waits for its networks to appear in the table. */
 const TABLE_MS_MAX = 10_000;
-/** For packets that were on their way when the last node confirmed, and for clients that follow a service's tasks themselves. */
+/**
+ * A grace period for packets in flight when the last node confirmed, and for clients that track a service's tasks
+ * themselves.
+ */
 const DRAIN_MS = 200;
 
 export class NodeNetworks {
   readonly #options: NodeNetworksOptions;
   readonly #file: TableFile;
   #table: NetworkTableCopy = new NetworkTableCopy();
-  /** One change at a time. */
+  /** Serializes changes. */
   readonly #turn: Slots = new Slots(1);
-  /** Of tasks, by container. */
+  /** Running tasks by container ID. */
   readonly #running: Map<string, Pick<TaskWires, "namespace" | "pid">> = new Map();
-  /** Ids of containers that something leads to: their own ports, or networks. */
+  /** IDs of containers that can receive traffic through published ports or networks. */
   readonly #reachable: Set<string> = new Set();
-  /** Raised for each who waits for a newer table. */
+  /** Waiters to notify when the table changes. */
   readonly #newer: Set<Notice> = new Set();
   readonly #parts: Parts;
   #uplink: Uplink | undefined;
-  /** Has the leader told of `programPorts`. */
+  /** Reports `programPorts` to the leader. */
   #tellPorts: (() => Promise<void>) | undefined;
   #leader: GuestLink | undefined;
   #listener: ClusterListener | undefined;
@@ -106,11 +110,11 @@ export class NodeNetworks {
     });
     this.#stopWatch = () => {
       stop();
-      stopping.abort(new SwarmError("Cancelled", "the node's networks stop"));
+      stopping.abort(new SwarmError("Cancelled", "node networking is stopping"));
     };
   }
 
-  /** Takes up what was known of the cluster's networks. `listenAddr`: host:port that the node listens on as a manager. */
+  /** Restores the saved network table. `listenAddr` is the host:port that the node listens on as a manager. */
   async join(
     self: NodeAddress & { readonly nodeId: string; readonly listenAddr: string },
     signal: AbortSignal,
@@ -122,31 +126,34 @@ export class NodeNetworks {
     if (saved !== undefined) await this.take(saved, signal);
   }
 
-  /** How encapsulated packets reach this node, and what its networks may not overlap. Undefined: it belongs to no cluster. */
+  /** Describes this node's data path and the subnets that networks must not overlap. Undefined outside a cluster. */
   dataPath(): Promise<DataPath | undefined> {
     return this.#survey.dataPath();
   }
 
-  /** Tries the ways to other nodes and answers theirs, as the frames of a manager ask for. Throws "Unavailable" without networks. */
+  /**
+   * Probes other nodes and answers their probes, as directed by a manager. Throws Unavailable if networking is not
+   * ready.
+   */
   probe(open: ProbeOpen, input: AsyncIterable<StreamFrame>, signal: AbortSignal): AsyncIterable<StreamFrame> {
     return this.#survey.prober.run(open, input, signal);
   }
 
-  /** Who to ask to lead a task's connections elsewhere; undefined: no manager is there. */
+  /** Sets the links to the leader. They are undefined while no manager is connected. */
   connect(uplink: Uplink | undefined, tellPorts?: () => Promise<void>, leader?: GuestLink): void {
     this.#uplink = uplink;
     this.#leader = leader;
     this.#tellPorts = tellPorts;
   }
 
-  /** Published ports that programs of this node have, "22/tcp". */
+  /** Returns the published ports that host processes have bound, such as "22/tcp". */
   programPorts(): readonly string[] {
     return this.#parts.all.flatMap((part) => part.programPorts?.() ?? []);
   }
 
   /**
-   * Takes a message of the leader. The answer: the sequence that kernel and names follow now; undefined: they do not yet, because more
-   * belongs to it, or because the kernel refused something, which is told and tried again. Throws "OutOfSequence".
+   * Applies a message from the leader and returns the sequence number that the kernel and DNS now reflect. Returns
+   * undefined if more messages must follow, or after a kernel error, which is logged and retried. Throws OutOfSequence.
    */
   async take(message: NetworkTableMessage, signal: AbortSignal): Promise<number | undefined> {
     return this.#turn.run(async () => {
@@ -162,7 +169,9 @@ export class NodeNetworks {
     }, signal);
   }
 
-  /** The container's addresses and host ports, taken until `detach`. Throws FailedPrecondition naming a port that is taken. */
+  /**
+   * Reserves the container's addresses and host ports until `detach`. Throws FailedPrecondition naming a port in use.
+   */
   async reserve(
     request: { readonly containerId: string; readonly network: NetworkRequest },
     signal: AbortSignal,
@@ -177,13 +186,14 @@ export class NodeNetworks {
     const addresses = [...bridged.addresses, ...network.networks.flatMap((each) => each.addresses)];
     const named = network.networks.filter(({ networkId }) => this.#table.networks.get(networkId)?.ingress === false);
     const hasNames = named.length > 0;
-    // Programs advertise the address of their host name, and on another node the bridge's belongs to a different container. Without a
-    // network it is all there is: IPv4 only, as on Docker's default bridge.
+    // Applications advertise the address of their hostname, and on another node the bridge address belongs to a
+    // different container. So it is used only if there is no other network, and then IPv4 only, as on Docker's default
+    // bridge.
     const namedAddresses = hasNames ? named.flatMap((each) => each.addresses) : bridged.addresses.slice(0, 1);
     return { namespace, addresses, namedAddresses, ports: bridged.ports, hasNames };
   }
 
-  /** Again, for a container that runs already: mends what is not as it should be. */
+  /** For a container that is already attached, this repairs its attachments. */
   async attach(wires: ContainerWires, signal: AbortSignal): Promise<void> {
     const { containerId, network, pid } = wires;
     if (!(await this.#enter(wires, signal))) return;
@@ -191,14 +201,17 @@ export class NodeNetworks {
     await this.#wire(wires, signal);
   }
 
-  /** For a container of an earlier daemon: what it has of the bridge is known there. */
+  /** Adopts a container from a previous daemon. The default bridge restores its own state. */
   async resume(wires: ContainerWires, signal: AbortSignal): Promise<void> {
     if (!(await this.#enter(wires, signal))) return;
     this.#note(wires.containerId, wires.network);
     await this.#wire(wires, signal);
   }
 
-  /** Settles when no node leads new connections to the container. Never rejects for want of managers: what is known is said. */
+  /**
+   * Resolves once no node routes new connections to the container. Does not reject just because no manager is
+   * connected.
+   */
   async withdraw(containerId: string, signal: AbortSignal): Promise<void> {
     if (!this.#reachable.has(containerId)) return;
     const wiring = this.#parts.wired.get(containerId);
@@ -218,18 +231,18 @@ export class NodeNetworks {
     await this.#options.bridge.detach(containerId, signal);
   }
 
-  /** Gives back what belongs to none of these. */
+  /** Releases the resources of all other containers. */
   async reconcile(containerIds: ReadonlySet<string>, signal: AbortSignal): Promise<void> {
     for (const id of this.#running.keys()) if (!containerIds.has(id)) await this.detach(id, signal);
     await this.#options.bridge.reconcile(containerIds, signal);
   }
 
-  /** Before the daemon ends: the next one makes the kernel follow the table that it finds. */
+  /** Call this before the daemon exits, because the next daemon applies the saved table to the kernel. */
   save(): Promise<void> {
     return this.#file.flush();
   }
 
-  /** `remove` takes everything away; without it, networks serve on. */
+  /** `remove` deletes all kernel state. Without it, the networks keep working. */
   async stop(options: { readonly remove: boolean }, signal: AbortSignal): Promise<void> {
     this.#stopRepairs();
     this.#stopWatch();
@@ -244,17 +257,17 @@ export class NodeNetworks {
     return this.#table;
   }
 
-  /** Those that this node has a part in. */
+  /** The networks that this node participates in. */
   get networks(): ReadonlyMap<string, NetworkEntry> {
     return this.#table.networks;
   }
 
-  /** Also while a daemon that starts has not taken its cluster up yet. */
+  /** Also true while a starting daemon has not rejoined its cluster yet. */
   isInCluster(): boolean {
     return this.#nodeId !== undefined || this.#file.exists();
   }
 
-  /** Those that its cluster needs. */
+  /** Returns the ports reserved for the cluster. */
   ownPorts(imagePort: number): readonly OwnPort[] {
     if (!this.isInCluster()) return [];
     return ownPorts({ listeners: [this.#listenAddr], dataPathPort: this.#parts.self?.dataPathPort ?? 0, imagePort });
@@ -269,10 +282,10 @@ export class NodeNetworks {
   }
 
   leader(signal: AbortSignal): Promise<GuestLink> {
-    return this.#until(() => this.#leader, "asking a manager for the network", signal);
+    return this.#until(() => this.#leader, "a network lookup on a manager", signal);
   }
 
-  /** Of the places that the leader knows people's containers here to have. */
+  /** Returns the IDs of this node's standalone container attachments in the leader's table. */
   guestIds(): ReadonlySet<string> {
     const here = this.#table.endpoints
       .values()
@@ -280,7 +293,7 @@ export class NodeNetworks {
     return new Set(here.map(({ taskId }) => taskId));
   }
 
-  /** Puts a container that is no task on these networks and on no others. */
+  /** Attaches a standalone container to exactly these networks. */
   async wireGuest(wiring: Wiring, signal: AbortSignal): Promise<void> {
     const ids = wiring.attachments.map(({ network }) => network.id);
     if (ids.length > 0) await this.#untilKnown(ids, signal);
@@ -288,7 +301,7 @@ export class NodeNetworks {
     if (ids.length > 0) await this.resumeGuest(wiring, signal);
   }
 
-  /** Waits for no table: parts that are made later take it up. */
+  /** Does not wait for the table. Components that are created later attach the container then. */
   resumeGuest(wiring: Wiring, signal: AbortSignal): Promise<void> {
     return this.#turn.run(() => this.#parts.attach(wiring, signal), signal);
   }
@@ -322,7 +335,7 @@ export class NodeNetworks {
     await this.#listener?.onLeave(signal);
   }
 
-  /** Whether the container has a namespace to be wired. */
+  /** Records the container and returns whether it has its own namespace to configure. */
   async #enter({ containerId, network, pid }: ContainerWires, signal: AbortSignal): Promise<boolean> {
     const namespace = await this.#namespaceOf(network, signal);
     this.#running.set(containerId, { namespace, pid });
@@ -333,7 +346,7 @@ export class NodeNetworks {
     if (networks.length > 0 || ports.length > 0) this.#reachable.add(containerId);
   }
 
-  /** Whose network namespace the container has, as the networks say that it asked for. */
+  /** Derives the container's network mode from the drivers of its networks. */
   async #namespaceOf({ networks }: NetworkRequest, signal: AbortSignal): Promise<"own" | "host" | "none"> {
     if (networks.length === 0) return "own";
     const ids = networks.map(({ networkId }) => networkId);
@@ -344,8 +357,8 @@ export class NodeNetworks {
   }
 
   /**
-   * Whether it has the bridge, by which ports of the node lead in, and which is the way out of who may have one and has no other. Its
-   * networks are known.
+   * Whether the container needs the default bridge, for host ports or as its only external access. Its networks must be
+   * in the table.
    */
   #isBridged(request: NetworkRequest): boolean {
     const known = this.#known(request);
@@ -372,14 +385,14 @@ export class NodeNetworks {
     }, signal);
   }
 
-  /** A task may be told of before its networks are. */
+  /** A task can be assigned before its networks arrive. */
   async #untilKnown(networkIds: readonly string[], signal: AbortSignal): Promise<void> {
     const missing = (): string | undefined => networkIds.find((id) => !this.#table.networks.has(id));
     const isKnown = (): true | undefined => (missing() === undefined && this.#parts.self !== undefined) || undefined;
-    await this.#until(isKnown, "hearing of the task's networks from a manager", signal);
+    await this.#until(isKnown, "waiting for the task's networks from a manager", signal);
   }
 
-  /** Looks again with each table that comes. */
+  /** Calls `look` after each table update until it returns a value. */
   async #until<T>(look: () => T | undefined, what: string, signal: AbortSignal): Promise<T> {
     const notice = new Notice();
     this.#newer.add(notice);
@@ -404,7 +417,7 @@ export class NodeNetworks {
       this.#repair(ended.signal)
         .catch((error: unknown) => {
           if (ended.signal.aborted) return;
-          this.#options.logger.warn("the node's networks could not be checked", { error: errorText(error) });
+          this.#options.logger.warn("failed to check cluster networks", { error: errorText(error) });
         })
         .finally(() => {
           if (!ended.signal.aborted) this.#repairLater();
@@ -412,11 +425,11 @@ export class NodeNetworks {
     });
     this.#stopRepairs = () => {
       cancel();
-      ended.abort(new SwarmError("Cancelled", "the node's networks stop"));
+      ended.abort(new SwarmError("Cancelled", "node networking is stopping"));
     };
   }
 
-  /** Changes of the table have their turn between the parts. */
+  /** Takes the lock once per component, so that table changes can be applied in between. */
   async #repair(signal: AbortSignal): Promise<void> {
     const before = this.programPorts().join();
     for (const part of this.#parts.all) {
@@ -426,7 +439,7 @@ export class NodeNetworks {
       );
       this.#survey.noteRepairs(found);
       for (const what of found)
-        this.#options.logger.warn("part of a network was not as it should be; it is mended", {
+        this.#options.logger.warn("repaired network state", {
           part: part.name,
           what,
         });
@@ -440,8 +453,5 @@ function isHostPort(port: PortConfig): boolean {
 }
 
 function unknown(networkId: string): SwarmError {
-  return new SwarmError(
-    "Unavailable",
-    `network ${networkId} is not known on this node (any more); the task is tried again`,
-  );
+  return new SwarmError("Unavailable", `network ${networkId} is not known on this node; the task will be retried`);
 }

@@ -1,72 +1,73 @@
-// What the network of a node is made of: parts that each wire one thing (the way out, overlays, virtual addresses, names, published
-// ports) and bring the kernel to what the table says. They are asked one after the other and do not know each other.
+// The interface of a node's network components (overlays, virtual IPs, DNS, the routing mesh and others). Each attaches
+// containers to one feature and applies the network table to the kernel. They are called in sequence and do not know
+// each other.
 
 import { existsSync } from "node:fs";
 import type { EndpointEntry, NetworkEntry, NodeEntry, ServiceEntry } from "../../proto/gen/networks.ts";
 import type { Names } from "./names/dns-answer.ts";
 
-/** What the leader tells of the networks that this node has a part in, whole. */
+/** The leader's complete description of the networks that this node participates in. */
 export interface NetworkTable {
   readonly networks: ReadonlyMap<string, NetworkEntry>;
   readonly nodes: ReadonlyMap<string, NodeEntry>;
   readonly services: ReadonlyMap<string, ServiceEntry>;
-  /** By task id. */
+  /** Keyed by task ID. */
   readonly endpoints: ReadonlyMap<string, EndpointEntry>;
 }
 
-/** Ids of what differs from the last table; one that is in the set and not in the table is gone. */
+/** IDs of the entries that changed since the last table. An ID that is missing from the table was removed. */
 export type TableChanges = { readonly [Kind in keyof NetworkTable]: ReadonlySet<string> };
 
-/** A container of this node, and what it is wired to. */
+/** A local container's network namespace and attachments. */
 export interface Wiring {
   readonly containerId: string;
   readonly taskId: string;
   /** A process in its network namespace. */
   readonly pid: number;
   readonly attachments: readonly WiredNetwork[];
-  /** Servers to ask for names that no network has; empty: this machine's. */
+  /** Upstream DNS servers. If empty, the host's are used. */
   readonly dnsServers: readonly string[];
-  /** It is no task: somebody made it on this machine, whose own networks give it its DNS server. */
+  /** Set for a standalone container, whose DNS server is run by the local networks. */
   readonly isGuest?: true;
 }
 
 export interface WiredNetwork {
   readonly network: NetworkEntry;
-  /** CIDR form; the IPv4 one first. */
+  /** In CIDR notation, IPv4 first. */
   readonly addresses: readonly string[];
 }
 
-/** A container, and the names that it knows. */
+/** The names that one container can resolve. */
 export interface Resolver extends Names {
   readonly containerId: string;
-  /** For sentences: "task x". */
+  /** A label for messages, such as "task x". */
   readonly title: string;
   readonly pid: number;
-  /** Empty: this machine's. */
+  /** If empty, the host's are used. */
   readonly dnsServers: readonly string[];
-  /** It has no way out. */
+  /** The container has no external access. */
   readonly isEnclosed: boolean;
-  /** Settles when its packets to these virtual addresses are led to their services. */
+  /** Resolves once the container's load-balancing rules for these virtual IPs are installed. */
   lead(addresses: readonly string[]): Promise<void>;
 }
 
-/** An end of the tunnel between nodes, from which packets can be sent through it. */
+/** The local end of the tunnel between nodes, from which probes can be sent. */
 export interface Tunnel {
-  /** Where the network namespace is pinned that it is in. */
+  /** Where its network namespace is pinned. */
   readonly path: string;
   readonly device: string;
-  /** Bare; this node's. */
+  /** This node's address inside the tunnel. */
   readonly address: string;
-  /** Bytes. */
+  /** In bytes. */
   readonly mtu: number;
 }
 
-/** Whether a container's network is gone with its last process: what cannot be mended there needs no mending. */
+/** Whether the container's process has exited, in which case its namespace needs no repair. */
 export function hasEnded(pid: number): boolean {
   return !existsSync(`/proc/${pid}/ns/net`);
 }
 
-/** Whether who is on these networks has no way out: all are internal, beside the one that published ports come by. */
+/** Whether a container on these networks has no external access, because all of them except ingress are internal. */
 export function isEnclosed(networks: readonly NetworkEntry[]): boolean {
   const own = networks.filter(({ ingress }) => !ingress);
   return own.length > 0 && own.every(({ internal }) => internal);
@@ -74,22 +75,22 @@ export function isEnclosed(networks: readonly NetworkEntry[]): boolean {
 
 export interface NetworkPart {
   readonly name: string;
-  /** Adopts what an earlier daemon left in the kernel, and makes what is missing. */
+  /** Adopts the previous daemon's kernel state and creates what is missing. */
   start(table: NetworkTable, signal: AbortSignal): Promise<void>;
-  /** Wires a container up. Again: mends what is not as it should be (a daemon that restarted does so for what runs). */
+  /** Attaches a container, or repairs its attachments. A restarted daemon calls this for running containers. */
   attach(wiring: Wiring, table: NetworkTable, signal: AbortSignal): Promise<void>;
-  /** Call it when the container has ended. What is not there is no error. */
+  /** Called after the container has exited. Idempotent. */
   detach(containerId: string, signal: AbortSignal): Promise<void>;
-  /** Settles when kernel and names are as the table says. */
+  /** Resolves once the kernel and DNS reflect the table. */
   apply(table: NetworkTable, changes: TableChanges, signal: AbortSignal): Promise<void>;
-  /** Compares what there is with the table and mends it. The answer: what was not as it should be, in words. */
+  /** Repairs any differences from the table and returns a description of each. */
   repair(table: NetworkTable, signal: AbortSignal): Promise<readonly string[]>;
-  /** Undefined: it is not there now. Absent: the part has none. */
+  /** Returns the component's tunnel, or undefined if it is not set up. */
   tunnel?(): Tunnel | undefined;
-  /** The names that the container knows. Absent: the part has none. */
+  /** Returns the names that the container can resolve. */
   resolver?(wiring: Wiring): Resolver;
-  /** Published ports that programs of this node have, "22/tcp". Absent: the part publishes none. */
+  /** Returns the published ports that host processes have bound, such as "22/tcp". */
   programPorts?(): readonly string[];
-  /** `remove` takes all of it away; without it, it serves on. */
+  /** `remove` deletes all kernel state. Without it, traffic keeps flowing. */
   stop(options: { readonly remove: boolean }, signal: AbortSignal): Promise<void>;
 }

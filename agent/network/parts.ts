@@ -1,5 +1,5 @@
-// The parts of a node's networks together, and the containers that they have wired. They are made for what the table says of this node, and
-// anew when that changes. Who calls sees to it that one change is made at a time.
+// Holds a node's network components and their attached containers. The components are created for this node's entry in
+// the table, and recreated when it changes. Callers must serialize changes.
 
 import { errorText } from "../../proto/base/errors.ts";
 import type { Logger } from "../../proto/base/log.ts";
@@ -13,7 +13,7 @@ export interface PartsOptions {
 }
 
 export class Parts {
-  /** By container. */
+  /** Keyed by container ID. */
   readonly wired: Map<string, Wiring> = new Map();
   readonly #options: PartsOptions;
   #self: NodeEntry | undefined;
@@ -27,7 +27,7 @@ export class Parts {
     return this.#parts;
   }
 
-  /** This node as the parts were made for; undefined: not yet. */
+  /** The node entry that the components were created for, if any. */
   get self(): NodeEntry | undefined {
     return this.#self;
   }
@@ -48,7 +48,7 @@ export class Parts {
     this.#self = undefined;
   }
 
-  /** The answer: whether kernel and names are as the table says now. */
+  /** Returns whether the kernel and DNS now reflect the table. */
   async follow(self: NodeEntry | undefined, changes: TableChanges, signal: AbortSignal): Promise<boolean> {
     if (self === undefined || self.dataPathAddr === "") return false;
     const isNew = this.#self === undefined || !sameNode(this.#self, self);
@@ -61,7 +61,7 @@ export class Parts {
       } catch (error) {
         signal.throwIfAborted();
         followed = false;
-        this.#options.logger.error("part of the networks cannot follow the cluster; trying again soon", {
+        this.#options.logger.error("failed to apply the network table; will retry", {
           part: part.name,
           error: errorText(error),
         });

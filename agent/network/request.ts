@@ -1,4 +1,5 @@
-// What a container asks of the networks of its node, and what it is given. The engine asks, without knowing what wires it.
+// The types through which the engine requests networking for a container and receives the result, independent of the
+// implementation.
 
 import type { NetworkPlace, PublishedPort } from "../../proto/gen/containers.ts";
 import type { NetworkAttachment } from "../../proto/gen/objects.ts";
@@ -6,15 +7,15 @@ import type { PortConfig } from "../../proto/gen/specs.ts";
 import type { WiredNetwork } from "./part.ts";
 
 export interface NetworkRequest {
-  /** What managers know it by; empty: they do not know it. */
+  /** Empty if the container is not a task. */
   readonly taskId: string;
-  /** Of the cluster, with the addresses that managers gave. */
+  /** Cluster networks, with the addresses that the managers assigned. */
   readonly networks: readonly NetworkAttachment[];
-  /** Those in mode host are this node's. */
+  /** Ports in host mode are published on this node. */
   readonly ports: readonly PortConfig[];
-  /** Servers to ask for names that no network has; empty: this machine's. */
+  /** Upstream DNS servers. If empty, the host's are used. */
   readonly dnsServers: readonly string[];
-  /** Of a container that somebody made on this machine; absent: of a task. */
+  /** Set for a standalone container, absent for a task. */
   readonly machine?: MachineRequest;
 }
 
@@ -23,29 +24,29 @@ export interface MachineRequest {
   readonly mode: string;
   readonly places: readonly NetworkPlace[];
   readonly ports: readonly PublishedPort[];
-  /** What others on its networks know it by, beside its aliases. */
+  /** Its DNS name on its networks, in addition to its aliases. */
   readonly name: string;
   readonly hostname: string;
 }
 
 export interface Reservation {
-  /** Whose network namespace it has: its own, this machine's, its own with nothing but a loopback, or that of another container. */
+  /** The network namespace: its own, the host's, its own with only loopback, or another container's. */
   readonly namespace: "own" | "host" | "none" | { readonly pid: number };
-  /** CIDR form. */
+  /** In CIDR notation. */
   readonly addresses: readonly string[];
-  /** Those that its host name stands for in /etc/hosts; absent: all of them. */
+  /** The addresses for its hostname in /etc/hosts. Defaults to all of them. */
   readonly namedAddresses?: readonly string[];
-  /** As published: every host port set. */
+  /** Every host port number is set. */
   readonly ports: readonly PortConfig[];
-  /** Its networks have names, which a DNS server of its own knows. */
+  /** Whether it uses the embedded DNS server. */
   readonly hasNames: boolean;
 }
 
-/** What the container of a task has while it runs. */
+/** The network state of a running task's container. */
 export interface TaskWires extends Reservation {
   readonly namespace: "own" | "host" | "none";
   readonly pid: number;
-  /** Of the bridge; empty: it is not on it. */
+  /** The default bridge's gateway, or empty if the container is not on that bridge. */
   readonly gateway: string;
   readonly attachments: readonly WiredNetwork[];
 }

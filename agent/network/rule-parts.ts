@@ -1,4 +1,4 @@
-// What the rules of all our nf_tables tables are made of: pieces of expressions, keys of maps, and rules as messages. Pure.
+// Building blocks shared by all our nftables tables: match expressions, map keys and rule messages. Pure.
 
 import { expressions, nftables, statements, u16be } from "../../native/index.ts";
 import { ipBytes, netmaskOf, networkOf, toBytes, toIpRange } from "../../proto/base/ip.ts";
@@ -12,43 +12,42 @@ export type Message = ReturnType<typeof nftables.addTable>;
 export type Expression = ReturnType<typeof expressions.masquerade>;
 export type TableName = Parameters<typeof nftables.addTable>[0];
 
-/** A rule of one of our tables. */
 export interface TableRule<Chain extends string = string> {
   readonly chain: Chain;
-  /** What `nft list` shows beside it, and how it is known again. */
+  /** Shown by `nft list`. It also identifies the rule across daemon versions, so it must not change. */
   readonly comment: string;
   readonly expressions: readonly Expression[];
 }
 export const PRIORITY = { RAW: -300, MANGLE: -150, DSTNAT: -100, GUARD: -10, FILTER: 0, SRCNAT: 100 } as const;
-/** Registers of 4 bytes; an IPv6 address takes A to D. */
+/** Registers are 4 bytes wide. An IPv6 address takes A to D. */
 export const R = { A: 8, B: 9, E: 12 } as const;
-/** Where the addresses stand in their headers. */
+/** Offsets of the addresses in the IP header. */
 export const SOURCE = { v4: 12, v6: 8 } as const;
 export const DESTINATION = { v4: 16, v6: 24 } as const;
 const RTN_LOCAL = hostU32(2);
 const STATUS_DNAT = hostU32(32);
 const STATE_KNOWN = hostU32(2 | 4);
 const ZERO = hostU32(0);
-/** Only packets to an address of this node pass; their protocol and port are in A and B, as keys of maps of ports have them. */
+/** Matches packets to a local address, and loads their protocol and port into A and B as a port map key. */
 export const TO_OWN_PORT: readonly Expression[] = [
   expressions.fibDestinationType(R.A),
   compare(R.A, RTN_LOCAL),
   meta(META.L4PROTO, R.A),
   payload({ base: 2, offset: 2, length: 2 }, R.B),
 ];
-/** Only packets that came by a published port pass. */
+/** Matches DNATed connections, which arrived through a published port. */
 export const TRANSLATED: readonly Expression[] = [
   conntrack(CT.STATUS, R.A),
   mask(R.A, STATUS_DNAT),
   compare(R.A, ZERO, COMPARE.NEQ),
 ];
-/** Only packets of connections that have been answered pass. */
+/** Matches established and related connections. */
 export const KNOWN: readonly Expression[] = [
   conntrack(CT.STATE, R.A),
   mask(R.A, STATE_KNOWN),
   compare(R.A, ZERO, COMPARE.NEQ),
 ];
-/** Only packets pass that neither came by a published port nor answer anything. */
+/** Matches packets that are not DNATed, established or related. */
 export const UNASKED: readonly Expression[] = [
   ...[conntrack(CT.STATUS, R.A), mask(R.A, STATUS_DNAT), compare(R.A, ZERO)],
   ...[conntrack(CT.STATE, R.A), mask(R.A, STATE_KNOWN), compare(R.A, ZERO)],
@@ -60,12 +59,12 @@ export function hostU32(value: number): Buffer {
   return bytes;
 }
 
-/** Only packets of one family pass. */
+/** Matches one address family. */
 export function ofFamily(family: keyof Pair): readonly Expression[] {
   return [meta(META.NFPROTO, R.A), compare(R.A, Buffer.from([family === "v4" ? NF_FAMILY.IPV4 : NF_FAMILY.IPV6]))];
 }
 
-/** Only packets with an address in the subnet (CIDR form) pass; `family` must have been asked for already. */
+/** Matches an address in `subnet` (CIDR). The family must already have been matched. */
 export function within(subnet: string, offset: typeof SOURCE | typeof DESTINATION): readonly Expression[] {
   const range = networkOf(toIpRange(subnet));
   return [
@@ -76,8 +75,8 @@ export function within(subnet: string, offset: typeof SOURCE | typeof DESTINATIO
 }
 
 /**
- * IPv6 addresses of the node at which no rule leads published ports on, for the chains of packets that come in and of its own: the kernel
- * takes no answer to ::1 from a device, so a relay listens there, and link-local addresses are those of one wire.
+ * Exempts two kinds of local IPv6 address from DNAT. The kernel drops replies to ::1 from other interfaces, so a relay
+ * listens there instead. Link-local addresses are only valid on one link.
  */
 export function notLedOn<Chain extends string>(chains: {
   readonly incoming: Chain;
@@ -96,7 +95,7 @@ export function notLedOn<Chain extends string>(chains: {
   }));
 }
 
-/** Takes a table away, whether it is there or not. */
+/** Deletes a table, whether or not it exists. */
 export function dropTable(table: TableName): readonly Message[] {
   return [nftables.addTable(table), nftables.deleteTable(table)];
 }
@@ -110,12 +109,12 @@ export function ruleText(rule: Pick<TableRule, "chain" | "comment">): string {
   return `${rule.chain}: ${rule.comment}`;
 }
 
-/** The key of a published port in a map. */
+/** Encodes a published port as a map key. */
 export function elementKey({ port, protocol }: Pick<MeshPort, "port" | "protocol">): Buffer {
   return Buffer.concat([Buffer.from([PROTOCOL_NUMBER[protocol], 0, 0, 0]), u16be(port), Buffer.alloc(2)]);
 }
 
-/** Where a map leads to. */
+/** Encodes a DNAT target as a map value. */
 export function placeBytes({ address, port }: { readonly address: string; readonly port: number }): Buffer {
   return Buffer.concat([ipBytes(address), u16be(port), Buffer.alloc(2)]);
 }

@@ -1,5 +1,5 @@
-// Notices soon that somebody took our nf_tables tables away (`nft flush ruleset`): their guards are missed from that moment on, and the
-// round that compares everything comes only now and then.
+// Quickly detects that our nftables tables were deleted, as by `nft flush ruleset`. Their filter rules stop protecting
+// containers at once, and the full check runs only occasionally.
 
 import { type NetworkWorker, nftables } from "../../native/index.ts";
 import type { Clock } from "../../proto/base/clock.ts";
@@ -14,13 +14,13 @@ const WATCHED = [TABLES.v4, TABLES.v6, HOST_TABLE];
 export interface RulesWatchOptions {
   readonly worker: NetworkWorker;
   readonly clock: Clock;
-  /** That are there now. Absent: those of the bridge and the mesh, once they are seen. */
+  /** Tables that exist now. Defaults to those of the bridge and the mesh, once they have been seen. */
   readonly tables?: readonly TableName[];
-  /** Puts them back. */
+  /** Restores the tables. */
   readonly mend: () => Promise<void>;
 }
 
-/** Looks each second until the answer is called. What fails is found by the next round that compares everything. */
+/** Polls every second until the returned function is called. Errors are left for the next full check. */
 export function watchRules({ clock, mend, tables, worker }: RulesWatchOptions): () => void {
   let there = new Set(tables);
   let cancel = (): void => undefined;

@@ -1,8 +1,11 @@
-// The kernel's settings in the node's own network namespace. Those in others are the network Worker's.
+// Reads and writes sysctls in the host's network namespace. The network Worker handles other namespaces.
 
 import { readFile, writeFile } from "node:fs/promises";
 
-/** `name`: "net/ipv4/ip_forward". undefined: there is no such setting, because its device is gone or the kernel lacks the feature. */
+/**
+ * `name` is a path such as "net/ipv4/ip_forward". Returns undefined if the interface is gone or the kernel lacks the
+ * feature.
+ */
 export async function readSysctl(name: string): Promise<string | undefined> {
   try {
     return (await readFile(`/proc/sys/${name}`, "utf8")).trim();

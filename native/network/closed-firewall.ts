@@ -1,11 +1,11 @@
-// A firewall of the host whose table takes no rules from others, and what its owner is to do: for the daemon's log and for
-// `tsswarm doctor`.
+// The message about a host firewall table that only its owner may change, shared by the daemon's log and `tsswarm
+// doctor`.
 
-/** A sentence with the fix; `table` as nf_tables names it. */
+/** Describes the problem and its fix. `table` is the nftables table name. */
 export function closedFirewall(table: string): string {
   const fix =
     table === "firewalld"
       ? "set NftablesTableOwner=no in /etc/firewalld/firewalld.conf, then: systemctl restart firewalld"
-      : "let the program that made it accept what is forwarded from and to the devices tsswarm0, tsm0 and tsd*";
-  return `the firewall's nf_tables table ${table} takes no rules from others, so what it drops of containers' traffic stays dropped: ${fix}`;
+      : "configure that firewall to accept forwarded traffic from and to the interfaces tsswarm0, tsm0 and tsd*";
+  return `nftables table ${table} is owned by the host's firewall and cannot be modified, so container traffic that it drops stays blocked: ${fix}`;
 }

@@ -1,5 +1,5 @@
-// Messages of the kernel's connection tracking: which connections it knows, and having it forget one. UDP has no end, so a client that
-// goes on sending would go on being led to where its first packet was. Pure; netlink.ts sends them on the nf_tables socket.
+// Conntrack messages to list and delete tracked connections. UDP flows never close, so an active client keeps its first
+// translation until its entry is deleted. Pure. netlink.ts sends them on the netfilter socket.
 
 import {
   type Attribute,
@@ -27,7 +27,7 @@ const AF_INET6 = 10;
 export interface Tuple {
   readonly source: string;
   readonly destination: string;
-  /** IP's number: TCP 6, UDP 17. */
+  /** The IP protocol number: 6 for TCP, 17 for UDP. */
   readonly protocol: number;
   readonly sourcePort: number;
   readonly destinationPort: number;
@@ -36,11 +36,11 @@ export interface Tuple {
 export interface Connection {
   readonly original: Tuple;
   readonly reply: Tuple;
-  /** Its destination was translated. */
+  /** The destination was translated (DNAT). */
   readonly isTranslated: boolean;
 }
 
-/** Lists the connections of one protocol and family (AF.INET ...); a kernel before 5.8 lists all. */
+/** Lists the connections of one protocol and family (such as AF.INET). Kernels before 5.8 ignore the filter. */
 export function dumpConnections({
   protocol,
   family,
@@ -59,7 +59,7 @@ export function dumpConnections({
   };
 }
 
-/** Those of zone 0 that have ports. */
+/** Parses the connections that are in zone 0 and have ports. */
 export function connectionsOf(messages: readonly ReceivedMessage[]): readonly Connection[] {
   return messages.flatMap(({ type, payload }) => {
     if (type !== ((SUBSYSTEM << 8) | MESSAGE.NEW)) return [];
@@ -92,7 +92,7 @@ function tupleOf(bytes: Buffer | undefined): Tuple | undefined {
   };
 }
 
-/** One that is not there is refused. */
+/** Fails if the entry does not exist. */
 export function deleteConnection({ original }: Pick<Connection, "original">): NetlinkMessage {
   const isV6 = original.source.includes(":");
   const addresses: readonly Attribute[] = [

@@ -1,5 +1,5 @@
-// Messages of ethtool's netlink: what a network device does by itself. Pure; netlink.ts sends them. The number of its kind of messages is
-// the kernel's choice and is asked for first.
+// Ethtool netlink messages for the offload features of an interface. The generic netlink family ID is dynamic and must
+// be looked up first. Pure. netlink.ts sends them.
 
 import {
   FLAGS,
@@ -18,7 +18,7 @@ const HEADER_DEVICE_INDEX = 1;
 const BITSET_BITS = 3;
 const BITSET_BIT = 1;
 const BIT_NAME = 2;
-/** Command, version and a reserved number, before the attributes. */
+/** The generic netlink header: command, version and a reserved field. */
 const HEADER_BYTES = 4;
 
 export function getFamily(): NetlinkMessage {
@@ -30,14 +30,14 @@ export function getFamily(): NetlinkMessage {
   };
 }
 
-/** Undefined: the kernel has none. */
+/** Returns undefined if the kernel has no ethtool netlink. */
 export function familyOf(messages: readonly ReceivedMessage[]): number | undefined {
   const answer = messages.find(({ type }) => type === CONTROL.TYPE);
   if (answer === undefined) return undefined;
   return decodeAttributes(answer.payload.subarray(HEADER_BYTES)).get(CONTROL.FAMILY_ID)?.readUInt16LE(0);
 }
 
-/** `index`: of the device. */
+/** `index` is the interface index. */
 export function getFeatures({ family, index }: { readonly family: number; readonly index: number }): NetlinkMessage {
   return {
     type: family,
@@ -47,7 +47,7 @@ export function getFeatures({ family, index }: { readonly family: number; readon
   };
 }
 
-/** `feature`: its name, as `ethtool -k` shows it. Where it is off already, nothing changes. */
+/** Disables a feature, given by its name in `ethtool -k`. Idempotent. */
 export function switchOff(of: {
   readonly family: number;
   readonly index: number;
@@ -60,13 +60,13 @@ export function switchOff(of: {
     header: Buffer.from([SET_FEATURES, 1, 0, 0]),
     attributes: [
       [FEATURES.HEADER, [[HEADER_DEVICE_INDEX, index]]],
-      // A bit that is named without a value is to be off; the others stay.
+      // A bit that is named without a value is turned off. Other bits are unchanged.
       [FEATURES.WANTED, [[BITSET_BITS, [[BITSET_BIT, [[BIT_NAME, feature]]]]]]],
     ],
   };
 }
 
-/** Names of the features that are on, as `ethtool -k` shows them. */
+/** Returns the enabled features by their names in `ethtool -k`. */
 export function activeFeatures(messages: readonly ReceivedMessage[]): ReadonlySet<string> {
   const names = messages.flatMap(({ payload }) => {
     const active = decodeAttributes(payload.subarray(HEADER_BYTES)).get(FEATURES.ACTIVE);

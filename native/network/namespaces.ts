@@ -1,5 +1,5 @@
-// Network namespaces for the network Worker: entering one for the time of a call, pinning one below a path, and its settings. Only for
-// that Worker: whoever else enters one would take its thread along.
+// Enters, pins and configures network namespaces. Only the network Worker may use this, because entering a namespace
+// moves the whole calling thread.
 
 import { closeSync, mkdirSync, openSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
@@ -21,7 +21,7 @@ const statfs = libc<(path: string, into: Buffer) => number>("int statfs(const ch
 
 const home = openSync("/proc/thread-self/ns/net", "r");
 
-/** A namespace by a process in it or by the path where it is pinned; neither: the daemon's own. */
+/** Selects a namespace by a process in it or by its pinned path. With neither, it is the daemon's own. */
 export interface Place {
   readonly pid?: number;
   readonly path?: string;
@@ -39,7 +39,7 @@ export function inNamespace<T>({ pid, path }: Place, act: () => T): T {
   }
 }
 
-/** A thread that cannot come back must not serve on; the next request gets a new one. */
+/** A thread that cannot return to its namespace must exit. The next request starts a new one. */
 function goHome(): void {
   if (setns(home, CLONE_NEWNET) < 0) process.exit(1);
 }
@@ -48,7 +48,7 @@ export function closeHome(): void {
   closeSync(home);
 }
 
-/** What was changed by it. */
+/** Returns the paths or sysctl names that changed. */
 export function performAct(act: NamespaceAct): readonly string[] {
   switch (act.kind) {
     case "pin":
@@ -69,7 +69,7 @@ function pin(path: string): boolean {
   if (isPinned(path)) return false;
   mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
   writeFileSync(path, "");
-  check(unshare(CLONE_NEWNET), "cannot make a network namespace");
+  check(unshare(CLONE_NEWNET), "cannot create a network namespace");
   try {
     check(mount("/proc/thread-self/ns/net", path, "none", MS_BIND, null), `cannot pin a network namespace at ${path}`);
   } finally {
@@ -80,12 +80,12 @@ function pin(path: string): boolean {
 
 function unpin(path: string): boolean {
   const was = isPinned(path);
-  if (was) check(umount(path, MNT_DETACH), `cannot let go of the network namespace at ${path}`);
+  if (was) check(umount(path, MNT_DETACH), `cannot unmount the network namespace at ${path}`);
   rmSync(path, { force: true });
   return was;
 }
 
-/** Whether it was other before. A setting that this kernel does not have stays so. */
+/** Returns whether the value changed. Sysctls that the kernel lacks are ignored. */
 function set(name: string, value: string): boolean {
   const path = `/proc/sys/${name}`;
   try {

@@ -1,11 +1,11 @@
-// What the kernel sends back to a batch of netlink messages, gathered until each is answered; a refusal becomes a SwarmError with the
-// kernel's own words. Does not know how messages come and go.
+// Collects the kernel's replies to a batch of netlink messages until all are answered. An error reply becomes a
+// SwarmError that includes the kernel's message. Does no I/O.
 
 import { SwarmError } from "../../proto/base/errors.ts";
 import { errnoError } from "../ffi.ts";
 import { type NetlinkMessage, type ReceivedMessage, decodeAttributes, text } from "./netlink-bytes.ts";
 
-/** Protocols of netlink sockets. */
+/** Netlink socket protocols. */
 export const NETLINK_ROUTE = 0;
 export const NETLINK_SOCK_DIAG = 4;
 export const NETLINK_NETFILTER = 12;
@@ -26,7 +26,9 @@ export class NetlinkAnswers {
   #refusal: SwarmError | undefined;
   #isInterrupted = false;
 
-  /** `waiting`: what is to be answered, by sequence number. `first`: the batch's first number. */
+  /**
+   * `waiting` holds the messages that expect a reply, by sequence number. `first` is the batch's first sequence number.
+   */
   constructor(options: {
     readonly protocol: number;
     readonly waiting: ReadonlyMap<number, NetlinkMessage>;
@@ -37,20 +39,20 @@ export class NetlinkAnswers {
     this.#first = options.first;
   }
 
-  /** A batch of nf_tables that is refused as a whole need not have an answer for each message. */
+  /** If nftables rejects a batch as a whole, it may not reply to each message. */
   get isComplete(): boolean {
     return this.#waiting.size === 0 || this.#refusal?.details["whole"] === "yes";
   }
 
-  /** What was listed changed meanwhile: parts of the list may be missing, or there twice. */
+  /** The data changed during the dump, so entries may be missing or duplicated. */
   get isInterrupted(): boolean {
     return this.#isInterrupted;
   }
 
   take(message: ReceivedMessage): void {
-    // What is left of an exchange that ended early.
+    // Skip leftovers from an exchange that ended early.
     if (message.sequence < this.#first) return;
-    // The mark may be on the end of the list alone, when nothing came after the change.
+    // The interrupted flag may be set only on the final message, if no entry followed the change.
     const isEnd = message.type === TYPE_DONE || message.type === TYPE_ERROR;
     if (message.type !== TYPE_ERROR && (message.flags & FLAG_DUMP_INTERRUPTED) !== 0) this.#isInterrupted = true;
     if (!isEnd) {
@@ -61,7 +63,7 @@ export class NetlinkAnswers {
     this.#waiting.delete(message.sequence);
   }
 
-  /** Everything but acknowledgements. Throws the first refusal, with the errno's name in `details.errno`. */
+  /** Returns all replies except acknowledgements. Throws the first error, with the errno name in `details.errno`. */
   all(): readonly ReceivedMessage[] {
     if (this.#refusal !== undefined) throw this.#refusal;
     return this.#answers;
@@ -70,24 +72,24 @@ export class NetlinkAnswers {
   #refusalOf({ flags, payload, sequence }: ReceivedMessage): SwarmError | undefined {
     const code = payload.length >= 4 ? payload.readInt32LE(0) : 0;
     if (code === 0) return undefined;
-    // After the code comes the header of what was asked, and then the kernel's words.
+    // The error code is followed by the request's header and then the kernel's message.
     const words =
       (flags & FLAG_ACK_TLVS) === 0
         ? ""
         : text(decodeAttributes(payload.subarray(4 + NETLINK_HEADER_BYTES)).get(ERROR_TEXT));
     const asked = this.#waiting.get(sequence);
     const what = asked === undefined ? "a batch" : nameOf(this.#protocol, asked.type);
-    const error = errnoError(-code, `the kernel refused ${what}${words === "" ? "" : ` (${words})`}`);
+    const error = errnoError(-code, `the kernel rejected ${what}${words === "" ? "" : ` (${words})`}`);
     return new SwarmError(error.code, error.message, {
       details: { ...error.details, ...(asked === undefined ? { whole: "yes" } : {}) },
     });
   }
 }
 
-/** Each protocol counts its messages for itself; those of netfilter have their subsystem in the upper byte. */
+/** Message types are numbered per protocol. Netfilter types have their subsystem in the upper byte. */
 const NAMES: Readonly<Record<number, Readonly<Record<number, string>>>> = {
   [NETLINK_ROUTE]: {
-    16: "making or changing a link",
+    16: "creating or changing a link",
     17: "removing a link",
     18: "listing links",
     20: "adding an address",
@@ -102,14 +104,14 @@ const NAMES: Readonly<Record<number, Readonly<Record<number, string>>>> = {
     32: "adding a routing rule",
     33: "removing a routing rule",
     34: "listing routing rules",
-    88: "numbering a network namespace",
-    90: "finding a network namespace",
+    88: "assigning a network namespace ID",
+    90: "looking up a network namespace ID",
   },
   [NETLINK_SOCK_DIAG]: { 20: "listing sockets", 21: "closing a socket" },
 };
 const SUBSYSTEMS: Readonly<Record<number, string>> = { 1: "connection tracking", 3: "packet queues", 10: "nf_tables" };
 
-/** What was asked, for the error of somebody who reads a log. */
+/** Describes a request for error messages. */
 function nameOf(protocol: number, type: number): string {
   if (protocol === NETLINK_NETFILTER)
     return `${SUBSYSTEMS[type >> 8] ?? `netfilter subsystem ${type >> 8}`} message ${type & 0xff}`;

@@ -1,15 +1,15 @@
-// Netlink messages as bytes: headers, attributes, and reading them back. Pure; little-endian, as every machine we run on.
+// Encodes and decodes netlink messages and attributes. Assumes a little-endian host, as all supported ones are. Pure.
 
-/** What an attribute holds: a u32, text (sent with a final NUL), bytes as they are, or attributes inside it. */
+/** A u32, a string (sent NUL-terminated), raw bytes or nested attributes. */
 export type AttributeValue = number | string | Uint8Array | readonly Attribute[];
-/** An absent value leaves the attribute out. */
+/** An undefined value omits the attribute. */
 export type Attribute = readonly [type: number, value: AttributeValue | undefined];
 
 export interface NetlinkMessage {
-  /** RTM_NEWLINK ..., or subsystem << 8 | message for nf_tables. */
+  /** For example RTM_NEWLINK, or `subsystem << 8 | message` for nftables. */
   readonly type: number;
   readonly flags: number;
-  /** The fixed header of the message's kind (ifinfomsg, nfgenmsg ...). */
+  /** The type-specific header, such as ifinfomsg or nfgenmsg. */
   readonly header: Uint8Array;
   readonly attributes: readonly Attribute[];
 }
@@ -44,12 +44,12 @@ export function u32be(value: number): Buffer {
   return bytes;
 }
 
-/** The six bytes as text. */
+/** Formats a MAC address. */
 export function macText(bytes: Uint8Array): string {
   return [...bytes.subarray(0, 6)].map((byte) => byte.toString(16).padStart(2, "0")).join(":");
 }
 
-/** "02:42:0a:00:00:01" as six bytes. */
+/** Parses a MAC address such as "02:42:0a:00:00:01". */
 export function mac(text: string): Buffer {
   return Buffer.from(text.split(":").map((part) => Number.parseInt(part, 16)));
 }
@@ -81,7 +81,7 @@ function encodeValue(value: number | string | Uint8Array): Buffer {
   return typeof value === "string" ? Buffer.from(`${value}\0`) : Buffer.from(value);
 }
 
-/** One message with its sequence number, padded for the next. */
+/** Encodes one message with its sequence number and trailing padding. */
 export function encodeMessage(message: NetlinkMessage, sequence: number): Buffer {
   const attributes = encodeAttributes(message.attributes);
   const length = HEADER_BYTES + message.header.length + attributes.length;
@@ -99,11 +99,11 @@ export interface ReceivedMessage {
   readonly type: number;
   readonly flags: number;
   readonly sequence: number;
-  /** Fixed header and attributes. */
+  /** The type-specific header and the attributes. */
   readonly payload: Buffer;
 }
 
-/** The messages of one datagram. What is cut short is left out. */
+/** Decodes the messages in a datagram, skipping a truncated one. */
 export function decodeMessages(datagram: Buffer): readonly ReceivedMessage[] {
   const messages: ReceivedMessage[] = [];
   for (let at = 0; at + HEADER_BYTES <= datagram.length;) {
@@ -120,12 +120,12 @@ export function decodeMessages(datagram: Buffer): readonly ReceivedMessage[] {
   return messages;
 }
 
-/** Attributes by type; of several of one type the last. */
+/** Returns attributes by type. The last of a repeated type wins. */
 export function decodeAttributes(bytes: Buffer): ReadonlyMap<number, Buffer> {
   return new Map(attributeList(bytes));
 }
 
-/** Attributes in order, also those that share a type. */
+/** Returns attributes in order, including repeated types. */
 export function attributeList(bytes: Buffer): readonly (readonly [number, Buffer])[] {
   const list: (readonly [number, Buffer])[] = [];
   for (let at = 0; at + 4 <= bytes.length;) {
@@ -137,7 +137,7 @@ export function attributeList(bytes: Buffer): readonly (readonly [number, Buffer
   return list;
 }
 
-/** Text of an attribute, without its final NUL. */
+/** Decodes a NUL-terminated string attribute. */
 export function text(bytes: Buffer | undefined): string {
   return bytes === undefined ? "" : bytes.toString("utf8").replace(/\0.*$/s, "");
 }

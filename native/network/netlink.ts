@@ -1,5 +1,5 @@
-// A netlink socket: sends a batch and reads until every message of it is answered. Its calls can sleep on the kernel's network lock: only
-// for the network Worker.
+// A netlink socket that sends a batch and reads until every message is answered. Only the network Worker may use it,
+// because its calls can block on the kernel's network lock.
 
 import { SwarmError } from "../../proto/base/errors.ts";
 import { check, errnoError, errnoName, lastErrno, libc } from "../ffi.ts";
@@ -18,12 +18,12 @@ const SOL_NETLINK = 270;
 const NETLINK_EXT_ACK = 11;
 const NETLINK_CAP_ACK = 10;
 const RECEIVE_BYTES = 262_144;
-/** Room for a batch of some ten thousand elements, and for the acknowledgement of each message. */
+/** Enough for a batch of tens of thousands of elements, and for every message's acknowledgement. */
 const SOCKET_BYTES = 4_194_304;
-/** How often a list is asked for again when what it lists changes underneath. */
+/** Attempts at a dump that keeps being interrupted by changes. */
 const DUMP_TRIES_MAX = 20;
 const SIGNALS_MAX = 1_000;
-/** Longest wait for one answer of the kernel, in seconds. */
+/** The timeout for one reply from the kernel, in seconds. */
 const ANSWER_S = 10;
 
 const socket = libc<(family: number, type: number, protocol: number) => number>(
@@ -40,7 +40,7 @@ const recv = libc<(fd: number, data: Buffer, length: number, flags: number) => n
 );
 const close = libc<(fd: number) => number>("int close(int fd)");
 
-/** Of all sockets of this thread: what is received is copied out of it before anything else is. */
+/** Shared by all sockets of this thread. Data is copied out before the next receive. */
 const received: Buffer = Buffer.alloc(RECEIVE_BYTES);
 
 export class NetlinkSocket {
@@ -48,23 +48,23 @@ export class NetlinkSocket {
   readonly #protocol: number;
   #sequence = 1;
 
-  /** In the network namespace of the calling thread, where it stays. */
+  /** The socket stays in the calling thread's current network namespace. */
   constructor(protocol: number) {
     this.#protocol = protocol;
     this.#fd = check(socket(AF_NETLINK, SOCK_RAW_CLOEXEC, protocol), "cannot open a netlink socket");
     const on = Buffer.from([1, 0, 0, 0]);
     const timeout = Buffer.alloc(16);
     timeout.writeBigInt64LE(BigInt(ANSWER_S), 0);
-    check(setsockopt(this.#fd, SOL_NETLINK, NETLINK_EXT_ACK, on, 4), "cannot ask for netlink error texts");
-    check(setsockopt(this.#fd, SOL_NETLINK, NETLINK_CAP_ACK, on, 4), "cannot ask for short netlink answers");
-    check(setsockopt(this.#fd, SOL_SOCKET, SO_RCVTIMEO, timeout, 16), "cannot bound the wait for netlink answers");
+    check(setsockopt(this.#fd, SOL_NETLINK, NETLINK_EXT_ACK, on, 4), "cannot enable extended netlink acknowledgements");
+    check(setsockopt(this.#fd, SOL_NETLINK, NETLINK_CAP_ACK, on, 4), "cannot enable capped netlink acknowledgements");
+    check(setsockopt(this.#fd, SOL_SOCKET, SO_RCVTIMEO, timeout, 16), "cannot set the netlink receive timeout");
     const bytes = Buffer.alloc(4);
     bytes.writeInt32LE(SOCKET_BYTES);
-    check(setsockopt(this.#fd, SOL_SOCKET, SO_SNDBUFFORCE, bytes, 4), "cannot widen a netlink socket");
-    check(setsockopt(this.#fd, SOL_SOCKET, SO_RCVBUFFORCE, bytes, 4), "cannot widen a netlink socket");
+    check(setsockopt(this.#fd, SOL_SOCKET, SO_SNDBUFFORCE, bytes, 4), "cannot set the netlink send buffer size");
+    check(setsockopt(this.#fd, SOL_SOCKET, SO_RCVBUFFORCE, bytes, 4), "cannot set the netlink receive buffer size");
   }
 
-  /** Its file descriptor, for whoever goes on with it and closes it. */
+  /** Hands the file descriptor to the caller, which must close it. */
   release(): number {
     return this.#fd;
   }
@@ -74,8 +74,8 @@ export class NetlinkSocket {
   }
 
   /**
-   * Sends all at once and answers what the kernel sent back besides acknowledgements. The first refusal is thrown, with the
-   * errno's name in `details.errno`. A list that changed while it was read is read again; Unavailable when it always does.
+   * Sends the messages together and returns all replies except acknowledgements. Throws the first error, with the errno
+   * name in `details.errno`. An interrupted dump is retried, and throws Unavailable if it never completes.
    */
   run(messages: readonly NetlinkMessage[]): readonly ReceivedMessage[] {
     const onlyLists = messages.every((message) => (message.flags & FLAGS.DUMP) === FLAGS.DUMP);
@@ -83,10 +83,10 @@ export class NetlinkSocket {
       const answers = this.#exchange(messages);
       const found = answers.all();
       if (!answers.isInterrupted) return found;
-      // What was changed beside a list must not be changed twice.
+      // A batch that also makes changes must not be repeated.
       if (!onlyLists) break;
     }
-    throw new SwarmError("Unavailable", "what the kernel lists changes faster than it can be read; try again");
+    throw new SwarmError("Unavailable", "netlink dump was interrupted by concurrent changes; try again");
   }
 
   #exchange(messages: readonly NetlinkMessage[]): NetlinkAnswers {
@@ -99,7 +99,7 @@ export class NetlinkSocket {
         return encodeMessage(message, sequence);
       }),
     );
-    check(send(this.#fd, batch, batch.length, 0), "cannot send to the kernel's netlink");
+    check(send(this.#fd, batch, batch.length, 0), "cannot send a netlink request");
     const answers = new NetlinkAnswers({ protocol: this.#protocol, waiting, first });
     while (!answers.isComplete) for (const message of decodeMessages(this.#receive())) answers.take(message);
     return answers;
@@ -110,9 +110,9 @@ export class NetlinkSocket {
       const length = recv(this.#fd, received, received.length, 0);
       if (length >= 0) return received.subarray(0, length);
       const errno = lastErrno();
-      // A signal to the process may end the wait of any of its threads.
+      // A signal to the process can interrupt any of its threads.
       if (errnoName(errno) === "EINTR" && tries < SIGNALS_MAX) continue;
-      throw errnoError(errno, "no answer from the kernel's netlink");
+      throw errnoError(errno, "cannot receive a netlink reply");
     }
   }
 }

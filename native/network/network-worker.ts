@@ -1,5 +1,5 @@
-// The Worker that talks netlink. The kernel may make a caller wait for its network lock, so no other thread does. It enters a
-// container's network namespace only for the time of opening a socket, with nothing asynchronous in between.
+// The Worker thread that performs all netlink calls, since they can block on the kernel's network lock. It enters a
+// container's network namespace only to open a socket, and does nothing asynchronous while inside.
 
 import { closeSync, openSync } from "node:fs";
 import { parentPort } from "node:worker_threads";
@@ -20,8 +20,8 @@ const PROTOCOLS: Readonly<Record<NetworkJob["protocol"], number>> = {
   sockets: NETLINK_SOCK_DIAG,
 };
 
-const port = defined(parentPort, "the port of a Worker");
-/** One socket a protocol, in this node's namespace. */
+const port = defined(parentPort, "the Worker's parent port");
+/** One socket per protocol, in the host namespace. */
 const sockets = new Map<number, NetlinkSocket>();
 
 function socketOf(protocol: number): NetlinkSocket {

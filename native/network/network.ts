@@ -1,5 +1,5 @@
-// The way to the network Worker: jobs go in, answers come back in order. It is started with the first job and lives as long as
-// the daemon.
+// The client for the network Worker, which runs jobs in order. The Worker starts with the first job and lives as long
+// as the daemon.
 
 import { stat } from "node:fs/promises";
 import { Worker } from "node:worker_threads";
@@ -18,21 +18,21 @@ import type {
 export interface NetworkJob {
   readonly protocol: "route" | "nftables" | "generic" | "sockets";
   readonly messages: readonly NetlinkMessage[];
-  /** In the network namespace of this process; neither this nor `path`: the daemon's. */
+  /** Run in this process's network namespace. With neither `pid` nor `path`, the daemon's is used. */
   readonly pid?: number;
-  /** In the network namespace that is pinned at this path. */
+  /** Run in the network namespace pinned at this path. */
   readonly path?: string;
-  /** The links that the messages make, or change, go into the network namespace pinned at this path. */
+  /** Put the links that the messages create or change into the network namespace pinned at this path. */
   readonly into?: string;
 }
 
-/** Something else than netlink that is to be done in a network namespace, or with one. */
+/** A namespace operation that does not use netlink. */
 export type NamespaceAct =
-  /** Makes a network namespace, pinned at `path`; one that is there stays. */
+  /** Creates a network namespace pinned at `path`, unless one exists. */
   | { readonly kind: "pin"; readonly path: string }
-  /** Lets it go: it ends with what is in it once no process has it. What is not there is no error. */
+  /** Unpins the namespace if it exists. It is destroyed once no process uses it. */
   | { readonly kind: "unpin"; readonly path: string }
-  /** Sets settings below /proc/sys in the namespace pinned at `path`, or in that of a process, where they are other. */
+  /** Writes the sysctls that differ, in the namespace of `path` or `pid`. */
   | {
       readonly kind: "set";
       readonly path?: string;
@@ -69,7 +69,7 @@ interface Waiting {
   readonly reject: (error: unknown) => void;
 }
 
-/** Requests under way; more are refused. */
+/** The limit on pending requests. Further ones are rejected. */
 const WAITING_MAX = 10_000;
 
 export class NetworkWorker {
@@ -77,62 +77,66 @@ export class NetworkWorker {
   #worker: Worker | undefined;
   #nextId = 1;
 
-  /** Runs the jobs one after the other; the first refusal ends them and is thrown. */
+  /** Runs the jobs in order, stopping at the first error and throwing it. */
   async run(jobs: readonly NetworkJob[]): Promise<readonly (readonly ReceivedMessage[])[]> {
     const answer = await this.#ask((id) => ({ kind: "run", id, jobs }));
     return answer.kind === "done" ? answer.results.map((messages) => messages.map(buffered)) : [];
   }
 
-  /** The answer: what was not so before, by its path or by the setting's name. */
+  /** Returns the paths or sysctl names that changed. */
   async act(act: NamespaceAct): Promise<readonly string[]> {
     const answer = await this.#ask((id) => ({ kind: "act", id, act }));
     return answer.kind === "acted" ? answer.changed : [];
   }
 
-  /** A UDP and a listening TCP socket in the network namespace of a process. */
+  /** Opens a UDP socket and a listening TCP socket in a process's network namespace. */
   async openSockets({ pid, ...socket }: SocketsRequest & { readonly pid: number }): Promise<OpenedSockets> {
     const answer = await this.#ask((id) => ({ kind: "open", id, pid, socket }));
-    assert(answer.kind === "opened", "the Worker answers what it was asked");
+    assert(answer.kind === "opened", "the Worker's reply matches the request");
     return answer.sockets;
   }
 
-  /** In the network namespace that is pinned at `path`; absent: in the daemon's. */
+  /** Opens a probe socket in the network namespace pinned at `path`, or else in the daemon's. */
   async openProbe({ path, ...socket }: ProbeSocketRequest & { readonly path?: string }): Promise<ProbeSocket> {
     const place = path === undefined ? {} : { path };
     const answer = await this.#ask((id) => ({ kind: "openProbe", id, ...place, socket }));
-    assert(answer.kind === "openedProbe", "the Worker answers what it was asked");
+    assert(answer.kind === "openedProbe", "the Worker's reply matches the request");
     return answer.socket;
   }
 
-  /** A socket to call others with, in the network namespace of a process. The answer is a file descriptor to close. */
+  /** Opens a client socket in a process's network namespace. The caller must close the file descriptor. */
   async openCall({ pid, ...socket }: CallSocketRequest & { readonly pid: number }): Promise<number> {
     const answer = await this.#ask((id) => ({ kind: "openCall", id, pid, socket }));
-    assert(answer.kind === "held" && answer.fd !== undefined, "the Worker answers what it was asked");
+    assert(answer.kind === "held" && answer.fd !== undefined, "the Worker's reply matches the request");
     return answer.fd;
   }
 
-  /** A netlink socket that hears of the packets of a queue in the namespace of a process. The answer is a file descriptor to close. */
+  /**
+   * Opens a netlink socket bound to a packet queue in a process's namespace. The caller must close the file descriptor.
+   */
   async openQueue({ pid, queue }: { readonly pid: number; readonly queue: number }): Promise<number> {
     const answer = await this.#ask((id) => ({ kind: "openQueue", id, pid, queue }));
-    assert(answer.kind === "held" && answer.fd !== undefined, "the Worker answers what it was asked");
+    assert(answer.kind === "held" && answer.fd !== undefined, "the Worker's reply matches the request");
     return answer.fd;
   }
 
-  /** Takes a port of this machine; the answer is a file descriptor to close. Undefined: the kernel has no sockets of the protocol. */
+  /**
+   * Binds a host port. The caller must close the file descriptor. Returns undefined if the kernel lacks the protocol.
+   */
   async holdPort(port: HeldPort): Promise<number | undefined> {
     const answer = await this.#ask((id) => ({ kind: "hold", id, port }));
-    assert(answer.kind === "held", "the Worker answers what it was asked");
+    assert(answer.kind === "held", "the Worker's reply matches the request");
     return answer.fd;
   }
 
   async #ask(request: (id: number) => NetworkRequest): Promise<Exclude<NetworkAnswer, { readonly kind: "failed" }>> {
     if (this.#waiting.size >= WAITING_MAX)
-      throw new SwarmError("ResourceExhausted", `${WAITING_MAX} changes of the network are under way already`);
-    // The threads of libuv's pool are born in the namespace of whoever uses it first: that must be the main thread.
+      throw new SwarmError("ResourceExhausted", `too many pending network operations (limit ${WAITING_MAX})`);
+    // libuv's pool threads inherit the namespace of the pool's first user, which must be the main thread.
     if (this.#worker === undefined) await stat("/");
     const worker = (this.#worker ??= this.#start());
     const id = this.#nextId++;
-    // An answer that is waited for keeps the process alive: a daemon that starts has nothing else that would.
+    // A pending request must keep the process alive, because a starting daemon has nothing else that does.
     worker.ref();
     return new Promise((resolve, reject) => {
       this.#waiting.set(id, { resolve, reject });
@@ -140,7 +144,7 @@ export class NetworkWorker {
     });
   }
 
-  /** Ends the Worker once it has done what it was given. */
+  /** Stops the Worker after it has finished its pending jobs. */
   async stop(): Promise<void> {
     const worker = this.#worker;
     if (worker === undefined) return;
@@ -163,21 +167,21 @@ export class NetworkWorker {
       else waiting?.resolve(answer);
     });
     worker.on("error", (error) => this.#fail(worker, error));
-    worker.on("exit", () => this.#fail(worker, new Error("the network Worker has ended")));
+    worker.on("exit", () => this.#fail(worker, new Error("the network Worker exited")));
     return worker;
   }
 
-  /** One that another has taken the place of fails nobody. */
+  /** Ignores the failure of a Worker that has already been replaced. */
   #fail(worker: Worker, error: unknown): void {
     if (this.#worker !== undefined && this.#worker !== worker) return;
     this.#worker = undefined;
     for (const waiting of this.#waiting.values())
-      waiting.reject(new SwarmError("Internal", "the network Worker has failed", { cause: error }));
+      waiting.reject(new SwarmError("Internal", "the network Worker failed", { cause: error }));
     this.#waiting.clear();
   }
 }
 
-/** Buffers cross between threads as plain byte arrays. */
+/** Buffers arrive from another thread as plain byte arrays. */
 function buffered(message: ReceivedMessage): ReceivedMessage {
   const { payload } = message;
   return { ...message, payload: Buffer.from(payload.buffer, payload.byteOffset, payload.byteLength) };

@@ -1,10 +1,10 @@
-// Expressions of nf_tables rules: what `nft` would compile its words to. Registers are 4 bytes wide, from 8 up (the 16-byte
-// registers 1 to 4 are the same memory, four at a time). Pure.
+// nftables rule expressions, as `nft` would compile them. Registers are 4 bytes wide and numbered from 8. The 16-byte
+// registers 1 to 4 alias the same memory. Pure.
 
 import type { Attribute } from "./netlink-bytes.ts";
 import { u32be } from "./netlink-bytes.ts";
 
-/** One expression: what a rule is a list of. */
+/** A rule is a list of these. */
 export type Expression = Attribute;
 
 const LIST_ELEMENT = 1;
@@ -24,7 +24,7 @@ function expression(name: string, attributes: readonly Attribute[]): Expression 
   ];
 }
 
-/** Loads meta data (protocol, interface name) into a register. */
+/** Loads packet metadata, such as the protocol or interface name, into a register. */
 export function meta(key: number, register: number): Expression {
   return expression("meta", [
     [1, u32be(register)],
@@ -65,7 +65,7 @@ export function mask(register: number, bits: Uint8Array): Expression {
   ]);
 }
 
-/** Loads the kind of the destination address (local, unicast ...) as the routing table sees it; RTN_LOCAL is 2. */
+/** Loads the routing table's type of the destination address, such as RTN_LOCAL (2). */
 export function fibDestinationType(register: number): Expression {
   const RESULT_ADDRTYPE = 3;
   const FLAG_DADDR = 2;
@@ -94,7 +94,7 @@ export function originalPort(register: number): Expression {
   ]);
 }
 
-/** Looks a key up in a map; the rule ends where it is not in it. */
+/** Looks up a key in a map. The rule does not match if the key is missing. */
 export function lookup(map: { readonly name: string; readonly from: number; readonly to: number }): Expression {
   return expression("lookup", [
     [1, map.name],
@@ -128,7 +128,7 @@ export function verdict(code: number): Expression {
   ]);
 }
 
-/** The name as rules compare it: padded with zeros. */
+/** Pads an interface name with zeros, as rules compare it. */
 export function interfaceName(name: string): Buffer {
   const bytes = Buffer.alloc(INTERFACE_NAME_BYTES);
   bytes.write(name);

@@ -1,5 +1,5 @@
-// Messages of nf_tables beside those of nftables.ts: plain chains and chains of a device, sets, verdict maps, and maps without a name
-// that live and die with their rule. Pure.
+// nftables messages that complement nftables.ts: regular and device chains, sets, verdict maps, and anonymous maps that
+// belong to a single rule. Pure.
 
 import {
   type Attribute,
@@ -18,13 +18,13 @@ const SUBSYSTEM = 10;
 const MESSAGE = { NEWCHAIN: 3, DELCHAIN: 5, DELRULE: 8, NEWSET: 9, NEWSETELEM: 12, DELSETELEM: 14 } as const;
 const SET_FLAG = { ANONYMOUS: 1, CONSTANT: 2, MAP: 8, TIMEOUT: 16, EVAL: 32 } as const;
 const DATA_VERDICT = 0xffffff00;
-/** An attribute holds at most 64 KiB, so many elements go in several messages. */
+/** A netlink attribute holds at most 64 KiB, so long lists are split across messages. */
 const ELEMENTS_MAX = 1_000;
 
-/** The family of tables whose chains hang on one device. */
+/** The table family for chains attached to one interface. */
 export const FAMILY_NETDEV = 5;
 export const DEVICE_HOOK = { INGRESS: 0, EGRESS: 1 } as const;
-/** Types of keys as `nft` names them: six bits a part. */
+/** nft's key type numbers. Each part of a concatenation takes six bits. */
 export const TYPE = { IPV4: 7, IPV6: 8, PROTOCOL: 12, SERVICE: 13, INTEGER: 4 } as const;
 
 function message(
@@ -40,22 +40,22 @@ function message(
   };
 }
 
-/** A chain that packets come to only from other chains. Makes it, or finds it there. */
+/** Creates a regular chain, which is only reached from other chains, unless it exists. */
 export function addChain(name: ChainName): NetlinkMessage {
   return message(MESSAGE.NEWCHAIN, name, { flags: FLAGS.CREATE, attributes: [[3, name.chain]] });
 }
 
-/** Nothing may lead to it any more, and its rules go first. */
+/** The chain must be empty and unreferenced. */
 export function deleteChain(name: ChainName): NetlinkMessage {
   return message(MESSAGE.DELCHAIN, name, { attributes: [[3, name.chain]] });
 }
 
-/** Takes the rules of a chain away. */
+/** Deletes all rules of a chain. */
 export function flushChain(name: ChainName): NetlinkMessage {
   return message(MESSAGE.DELRULE, name, { attributes: [[2, name.chain]] });
 }
 
-/** A filter chain for what enters or leaves by one device (egress: Linux 5.16). */
+/** Creates a filter chain on one interface's ingress or egress hook. Egress needs Linux 5.16. */
 export function addDeviceChain(
   name: ChainName,
   base: { readonly hook: number; readonly device: string },
@@ -81,7 +81,7 @@ export interface SetName extends TableName {
   readonly set: string;
 }
 
-/** `type` and `length` of the key, each part padded to 4 bytes. */
+/** A key's type and length, with each part padded to 4 bytes. */
 export interface KeyKind {
   readonly type: number;
   readonly length: number;
@@ -94,7 +94,7 @@ export function addSet(name: SetName, key: KeyKind): NetlinkMessage {
   });
 }
 
-/** A set in which each element counts the packets that it was looked up for (Linux 5.7). */
+/** Creates a set with a packet and byte counter per element. Needs Linux 5.7. */
 export function addCountingSet(name: SetName, key: KeyKind): NetlinkMessage {
   return message(MESSAGE.NEWSET, name, {
     flags: FLAGS.CREATE,
@@ -102,7 +102,7 @@ export function addCountingSet(name: SetName, key: KeyKind): NetlinkMessage {
   });
 }
 
-/** A set that rules may put keys into as well, and that forgets each after a time. */
+/** Creates a dynamic set, which rules can add to and whose elements expire. */
 export function addCache(
   name: SetName,
   key: KeyKind & { readonly forMs: number; readonly max: number },
@@ -116,7 +116,7 @@ export function addCache(
   });
 }
 
-/** A map from keys to chains. */
+/** Creates a map from keys to chains. */
 export function addVerdictMap(name: SetName, key: KeyKind): NetlinkMessage {
   const attributes = setAttributes({ name: name.set, key, flags: SET_FLAG.MAP });
   return message(MESSAGE.NEWSET, name, {
@@ -126,14 +126,14 @@ export function addVerdictMap(name: SetName, key: KeyKind): NetlinkMessage {
 }
 
 export interface AnonymousMap {
-  /** Chosen by the caller; no other set of the batch has it. */
+  /** Chosen by the caller and unique within the batch. */
   readonly id: number;
   readonly key: KeyKind;
   readonly data: KeyKind;
   readonly elements: readonly { readonly key: Uint8Array; readonly data: Uint8Array }[];
 }
 
-/** A map that belongs to the one rule that looks keys up in it, in the same batch. */
+/** Creates a map for the single rule that uses it, which must be in the same batch. */
 export function addAnonymousMap(
   table: TableName,
   { id, key, data, elements }: AnonymousMap,
@@ -163,7 +163,7 @@ export function addAnonymousMap(
   ];
 }
 
-/** Those that are there already stay. */
+/** Existing keys are ignored. */
 export function addKeys(name: SetName, keys: readonly Uint8Array[]): readonly NetlinkMessage[] {
   return chunked(keys).map((part) =>
     elementMessage(
@@ -174,7 +174,7 @@ export function addKeys(name: SetName, keys: readonly Uint8Array[]): readonly Ne
   );
 }
 
-/** Of a set or a map; one that is not there fails the batch. */
+/** Deletes from a set or map. A missing key fails the batch. */
 export function deleteKeys(name: SetName, keys: readonly Uint8Array[]): readonly NetlinkMessage[] {
   return chunked(keys).map((part) =>
     elementMessage(
@@ -185,14 +185,14 @@ export function deleteKeys(name: SetName, keys: readonly Uint8Array[]): readonly
   );
 }
 
-/** Takes every element of a set or map away. */
+/** Deletes all elements of a set or map. */
 export function flushSet(name: SetName): NetlinkMessage {
   return message(MESSAGE.DELSETELEM, name, { attributes: [[2, name.set]] });
 }
 
 export interface VerdictElement {
   readonly key: Uint8Array;
-  /** Where packets with this key go, never to come back. */
+  /** The goto target for packets with this key. */
   readonly chain: string;
 }
 
@@ -206,7 +206,7 @@ export function addVerdicts(name: SetName, elements: readonly VerdictElement[]):
   );
 }
 
-/** What dumpElements brought of a set (chain: empty) or verdict map. */
+/** Parses a dumpElements reply for a verdict map, or for a set, in which case `chain` is empty. */
 export function verdictsOf(messages: readonly ReceivedMessage[]): readonly VerdictElement[] {
   return dumpedElements(messages).map((each) => ({
     key: Buffer.from(nested(each, [1, 1])),
@@ -214,7 +214,7 @@ export function verdictsOf(messages: readonly ReceivedMessage[]): readonly Verdi
   }));
 }
 
-/** What dumpElements brought of a counting set, by the keys in hex. */
+/** Parses a dumpElements reply for a counting set. Keys are in hex. */
 export function countersOf(
   messages: readonly ReceivedMessage[],
 ): ReadonlyMap<string, Readonly<Record<"packets" | "bytes", number>>> {
@@ -233,7 +233,7 @@ function dumpedElements(messages: readonly ReceivedMessage[]): readonly Buffer[]
     .flatMap(({ payload }) => attributeList(nested(payload.subarray(4), [3])).map(([, each]) => each));
 }
 
-/** The attribute within attributes; empty where there is none. */
+/** Returns a nested attribute, or an empty buffer if it is missing. */
 function nested(bytes: Buffer, types: readonly number[]): Buffer {
   return types.reduce((outer, type) => decodeAttributes(outer).get(type) ?? Buffer.alloc(0), bytes);
 }

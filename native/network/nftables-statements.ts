@@ -1,5 +1,5 @@
-// Expressions of nf_tables that change a packet or its connection, choose among backends, or leave the chain. They stand beside
-// those of nftables-expressions.ts, which read and compare. Pure.
+// nftables expressions that modify a packet or its connection, pick a backend or leave the chain.
+// nftables-expressions.ts has the ones that load and compare. Pure.
 
 import type { Attribute } from "./netlink-bytes.ts";
 import { u16be, u32be } from "./netlink-bytes.ts";
@@ -7,7 +7,7 @@ import type { Expression } from "./nftables-expressions.ts";
 
 const LIST_ELEMENT = 1;
 const VERDICT_REGISTER = 0;
-/** Verdicts that stay in the table; those that name a chain need it. */
+/** Verdicts that stay within the table. Jump and goto need a chain. */
 const FLOW = { return: -5, jump: -3, goto: -4 } as const;
 const REJECT_TYPE = { tcpReset: 1, unreachable: 2 } as const;
 const PORT_UNREACHABLE = 1;
@@ -15,9 +15,9 @@ const PORT_UNREACHABLE = 1;
 /** Keys of `conntrack` and `setConntrack`. */
 export const CT = { STATE: 0, DIRECTION: 1, STATUS: 2, MARK: 3, ZONE: 17 } as const;
 export const DIRECTION = { ORIGINAL: 0, REPLY: 1 } as const;
-/** Address families as nat and reject name them. */
+/** Address family numbers for nat and reject. */
 export const NF_FAMILY = { IPV4: 2, IPV6: 10 } as const;
-/** The header that a payload expression counts from. */
+/** The header that a payload offset is relative to. */
 export const BASE = { LINK: 0, NETWORK: 1, TRANSPORT: 2 } as const;
 
 function expression(name: string, attributes: readonly Attribute[]): Expression {
@@ -38,7 +38,7 @@ export function immediate(register: number, data: Uint8Array): Expression {
   ]);
 }
 
-/** Meta data of the packet (its mark) := register */
+/** Sets packet metadata, such as the mark, from a register. */
 export function setMeta(key: number, register: number): Expression {
   return expression("meta", [
     [2, u32be(key)],
@@ -46,7 +46,7 @@ export function setMeta(key: number, register: number): Expression {
   ]);
 }
 
-/** The connection's mark or zone := register; a zone can hold for one direction only. */
+/** Sets the connection's mark or zone from a register. A zone can be limited to one direction. */
 export function setConntrack(
   what: { readonly key: number; readonly direction?: number },
   register: number,
@@ -58,7 +58,7 @@ export function setConntrack(
   ]);
 }
 
-/** Bytes of a header := register, without a checksum to put right. */
+/** Sets header bytes from a register, without updating any checksum. */
 export function setPayload(
   to: { readonly base: 0 | 1 | 2; readonly offset: number; readonly length: number },
   register: number,
@@ -73,7 +73,7 @@ export function setPayload(
   ]);
 }
 
-/** register := 0, 1 ... modulus - 1, and again; in the byte order of the host. */
+/** Loads a counter that cycles from 0 to `modulus - 1`, in host byte order. */
 export function numberIncrement(modulus: number, register: number): Expression {
   const TYPE_INCREMENT = 0;
   return expression("numgen", [
@@ -84,7 +84,7 @@ export function numberIncrement(modulus: number, register: number): Expression {
   ]);
 }
 
-/** register (one byte) := whether a route leads to the destination address. */
+/** Loads one byte that says whether there is a route to the destination address. */
 export function fibDestinationPresent(register: number): Expression {
   const RESULT_OIF = 1;
   const FLAG_DADDR = 2;
@@ -96,7 +96,7 @@ export function fibDestinationPresent(register: number): Expression {
   ]);
 }
 
-/** Ends the packet with an answer: a TCP reset, or an ICMP error of the packet's family. */
+/** Rejects the packet with a TCP reset, or with an ICMP error of its family. */
 export function reject(answer: keyof typeof REJECT_TYPE): Expression {
   return expression("reject", [
     [1, u32be(REJECT_TYPE[answer])],
@@ -110,14 +110,14 @@ export function notrack(): Expression {
 
 export interface Translation {
   readonly to: "source" | "destination";
-  /** NF_FAMILY. */
+  /** An NF_FAMILY value. */
   readonly family: number;
-  /** Registers. */
+  /** `address` and `port` are register numbers. */
   readonly address: number;
   readonly port?: number;
 }
 
-/** Rewrites source or destination to what registers hold, in chains of any family. */
+/** Rewrites the source or destination to the registers' values. Works in tables of any family. */
 export function translate({ to, family, address, port }: Translation): Expression {
   const FLAG_SPECIFIED = 2;
   return expression("nat", [
@@ -129,7 +129,7 @@ export function translate({ to, family, address, port }: Translation): Expressio
   ]);
 }
 
-/** What a verdict is as data, of an expression or of an element of a verdict map. */
+/** Encodes a verdict for an expression or a verdict map element. */
 export function verdictData(flow: keyof typeof FLOW, chain?: string): Attribute {
   const VERDICT_DATA = 2;
   return [
@@ -141,7 +141,7 @@ export function verdictData(flow: keyof typeof FLOW, chain?: string): Attribute 
   ];
 }
 
-/** Back to the chain that sent the packet here; in a base chain that is its policy. */
+/** Returns to the calling chain. In a base chain, this applies the policy. */
 export function returned(): Expression {
   return expression("immediate", [
     [1, u32be(VERDICT_REGISTER)],
@@ -149,7 +149,7 @@ export function returned(): Expression {
   ]);
 }
 
-/** To another chain, from which packets come back. */
+/** Continues in another chain and then returns. */
 export function jump(chain: string): Expression {
   return expression("immediate", [
     [1, u32be(VERDICT_REGISTER)],
@@ -157,7 +157,7 @@ export function jump(chain: string): Expression {
   ]);
 }
 
-/** To another chain, never to come back. */
+/** Continues in another chain without returning. */
 export function goto(chain: string): Expression {
   return expression("immediate", [
     [1, u32be(VERDICT_REGISTER)],
@@ -165,7 +165,7 @@ export function goto(chain: string): Expression {
   ]);
 }
 
-/** Ends the rule where the key is not in the set; inverted, where it is. */
+/** Matches if the key is in the set, or with `not`, if it is absent. */
 export function inSet(set: { readonly name: string; readonly from: number; readonly not?: boolean }): Expression {
   const FLAG_INVERTED = 1;
   return expression("lookup", [
@@ -175,7 +175,7 @@ export function inSet(set: { readonly name: string; readonly from: number; reado
   ]);
 }
 
-/** The packet goes where a verdict map sends its key; one that is not in it goes on with the next rule. */
+/** Applies the map's verdict for the key. If the key is missing, the next rule runs. */
 export function verdictOfMap(map: { readonly name: string; readonly from: number }): Expression {
   return expression("lookup", [
     [1, map.name],
@@ -184,10 +184,12 @@ export function verdictOfMap(map: { readonly name: string; readonly from: number
   ]);
 }
 
-/** The ways in which kernels hand packets to a queue: an expression, and where it was left out the target of iptables. */
+/**
+ * The mechanisms for queueing packets: the native expression, or iptables' NFQUEUE target on kernels built without it.
+ */
 export const QUEUE_KINDS = ["queue", "target"] as const;
 
-/** Hands the packet to who listens at the queue; where nobody does it goes on. */
+/** Sends the packet to a queue, or lets it continue if nothing is listening. */
 export function queue(kind: (typeof QUEUE_KINDS)[number], number: number): Expression {
   const [ONE, BYPASS, REVISION] = [1, 1, 3];
   if (kind === "queue")
@@ -207,7 +209,7 @@ export function queue(kind: (typeof QUEUE_KINDS)[number], number: number): Expre
   ]);
 }
 
-/** Puts the key into a set that was made for it (addCache); ends the rule where the set is full. */
+/** Adds the key to a dynamic set (see addCache). The rule stops if the set is full. */
 export function addToSet(set: { readonly name: string; readonly from: number }): Expression {
   const OPERATION_ADD = 0;
   return expression("dynset", [
@@ -217,7 +219,7 @@ export function addToSet(set: { readonly name: string; readonly from: number }):
   ]);
 }
 
-/** Looks a key up in a map made without a name in the same batch (addAnonymousMap). */
+/** Looks up a key in an anonymous map from the same batch (see addAnonymousMap). */
 export function lookupAnonymous(map: { readonly id: number; readonly from: number; readonly to: number }): Expression {
   return expression("lookup", [
     [1, ANONYMOUS_MAP],
@@ -227,5 +229,5 @@ export function lookupAnonymous(map: { readonly id: number; readonly from: numbe
   ]);
 }
 
-/** The kernel puts a number in. */
+/** The kernel fills in the number. */
 export const ANONYMOUS_MAP = "__map%d";

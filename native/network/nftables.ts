@@ -1,5 +1,5 @@
-// Messages of nf_tables: tables, chains, rules, maps and their elements, and a batch around them that is taken whole or not at
-// all. Pure; netlink.ts sends them.
+// nftables messages for tables, chains, rules, maps and elements, and the atomic batch that wraps them. Pure.
+// netlink.ts sends them.
 
 import {
   FLAGS,
@@ -34,7 +34,6 @@ export const FAMILY = { INET: 1, IPV4: 2, IPV6: 10 } as const;
 export const HOOK = { PREROUTING: 0, INPUT: 1, FORWARD: 2, OUTPUT: 3, POSTROUTING: 4 } as const;
 export const POLICY = { DROP: 0, ACCEPT: 1 } as const;
 
-/** A table of one family. */
 export interface TableName {
   readonly family: number;
   readonly table: string;
@@ -60,13 +59,13 @@ function message(
   };
 }
 
-/** All of it or nothing. */
+/** Wraps the messages in one transaction. */
 export function batch(messages: readonly NetlinkMessage[]): readonly NetlinkMessage[] {
   const edge = (type: number): NetlinkMessage => ({ type, flags: 0, header: nfHeader(0, SUBSYSTEM), attributes: [] });
   return [edge(BATCH_BEGIN), ...messages, edge(BATCH_END)];
 }
 
-/** Makes the table, or finds it there. */
+/** Creates the table unless it exists. */
 export function addTable({ family, table }: TableName): NetlinkMessage {
   return message(MESSAGE.NEWTABLE, {
     family,
@@ -78,17 +77,17 @@ export function addTable({ family, table }: TableName): NetlinkMessage {
   });
 }
 
-/** Asks for the table: ENOENT where there is none. */
+/** Fails with ENOENT if the table does not exist. */
 export function getTable({ family, table }: TableName): NetlinkMessage {
   return message(MESSAGE.GETTABLE, { family, flags: FLAGS.ACK, attributes: [[1, table]] });
 }
 
-/** Of every family. */
+/** Lists the tables of all families. */
 export function dumpTables(): NetlinkMessage {
   return message(MESSAGE.GETTABLE, { family: 0, flags: FLAGS.DUMP, attributes: [] });
 }
 
-/** Those among what dumpTables brought that the program which made them keeps to itself: others get EPERM. */
+/** Parses a dumpTables reply for tables with the owner flag. Other processes get EPERM when they change those. */
 export function ownedTablesOf(messages: readonly ReceivedMessage[]): readonly TableName[] {
   const FLAG_OWNER = 2;
   return messages.flatMap(({ type, payload }) => {
@@ -128,9 +127,9 @@ export function addBaseChain(
 
 export interface RuleOptions {
   readonly expressions: readonly Expression[];
-  /** Kept with the rule and shown by `nft` as its comment. */
+  /** Stored with the rule and shown by `nft`. */
   readonly comment?: string;
-  /** Before all others instead of behind them. */
+  /** Insert at the top of the chain instead of appending. */
   readonly first?: boolean;
 }
 
@@ -160,7 +159,7 @@ export function deleteRule(name: ChainName, handle: Uint8Array): NetlinkMessage 
   });
 }
 
-/** How nft keeps a comment: type 0, length, text with its NUL. */
+/** Encodes a comment as nft does: type 0, length, NUL-terminated text. */
 function commentData(comment: string): Buffer {
   const data = Buffer.from(`${comment}\0`);
   return Buffer.concat([Buffer.from([0, data.length]), data]);
@@ -168,7 +167,7 @@ function commentData(comment: string): Buffer {
 
 export interface MapOptions {
   readonly name: string;
-  /** Type numbers as nft names them (six bits a part of a concatenation), and lengths in bytes, each part padded to 4. */
+  /** nft's type numbers (six bits per part of a concatenation), and lengths in bytes with each part padded to 4. */
   readonly key: { readonly type: number; readonly length: number };
   readonly data: { readonly type: number; readonly length: number };
 }
@@ -240,7 +239,7 @@ export function dumpChains(family: number): NetlinkMessage {
   return message(MESSAGE.GETCHAIN, { family, flags: FLAGS.DUMP, attributes: [] });
 }
 
-/** Of one chain, or of every chain of the table. */
+/** Lists the rules of one chain, or of the whole table. */
 export function dumpRules({ family, table, chain }: TableName & { readonly chain?: string }): NetlinkMessage {
   return message(MESSAGE.GETRULE, {
     family,
@@ -281,7 +280,7 @@ export interface BaseChain extends ChainName {
   readonly policy: number;
 }
 
-/** The base chains among what dumpChains brought. */
+/** Parses the base chains from a dumpChains reply. */
 export function baseChainsOf(messages: readonly ReceivedMessage[]): readonly BaseChain[] {
   return messages.flatMap(({ type, payload }) => {
     if (type !== ((SUBSYSTEM << 8) | MESSAGE.NEWCHAIN)) return [];
@@ -302,9 +301,9 @@ export interface KnownRule {
   readonly chain: string;
   readonly handle: Buffer;
   readonly comment: string;
-  /** Names of its expressions in order: "meta", "cmp", "immediate" ... */
+  /** The names of its expressions in order, such as "meta", "cmp" and "immediate". */
   readonly expressions: readonly string[];
-  /** The verdict code it ends with, where an expression sets one. */
+  /** The verdict code of its last expression, if that sets one. */
   readonly verdict: number | undefined;
 }
 

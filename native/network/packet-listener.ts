@@ -1,5 +1,5 @@
-// Hears of packets that rules hand over, in many network namespaces at once and without a thread that waits for them: the kernel signals
-// the process when there are some. None of the calls here can block.
+// Receives queued packets from many network namespaces without a dedicated thread. The kernel sends SIGIO when packets
+// arrive, and no call here blocks.
 
 import { check, errnoName, lastErrno, libc } from "../ffi.ts";
 import { decodeMessages, encodeMessage } from "./netlink-bytes.ts";
@@ -10,10 +10,10 @@ const F_SETFL = 4;
 const F_SETOWN = 8;
 const ASYNC_NONBLOCK = 0o20000 | 0o4000;
 const POLL_IN = 1;
-/** A file descriptor, and what is asked and answered. */
+/** The size of struct pollfd. */
 const POLL_BYTES = 8;
 const RECEIVE_BYTES = 65_536;
-/** Taken from one queue before the others have their turn; what is left waits a little, so that nobody has all of this thread. */
+/** The read limit per queue and round. The rest waits briefly, so that one queue cannot monopolize the thread. */
 const TAKEN_MAX = 64;
 const REST_MS = 5;
 
@@ -29,7 +29,7 @@ const recv = libc<(fd: number, data: Buffer, length: number, flags: number) => n
 );
 const close = libc<(fd: number) => number>("int close(int fd)");
 
-/** Settles when the packet may go on. Never rejects. */
+/** Resolves when the packet may continue. Never rejects. */
 export type HearPacket = (packet: QueuedPacket) => Promise<void> | undefined;
 
 interface Queue {
@@ -49,23 +49,26 @@ export class PacketListener {
     this.#worker = worker;
   }
 
-  /** Hears the packets of a queue in the namespace of a process until the answer is called. Throws where the kernel has no such queues. */
+  /**
+   * Listens on a queue in a process's namespace until the returned function is called. Throws if the kernel lacks
+   * packet queues.
+   */
   async listen(
     { pid, queue: number }: { readonly pid: number; readonly queue: number },
     hear: HearPacket,
   ): Promise<() => void> {
     const fd = await this.#worker.openQueue({ pid, queue: number });
-    // Without it the signal would end the process.
+    // Without a handler, SIGIO would terminate the process.
     if (this.#queues.size === 0) process.on("SIGIO", this.#onSignal);
     const queue = { fd, number, hear };
     this.#queues.add(queue);
-    check(fcntl(fd, F_SETOWN, process.pid), "cannot have packets signalled");
-    check(fcntl(fd, F_SETFL, ASYNC_NONBLOCK), "cannot have packets signalled");
-    // Of what came before that nobody was told.
+    check(fcntl(fd, F_SETOWN, process.pid), "cannot enable SIGIO on a packet queue");
+    check(fcntl(fd, F_SETFL, ASYNC_NONBLOCK), "cannot enable SIGIO on a packet queue");
+    // Packets that arrived before this point raised no signal.
     this.#take();
     return () => {
       if (!this.#queues.delete(queue)) return;
-      check(close(fd), "cannot close a queue of packets");
+      check(close(fd), "cannot close a packet queue");
       if (this.#queues.size === 0) process.off("SIGIO", this.#onSignal);
     };
   }
@@ -89,13 +92,13 @@ export class PacketListener {
     }, REST_MS);
   }
 
-  /** Whether nothing is left. */
+  /** Returns whether the queue is now empty. */
   #drain(queue: Queue): boolean {
     for (let taken = 0; taken < TAKEN_MAX; taken += 1) {
       const length = recv(queue.fd, this.#buffer, this.#buffer.length, 0);
       if (length < 0) {
         if (errnoName(lastErrno()) === "EAGAIN") return true;
-        // More came than the socket holds: those are dropped and come again.
+        // The socket buffer overflowed. The senders will retransmit the dropped packets.
         continue;
       }
       for (const message of decodeMessages(this.#buffer.subarray(0, length))) {

@@ -1,4 +1,4 @@
-// Messages of the kernel's packet queue (nfnetlink_queue): a rule hands packets to whoever listens, who says when they go on. Pure.
+// Messages for the kernel's packet queue (nfnetlink_queue), which holds packets until a listener gives a verdict. Pure.
 
 import { FLAGS, type NetlinkMessage, type ReceivedMessage, decodeAttributes, u16be, u32be } from "./netlink-bytes.ts";
 import { ipText } from "../../proto/base/ip.ts";
@@ -10,16 +10,16 @@ const PACKET = { HEADER: 1, VERDICT: 2, PAYLOAD: 10 } as const;
 const BIND = 1;
 const COPY_PACKET = 2;
 const ACCEPT = 1;
-/** Of an IPv6 header; of an IPv4 one the addresses are nearer to the front. */
+/** The size of an IPv6 header, which also covers the addresses in an IPv4 header. */
 const HEADER_BYTES = 40;
-/** Packets that wait; the kernel drops more, and who sent them sends again. */
+/** The queue length. The kernel drops further packets, and their senders retransmit. */
 const LENGTH_MAX = 1_024;
 const HOOK_OUTPUT = 3;
 
 /** A packet that waits for its verdict. */
 export interface QueuedPacket {
   readonly id: number;
-  /** Sent in this namespace, or come in. */
+  /** True if the packet was sent from this namespace, false if it is incoming. */
   readonly isOwn: boolean;
   readonly source: string;
   readonly destination: string;
@@ -29,7 +29,7 @@ function message(kind: number, queue: number, rest: Pick<NetlinkMessage, "flags"
   return { type: (SUBSYSTEM << 8) | kind, header: Buffer.concat([Buffer.alloc(2), u16be(queue)]), ...rest };
 }
 
-/** Makes the socket that sends them the one that hears of the queue's packets, of their headers only. */
+/** Binds the sending socket to the queue, copying only packet headers. */
 export function listenMessages(queue: number): readonly NetlinkMessage[] {
   const config = (type: number, value: Uint8Array): NetlinkMessage =>
     message(MESSAGE.CONFIG, queue, { flags: FLAGS.ACK, attributes: [[type, value]] });
@@ -47,7 +47,7 @@ export function acceptMessage(queue: number, id: number): NetlinkMessage {
   });
 }
 
-/** Undefined for what is no packet. */
+/** Returns undefined if the message is not a packet. */
 export function packetOf({ type, payload }: ReceivedMessage): QueuedPacket | undefined {
   if (type !== ((SUBSYSTEM << 8) | MESSAGE.PACKET)) return undefined;
   const attributes = decodeAttributes(payload.subarray(4));

@@ -1,4 +1,5 @@
-// Messages of rtnetlink that make the links of overlays: VXLAN devices, devices of containers on them, and veths without a bridge. Pure; netlink.ts sends them.
+// rtnetlink messages that create the links of overlays: VXLAN devices, macvlan interfaces and unbridged veth pairs.
+// Pure. netlink.ts sends them.
 
 import {
   type Attribute,
@@ -28,15 +29,17 @@ export interface VxlanOptions {
   readonly mtu: number;
   readonly mac: string;
   readonly vni: number;
-  /** Address that encapsulated packets are sent from. */
+  /** The source address of encapsulated packets. */
   readonly local: string;
-  /** UDP, of this and of the other machines. */
+  /** The UDP port, both local and remote. */
   readonly port: number;
-  /** Answers itself who has an address, from what it was told. */
+  /** Answer ARP and neighbour discovery from the device's neighbour table. */
   readonly proxy?: boolean;
 }
 
-/** Its UDP socket stays in the namespace that it is made in, wherever the device goes. It learns nothing. */
+/**
+ * Learning is disabled. The UDP socket stays in the namespace where the device is created, even if the device moves.
+ */
 export function makeVxlan(options: VxlanOptions): NetlinkMessage {
   const isV6 = options.local.includes(":");
   return make(options, "vxlan", [
@@ -53,7 +56,7 @@ export interface VethEnd {
   readonly mac: string;
 }
 
-/** A veth whose other end is in the network namespace of a process; both ends are down. */
+/** Creates a veth pair with its peer in a process's network namespace. Both ends start down. */
 export function makeVethPair(options: {
   readonly mtu: number;
   readonly here: VethEnd;
@@ -72,19 +75,19 @@ export function makeVethPair(options: {
 
 export interface MacvlanOptions extends VethEnd {
   readonly mtu: number;
-  /** Index of the device that it stands on, in the namespace that the message is sent in. */
+  /** The parent interface's index, in the namespace where the message is sent. */
   readonly link: number;
-  /** It is made in the network namespace of this process. */
+  /** The interface is created in this process's network namespace. */
   readonly pid: number;
 }
 
-/** A device with a MAC of its own on another device; those of one device reach each other. It is down. */
+/** Creates a macvlan interface in bridge mode, so that interfaces on one parent reach each other. It starts down. */
 export function makeMacvlan({ link, pid, ...options }: MacvlanOptions): NetlinkMessage {
   const message = make(options, "macvlan", [[MACVLAN.MODE, MACVLAN.MODE_BRIDGE]]);
   return { ...message, attributes: [...message.attributes, [IFLA.LINK, link], [IFLA.NET_NS_PID, pid]] };
 }
 
-/** The MACs of all devices among what dumpLinks brought, by index. */
+/** Parses the MAC of each interface index from a dumpLinks reply. */
 export function macsOf(messages: readonly ReceivedMessage[]): ReadonlyMap<number, string> {
   return new Map(
     messages
@@ -121,7 +124,7 @@ function make(
 }
 
 export interface KnownVxlan {
-  /** Of the link. */
+  /** The interface index. */
   readonly index: number;
   readonly mac: string;
   readonly vni: number;
@@ -129,7 +132,7 @@ export interface KnownVxlan {
   readonly port: number;
 }
 
-/** The VXLAN devices among what dumpLinks brought. */
+/** Parses the VXLAN devices from a dumpLinks reply. */
 export function vxlansOf(messages: readonly ReceivedMessage[]): readonly KnownVxlan[] {
   return messages.flatMap(({ type, payload }) => {
     if (type !== RTM_NEWLINK) return [];

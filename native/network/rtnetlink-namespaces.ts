@@ -1,12 +1,12 @@
-// Messages of rtnetlink that reach into other network namespaces by the number that the kernel gives them, which they keep as long as
-// anything holds them, also when no process is left in them. Pure; netlink.ts sends them.
+// rtnetlink messages that address other network namespaces by ID (nsid). An ID stays valid as long as anything holds
+// the namespace, even without processes. Pure. netlink.ts sends them.
 
 import { FLAGS, type NetlinkMessage, type ReceivedMessage, decodeAttributes } from "./netlink-bytes.ts";
 
 const RTM = { DELLINK: 17, GETLINK: 18, NEWNSID: 88, GETNSID: 90 } as const;
 const NETNSA = { NSID: 1, PID: 2 } as const;
 const IFLA_TARGET_NETNSID = 46;
-/** The kernel's choice; in an answer: it has none. */
+/** In a request, the kernel chooses the ID. In a reply, no ID is assigned. */
 const ANY = -1;
 const LINK_HEADER_BYTES = 16;
 const FAMILY = Buffer.alloc(4);
@@ -17,7 +17,10 @@ function number(value: number): Buffer {
   return bytes;
 }
 
-/** Numbers the namespace of a process, in the one that the message is sent in. EEXIST: it has a number. */
+/**
+ * Assigns an ID to a process's namespace, valid in the namespace where the message is sent. Fails with EEXIST if it has
+ * one.
+ */
 export function numberNamespace(pid: number): NetlinkMessage {
   const attributes = [
     [NETNSA.NSID, number(ANY)],
@@ -34,7 +37,7 @@ export function dumpNamespaces(): NetlinkMessage {
   return { type: RTM.GETNSID, flags: FLAGS.DUMP, header: FAMILY, attributes: [] };
 }
 
-/** The numbers among what getNamespace or dumpNamespaces brought. */
+/** Parses the IDs from a getNamespace or dumpNamespaces reply. */
 export function namespacesOf(messages: readonly ReceivedMessage[]): readonly number[] {
   return messages
     .filter(({ type }) => type === RTM.NEWNSID)
@@ -42,7 +45,7 @@ export function namespacesOf(messages: readonly ReceivedMessage[]): readonly num
     .filter((id) => id !== ANY);
 }
 
-/** The links of a numbered namespace. EINVAL: nothing has the number any more. */
+/** Lists the links of a namespace by ID. Fails with EINVAL if the namespace no longer exists. */
 export function dumpLinksIn(namespace: number): NetlinkMessage {
   return {
     type: RTM.GETLINK,

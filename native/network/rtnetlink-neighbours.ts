@@ -1,5 +1,5 @@
-// Messages of rtnetlink for what a device knows of its neighbours: the MAC of an address, and, for a VXLAN device, the machine that
-// packets for a MAC are sent to. All of it permanent: nothing is asked for or learnt. Pure; netlink.ts sends them.
+// rtnetlink messages for neighbour entries (address to MAC) and VXLAN forwarding database (FDB) entries (MAC to remote
+// host). All entries are permanent, so nothing is resolved or learned. Pure. netlink.ts sends them.
 
 import { FLAGS, type NetlinkMessage, type ReceivedMessage, decodeAttributes, mac, macText } from "./netlink-bytes.ts";
 import { AF } from "./rtnetlink.ts";
@@ -12,14 +12,14 @@ const FLAG_SELF = 2;
 const AF_BRIDGE = 7;
 const PUT = FLAGS.ACK | FLAGS.CREATE | FLAGS.REPLACE;
 
-/** On the link `index`, the address has this MAC. */
+/** Maps an address to a MAC on interface `index`. */
 export interface Neighbour {
   readonly index: number;
   readonly address: string;
   readonly mac: string;
 }
 
-/** On the VXLAN device `index`, packets for the MAC go to this machine. */
+/** An FDB entry. VXLAN device `index` sends packets for `mac` to the host `underlay`. */
 export interface Forward {
   readonly index: number;
   readonly mac: string;
@@ -78,12 +78,12 @@ export function dumpNeighbours(family: number): NetlinkMessage {
   return { type: RTM.GETNEIGH, flags: FLAGS.DUMP, header: bytes, attributes: [] };
 }
 
-/** Of every bridge and VXLAN device of the namespace. */
+/** Lists the FDB entries of every bridge and VXLAN device in the namespace. */
 export function dumpForwards(): NetlinkMessage {
   return dumpNeighbours(AF_BRIDGE);
 }
 
-/** The permanent ones among what dumpNeighbours brought. */
+/** Parses the permanent entries from a dumpNeighbours reply. */
 export function neighboursOf(messages: readonly ReceivedMessage[]): readonly Neighbour[] {
   return known(messages).flatMap(({ index, dst, lladdr, isPermanent }) =>
     dst === undefined || lladdr === undefined || !isPermanent
@@ -92,7 +92,7 @@ export function neighboursOf(messages: readonly ReceivedMessage[]): readonly Nei
   );
 }
 
-/** Those that name a machine among what dumpForwards brought. */
+/** Parses the entries that have a remote host from a dumpForwards reply. */
 export function forwardsOf(messages: readonly ReceivedMessage[]): readonly Forward[] {
   return known(messages).flatMap(({ index, dst, lladdr }) =>
     dst === undefined || lladdr === undefined ? [] : { index, mac: macText(lladdr), underlay: ipText(dst) },

@@ -1,4 +1,4 @@
-// Messages of rtnetlink for routes and for the rules that choose a routing table, of both families. Pure; netlink.ts sends them.
+// rtnetlink messages for IPv4 and IPv6 routes and policy routing rules. Pure. netlink.ts sends them.
 
 import { type Attribute, FLAGS, type NetlinkMessage, type ReceivedMessage, decodeAttributes } from "./netlink-bytes.ts";
 import { AF } from "./rtnetlink.ts";
@@ -14,36 +14,36 @@ const FLAG_ONLINK = 4;
 const PROTOCOL_STATIC = 4;
 const PROTOCOL_ANY = 0;
 const SCOPE = { UNIVERSE: 0, LINK: 253, ANY: 255 } as const;
-/** Where they stand in the header. */
+/** Byte offsets in the header. */
 const HEADER = { PROTOCOL: 5, SCOPE: 6 } as const;
-/** A route that the kernel looked up for somebody, which is in no table. */
+/** Marks a cached route, which is in no table. */
 const FLAG_CLONED = 0x200;
 
 export const MAIN_TABLE = 254;
 
 export interface Route {
-  /** CIDR form; "0.0.0.0/0" and "::/0" are the default routes. */
+  /** In CIDR notation. "0.0.0.0/0" and "::/0" are the default routes. */
   readonly to: string;
   readonly via?: string;
-  /** Of the link that it goes out by; absent only where it leads nowhere. */
+  /** The outgoing interface. Absent only for unreachable routes. */
   readonly index?: number;
-  /** The next hop is taken to be on the link whatever its address. */
+  /** Treat the next hop as directly connected, whatever its address. */
   readonly onlink?: boolean;
-  /** Address of the packets that this machine sends by it. */
+  /** The preferred source address for locally generated packets. */
   readonly source?: string;
-  /** Absent: main. */
+  /** Defaults to the main table. */
   readonly table?: number;
   readonly metric?: number;
-  /** Absent: unicast. */
+  /** Defaults to unicast. */
   readonly type?: keyof typeof ROUTE_TYPE;
 }
 
-/** Adds a route, in the place of one to the same destination with the same metric, where there is one. */
+/** Adds a route, replacing any with the same destination and metric. */
 export function putRoute(route: Route): NetlinkMessage {
   return { type: RTM.NEWROUTE, flags: FLAGS.ACK | FLAGS.CREATE | FLAGS.REPLACE, ...routeBody(route) };
 }
 
-/** Whoever added it. */
+/** Deletes the route, whichever protocol added it. */
 export function deleteRoute(route: Route): NetlinkMessage {
   const { header, attributes } = routeBody(route);
   const asked = Buffer.from(header);
@@ -84,14 +84,14 @@ export function dumpRoutes(family: number): NetlinkMessage {
   return { type: RTM.GETROUTE, flags: FLAGS.DUMP, header, attributes: [] };
 }
 
-/** How packets to an address go: one route, or a refusal where they do not. */
+/** Looks up the route to an address. Fails if it is unreachable. */
 export function lookUpRoute(address: string): NetlinkMessage {
   const { family, bytes, prefix } = destination(address);
   const header = Buffer.from([family, prefix, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0]);
   return { type: RTM.GETROUTE, flags: FLAGS.ACK, header, attributes: [[RTA.DST, bytes]] };
 }
 
-/** The largest packet in bytes, where the looked-up route or what was learnt of its path says one. */
+/** Parses the route MTU or learned path MTU in bytes, if the reply has one. */
 export function mtusOf(messages: readonly ReceivedMessage[]): readonly number[] {
   return messages.flatMap(({ type, payload }) => {
     const metrics = type === RTM.NEWROUTE ? decodeAttributes(payload.subarray(12)).get(RTA.METRICS) : undefined;
@@ -105,7 +105,7 @@ export interface KnownRoute {
   readonly index: number | undefined;
   readonly table: number;
   readonly metric: number;
-  /** The kernel's number: 1 is unicast, 7 unreachable. */
+  /** The kernel's route type: 1 is unicast, 7 is unreachable. */
   readonly type: number;
 }
 
@@ -130,14 +130,14 @@ export interface Rule {
   readonly family: number;
   readonly priority: number;
   readonly table: number;
-  /** Packets whose mark, under the mask, is this. */
+  /** Matches packets with this mark under `markMask`. */
   readonly mark?: number;
   readonly markMask?: number;
-  /** CIDR form: where packets come from. */
+  /** Matches this source subnet (CIDR). */
   readonly from?: string;
 }
 
-/** Refused where it is there already. */
+/** Fails if the rule exists. */
 export function addRule(rule: Rule): NetlinkMessage {
   return { type: RTM.NEWRULE, flags: FLAGS.ACK | FLAGS.CREATE | FLAGS.EXCL, ...ruleBody(rule) };
 }

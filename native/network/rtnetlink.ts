@@ -1,4 +1,4 @@
-// Messages of rtnetlink: links, addresses, routes. Pure; netlink.ts sends them.
+// rtnetlink messages for links and addresses. Pure. netlink.ts sends them.
 
 import {
   type Attribute,
@@ -19,9 +19,9 @@ const BRIDGE_PORT = { HAIRPIN: 4, ISOLATED: 33 } as const;
 const VETH_PEER = 1;
 const BRIDGE_STP_STATE = 5;
 const UP = 1;
-/** Address families of the kernel. */
+/** The kernel's address family numbers. */
 export const AF = { INET: 2, INET6: 10 } as const;
-/** An IPv6 address is there at once instead of after a second of asking whether somebody else has it. */
+/** Skips duplicate address detection, which would delay an IPv6 address by a second. */
 const IFA_FLAG_NODAD = 2;
 const SCOPE_UNIVERSE = 0;
 const IFA = { ADDRESS: 1, LOCAL: 2 } as const;
@@ -73,9 +73,9 @@ export function makeBridge(options: {
 export interface VethOptions {
   readonly name: string;
   readonly mtu: number;
-  /** Index of the bridge that this end is a port of. */
+  /** The index of the bridge to attach this end to. */
   readonly master: number;
-  /** The other end, made directly in the network namespace of a process. */
+  /** The peer, which is created directly in a process's network namespace. */
   readonly peer: { readonly name: string; readonly mac: string; readonly pid: number };
 }
 
@@ -107,7 +107,7 @@ export function setUp(index: number): NetlinkMessage {
   return { type: RTM.NEWLINK, flags: FLAGS.ACK, header: linkHeader({ index, up: true }), attributes: [] };
 }
 
-/** Makes a link a port of a bridge, and sets it up. */
+/** Attaches a link to a bridge and brings it up. */
 export function setMaster(options: { readonly index: number; readonly master: number }): NetlinkMessage {
   return {
     type: RTM.NEWLINK,
@@ -117,12 +117,12 @@ export function setMaster(options: { readonly index: number; readonly master: nu
   };
 }
 
-/** Lets a bridge send a frame back out of the port that it came in by. */
+/** Lets a bridge send a frame back out of the port that it arrived on. */
 export function setHairpin(name: string): NetlinkMessage {
   return setPortFlag(name, BRIDGE_PORT.HAIRPIN);
 }
 
-/** Ports of a bridge that are isolated do not reach each other. */
+/** Isolated bridge ports cannot reach each other. */
 export function setIsolated(name: string): NetlinkMessage {
   return setPortFlag(name, BRIDGE_PORT.ISOLATED);
 }
@@ -169,7 +169,7 @@ function addressBody(options: LinkAddress): Pick<NetlinkMessage, "header" | "att
   };
 }
 
-/** One that is not there is refused. */
+/** Fails if the link does not exist. */
 export function getLink(name: string): NetlinkMessage {
   return { type: RTM.GETLINK, flags: FLAGS.ACK, header: linkHeader({}), attributes: [[IFLA.IFNAME, name]] };
 }
@@ -178,7 +178,6 @@ export function dumpLinks(): NetlinkMessage {
   return { type: RTM.GETLINK, flags: FLAGS.DUMP, header: linkHeader({}), attributes: [] };
 }
 
-/** Of one family; absent: IPv4. */
 export function dumpAddresses(family: number = AF.INET): NetlinkMessage {
   return { type: RTM.GETADDR, flags: FLAGS.DUMP, header: Buffer.from([family, 0, 0, 0, 0, 0, 0, 0]), attributes: [] };
 }
@@ -186,9 +185,9 @@ export function dumpAddresses(family: number = AF.INET): NetlinkMessage {
 export interface Link {
   readonly index: number;
   readonly name: string;
-  /** "bridge", "veth" ...; empty for a device of hardware and the loopback. */
+  /** Such as "bridge" or "veth". Empty for physical interfaces and loopback. */
   readonly kind: string;
-  /** Index of the bridge it is a port of; 0: none. */
+  /** The index of its bridge, or 0. */
   readonly master: number;
   readonly up: boolean;
   readonly mtu: number;
@@ -211,7 +210,7 @@ export function linksOf(messages: readonly ReceivedMessage[]): readonly Link[] {
 }
 
 export interface LinkAddress {
-  /** Of the link. */
+  /** The interface index. */
   readonly index: number;
   readonly address: string;
   readonly prefix: number;

@@ -1,5 +1,5 @@
-// Messages of the kernel's list of sockets: which ports are listened on, and having it break a connection off, as when its peer had reset
-// it. Pure; netlink.ts sends them.
+// sock_diag messages to list listening sockets and to abort a connection as if its peer had reset it. Pure. netlink.ts
+// sends them.
 
 import type { Tuple } from "./conntrack.ts";
 import { FLAGS, type NetlinkMessage, type ReceivedMessage } from "./netlink-bytes.ts";
@@ -10,22 +10,24 @@ const SOCK_DESTROY = 21;
 const AF_INET = 2;
 const AF_INET6 = 10;
 const REQUEST_BYTES = 56;
-/** Where they stand in the request: after family, protocol and states come the ports, the addresses, a device and a cookie. */
+/**
+ * Byte offsets in the request. Family, protocol and states are followed by the ports, addresses, interface and cookie.
+ */
 const AT = { SOURCE_PORT: 8, DESTINATION_PORT: 10, SOURCE: 12, DESTINATION: 28, COOKIE: 48 } as const;
 const ANY_STATE = 0xffffffff;
 const TCP = 6;
-/** Bits of states: a TCP socket that listens, and a UDP socket without a peer. */
+/** State bits for a listening TCP socket and an unconnected UDP socket. */
 const STATE = { LISTEN: 1 << 10, CLOSE: 1 << 7 } as const;
-/** In the answer: family, state, timer and tries come before the ports and addresses. */
+/** Byte offsets in the reply. Family, state, timer and retransmits precede the ports and addresses. */
 const ANSWER_AT = { PORT: 4, ADDRESS: 8 } as const;
 
 export interface Listener {
   readonly port: number;
-  /** 0.0.0.0 and :: are all addresses. */
+  /** 0.0.0.0 and :: mean all addresses. */
   readonly address: string;
 }
 
-/** Lists what listens for TCP or UDP, in both families. */
+/** Lists the TCP or UDP listeners of both families. */
 export function dumpListeners(protocol: number): readonly NetlinkMessage[] {
   return [AF_INET, AF_INET6].map((family) => {
     const header = Buffer.alloc(REQUEST_BYTES);
@@ -36,7 +38,7 @@ export function dumpListeners(protocol: number): readonly NetlinkMessage[] {
   });
 }
 
-/** What dumpListeners brought. */
+/** Parses a dumpListeners reply. */
 export function listenersOf(messages: readonly ReceivedMessage[]): readonly Listener[] {
   return messages.flatMap(({ type, payload }) => {
     if (type !== SOCK_DIAG_BY_FAMILY || payload.length < ANSWER_AT.ADDRESS + 16) return [];
@@ -47,8 +49,8 @@ export function listenersOf(messages: readonly ReceivedMessage[]): readonly List
 }
 
 /**
- * Breaks the socket of one end of a connection off, the end that is at the tuple's source: its owner is told ECONNABORTED. Linux 4.5, built
- * with CONFIG_INET_DIAG_DESTROY; else EOPNOTSUPP. One that is not there is ENOENT.
+ * Aborts the socket at the tuple's source, whose owner gets ECONNABORTED. Fails with EOPNOTSUPP unless the kernel is
+ * 4.5 or later with CONFIG_INET_DIAG_DESTROY, and with ENOENT if there is no such socket.
  */
 export function destroySocket({ source, destination, protocol, sourcePort, destinationPort }: Tuple): NetlinkMessage {
   const header = Buffer.alloc(REQUEST_BYTES);
@@ -59,7 +61,7 @@ export function destroySocket({ source, destination, protocol, sourcePort, desti
   header.writeUInt16BE(destinationPort, AT.DESTINATION_PORT);
   ipBytes(source).copy(header, AT.SOURCE);
   ipBytes(destination).copy(header, AT.DESTINATION);
-  // No cookie: whichever socket has these addresses.
+  // Without a cookie, any socket with these addresses matches.
   header.fill(0xff, AT.COOKIE);
   return { type: SOCK_DESTROY, flags: FLAGS.ACK, header, attributes: [] };
 }

@@ -1,10 +1,11 @@
-// Sockets bound in somebody else's network namespace: they stay there, whoever uses them. For the network Worker.
+// Opens sockets for the network Worker. A socket stays in the network namespace where it was opened, whichever thread
+// uses it.
 
 import { isSwarmError } from "../../proto/base/errors.ts";
 import { check, errnoName, lastErrno, libc } from "../ffi.ts";
 import { ipBytes } from "../../proto/base/ip.ts";
 
-/** File descriptors of this process, each with the port that the kernel chose. Whoever takes them closes them. */
+/** File descriptors with their bound ports. The caller must close them. */
 export interface OpenedSockets {
   readonly udpFd: number;
   readonly udpPort: number;
@@ -12,29 +13,29 @@ export interface OpenedSockets {
   readonly tcpPort: number;
 }
 
-/** A UDP socket whose packets are never broken up on the way. */
+/** Requests a UDP socket whose packets are never fragmented. */
 export interface ProbeSocketRequest {
-  /** Bare, of either family: where answers go, and what others see. */
+  /** The IPv4 or IPv6 address to bind. */
   readonly address: string;
-  /** The only device that packets leave by and come in by, whatever routes say; absent: what routes say. */
+  /** Bind to this interface, overriding the routing table. */
   readonly device?: string;
 }
 
-/** A file descriptor of this process, with the port that the kernel chose. Whoever takes it closes it. */
+/** A file descriptor with the port that the kernel chose. The caller must close it. */
 export interface ProbeSocket {
   readonly fd: number;
   readonly port: number;
 }
 
-/** A socket to call others with. */
+/** Requests a client socket. */
 export interface CallSocketRequest {
   readonly protocol: "udp" | "tcp";
   readonly family: "v4" | "v6";
 }
 
-/** Of a protocol that Node has no sockets for. */
+/** A port of a protocol that Node.js has no sockets for. */
 export interface HeldPort {
-  /** IP's number: SCTP 132. */
+  /** The IP protocol number: 132 for SCTP. */
   readonly protocol: number;
   readonly port: number;
 }
@@ -43,12 +44,12 @@ const AF_INET = 2;
 const AF_INET6 = 10;
 const SOL_SOCKET = 1;
 const SO_BINDTODEVICE = 25;
-/** By family: the level of its options, IP_MTU_DISCOVER, and the bytes of an address with family and port. */
+/** Per family: the socket option level, the IP_MTU_DISCOVER number, and the size and address offset of its sockaddr. */
 const OF_FAMILY = {
   [AF_INET]: { level: 0, mtuDiscover: 10, bytes: 16, addressAt: 4 },
   [AF_INET6]: { level: 41, mtuDiscover: 23, bytes: 28, addressAt: 8 },
 } as const;
-/** "Don't fragment", and what is known of the path does not matter. */
+/** Sets "don't fragment" and ignores the cached path MTU. */
 const PMTUDISC_PROBE = 3;
 const STREAM = 1;
 const DATAGRAM = 2;
@@ -73,13 +74,13 @@ const close = libc<(fd: number) => number>("int close(int fd)");
 
 /** Where to open a UDP and a listening TCP socket. */
 export interface SocketsRequest {
-  /** IPv4. */
+  /** An IPv4 address. */
   readonly address: string;
-  /** The UDP socket's where it is free; absent: the kernel's choice, as the other is. */
+  /** The preferred UDP port. The kernel chooses one if this is absent or in use, and always chooses the TCP port. */
   readonly udpPort?: number | undefined;
 }
 
-/** One of each kind, in the network namespace of the calling thread. */
+/** Opens a UDP and a TCP socket in the calling thread's network namespace. */
 export function openSockets({ address, udpPort }: SocketsRequest): OpenedSockets {
   const udp = openAt(address, udpPort) ?? open(DATAGRAM, address);
   try {
@@ -91,13 +92,13 @@ export function openSockets({ address, udpPort }: SocketsRequest): OpenedSockets
   }
 }
 
-/** In the network namespace of the calling thread. */
+/** Opens the socket in the calling thread's network namespace. */
 export function openProbeSocket({ address, device }: ProbeSocketRequest): ProbeSocket {
   const prepare = (fd: number, family: Family): void => {
     const { level, mtuDiscover } = OF_FAMILY[family];
     const value = Buffer.alloc(4);
     value.writeInt32LE(PMTUDISC_PROBE);
-    check(setsockopt(fd, level, mtuDiscover, value, value.length), "cannot forbid that packets are broken up");
+    check(setsockopt(fd, level, mtuDiscover, value, value.length), "cannot disable fragmentation on a socket");
     if (device === undefined) return;
     const name = Buffer.from(`${device}\0`);
     check(setsockopt(fd, SOL_SOCKET, SO_BINDTODEVICE, name, name.length), `cannot bind a socket to device ${device}`);
@@ -105,15 +106,15 @@ export function openProbeSocket({ address, device }: ProbeSocketRequest): ProbeS
   return open(DATAGRAM, address, { prepare });
 }
 
-/** Neither bound nor connected, in the network namespace of the calling thread. Whoever takes the file descriptor closes it. */
+/** Opens an unbound, unconnected socket in the calling thread's network namespace. The caller must close it. */
 export function openCallSocket({ protocol, family }: CallSocketRequest): number {
   const type = protocol === "udp" ? DATAGRAM : STREAM;
   return check(socket(family === "v4" ? AF_INET : AF_INET6, type | FLAGS, 0), "cannot open a socket");
 }
 
 /**
- * Takes a port at all IPv4 addresses with a socket that does nothing else, in the network namespace of the calling thread. Whoever takes the
- * file descriptor closes it. Undefined: the kernel has no sockets of that protocol, so no program can have the port.
+ * Reserves a port on all IPv4 addresses by binding an idle socket in the calling thread's network namespace. The caller
+ * must close it. Returns undefined if the kernel lacks the protocol, in which case no process can have the port.
  */
 export function holdPort({ protocol, port }: HeldPort): number | undefined {
   const fd = socket(AF_INET, STREAM | FLAGS, protocol);
@@ -123,7 +124,7 @@ export function holdPort({ protocol, port }: HeldPort): number | undefined {
   name.writeUInt16LE(AF_INET);
   name.writeUInt16BE(port, 2);
   try {
-    check(bind(fd, name, name.length), `cannot take port ${port} of protocol ${protocol}`);
+    check(bind(fd, name, name.length), `cannot bind port ${port} of protocol ${protocol}`);
     return fd;
   } catch (error) {
     close(fd);
@@ -131,7 +132,7 @@ export function holdPort({ protocol, port }: HeldPort): number | undefined {
   }
 }
 
-/** A UDP socket at that port; undefined where somebody has it. */
+/** Opens a UDP socket on this port, or returns undefined if it is in use. */
 function openAt(address: string, port: number | undefined): ReturnType<typeof open> | undefined {
   if (port === undefined) return undefined;
   try {
@@ -159,7 +160,7 @@ function open(
     name.writeUInt16BE(port, 2);
     name.set(ipBytes(address), addressAt);
     check(bind(fd, name, name.length), `cannot bind a socket to ${address}`);
-    if (type === STREAM) check(listen(fd, BACKLOG), `cannot listen at ${address}`);
+    if (type === STREAM) check(listen(fd, BACKLOG), `cannot listen on ${address}`);
     const length = Buffer.alloc(4);
     length.writeUInt32LE(bytes);
     check(getsockname(fd, name, length), "cannot read a socket's address");

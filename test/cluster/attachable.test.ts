@@ -38,7 +38,7 @@ test("a container on a worker and a service find each other by name", async () =
   await manager.reaches("debug", { "127.0.0.1": "web", tool: "tool" });
   await assert.rejects(manager.run("same", { on: { app: place } }), /Address already in use: container tool/);
   await assert.rejects(worker.run("no", { on: { closed: {} } }), /network closed not manually attachable/);
-  await assert.rejects(worker.run("raft", { ports: [{ HostPort: "2377" }] }), /the port is the cluster's own/);
+  await assert.rejects(worker.run("raft", { ports: [{ HostPort: "2377" }] }), /port is reserved for the cluster/);
   await manager.removeAll();
 });
 

@@ -191,7 +191,7 @@ test("containers on a macvlan network are in the network of their node's device,
   await lab.run("network", "create", "-d", "macvlan", "-o", "parent=eth7", ...flags, "lan");
   await lab.create("lost", "--network", "lan", DEMO);
   const error = await lab.until((view) => view.tasks("lost").find(({ status }) => status.error !== "")?.status.error);
-  assert.match(error, /network lan is on device eth7, which this node does not have: /);
+  assert.match(error, /parent interface eth7 of network lan does not exist on this node; /);
   await lab.remove("lost");
   await lab.run("network", "rm", "lan");
 });

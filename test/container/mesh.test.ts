@@ -377,7 +377,7 @@ function tests(): void {
     );
     t.after(() => inside(node.host, "nft delete table inet host"));
     assert.equal(await lab.client.call({ host: node.address.v4, port: 8080, withinMs: LOST_MS }), "lost");
-    assert.deepEqual(await lab.repair(node), ["the way through the host's firewall"]);
+    assert.deepEqual(await lab.repair(node), ["the accept rules in the host's firewall"]);
     for (const family of FAMILIES)
       for (const protocol of PROTOCOLS) {
         const answers = [];
@@ -398,19 +398,19 @@ function tests(): void {
       ["host", "nft delete element inet tsm ports { tcp . 8080 }", /the published ports/],
       ["host", "nft flush chain inet tsm tcp_8080", /the rules on this node/],
       ["host", "nft flush set inet tsm peers4", /the set peers4/],
-      ["host", "ip link delete tsm0", /the device tsm0.*the device host0/],
-      ["host", "ip link set tsm0 down", /the device tsm0/],
+      ["host", "ip link delete tsm0", /the interface tsm0.*the interface host0/],
+      ["host", "ip link set tsm0 down", /the interface tsm0/],
       ["host", "ip addr flush dev tsm0", /the address 169\.254\.7\.1/],
       ["host", "ip route del 10.255.0.0/16", /the route to 10\.255\.0\.0\/16 on this node/],
       ["host", "echo 0 > /proc/sys/net/ipv4/ip_forward", /net\/ipv4\/ip_forward/],
       ["host", "echo 0 > /proc/sys/net/ipv4/conf/tsm0/route_localnet", /route_localnet/],
-      ["ingress", "nft flush ruleset", /the rules in the ingress namespace.*the way out to other nodes/],
+      ["ingress", "nft flush ruleset", /the rules in the ingress namespace.*the egress rule for other nodes/],
       ["ingress", "nft flush set inet mesh local4", /the set local4 of this node.s tasks/],
-      ["ingress", "ip link delete vx0", /the device vx0/],
+      ["ingress", "ip link delete vx0", /the interface vx0/],
       ["ingress", `ip link delete ${veth}`, /the veth to 10\.255\.1\.\d+/],
-      ["ingress", `ip link set ${veth} down`, /the way to 10\.255\.1\.\d+/],
+      ["ingress", `ip link set ${veth} down`, /the route to 10\.255\.1\.\d+/],
       ["ingress", "ip route flush table main", /route 10\.255\.1\.\d+ via 10\.255\.0\.2/],
-      ["ingress", "ip rule del pref 100; ip -6 rule del pref 100", /the rule for answers/],
+      ["ingress", "ip rule del pref 100; ip -6 rule del pref 100", /the policy routing rule for replies/],
       ["ingress", "ip route flush table 100", /the route to 0\.0\.0\.0\/0 in the ingress namespace/],
       ["ingress", "ip neigh flush dev vx0 nud permanent", /neighbour 10\.255\.0\.2/],
       ["ingress", "bridge fdb del 02:42:0a:ff:00:02 dev vx0 dst 192.168.77.2", /forward 02:42:0a:ff:00:02/],
@@ -459,7 +459,7 @@ function tests(): void {
     await lab.startMesh(task.node);
     lab.forgetTask(task);
     await lab.apply();
-    assert.match((await lab.repair(task.node)).join(), /the veth to 10\.255\.1\.\d+, which is no more/);
+    assert.match((await lab.repair(task.node)).join(), /the veth to 10\.255\.1\.\d+ \(stale\)/);
     assert.doesNotMatch(inIngress(task.node, "ip -br link"), /c-/);
     assert.deepEqual(await lab.repair(task.node), []);
   });

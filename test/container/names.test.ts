@@ -209,7 +209,7 @@ test("a query that the kernel still leads to a port of the past is refused, and 
 test("a way to the server that somebody took away is mended, and told", async () => {
   assert.deepEqual(await names.repair(tableOf("t1")), []);
   execFileSync("nsenter", ["-t", `${container.pid}`, "-n", "nft", "delete", "table", "ip", "tsswarm-names"]);
-  assert.deepEqual(await names.repair(tableOf("t1")), ["the way to the DNS server of task t1"]);
+  assert.deepEqual(await names.repair(tableOf("t1")), ["the DNS redirect rules of task t1"]);
   assert.deepEqual(await resolve(`resolve4("web")`), ["10.1.0.2"]);
 });
 

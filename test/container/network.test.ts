@@ -120,7 +120,7 @@ function tests(): void {
     for (const port of ["8091:80", "8091:80/udp"]) {
       await assert.rejects(lab.network.reserve({ ...taken, ports: ports("8090:80", port) }), {
         code: "FailedPrecondition",
-        message: /^port 8091\/(tcp|udp) is already in use on this node by a program outside of tsswarm; stop it/,
+        message: /^port 8091\/(tcp|udp) is already in use on this node by a process outside of tsswarm; stop it/,
       });
     }
     const [first, second] = await Promise.allSettled(
@@ -233,7 +233,7 @@ function tests(): void {
     const checks = await checkKernel(AbortSignal.timeout(60_000));
     const check = checks.find(({ name }) => name === "firewall");
     assert.deepEqual([check?.ok, check?.optional], [false, true]);
-    assert.match(check?.detail ?? "", /table firewalld takes no rules .*: set NftablesTableOwner=no/);
+    assert.match(check?.detail ?? "", /table firewalld is owned by the host's firewall .*: set NftablesTableOwner=no/);
   });
 
   test("what somebody else takes away is made again: the ruleset, the bridge, forwarding", async (t) => {
@@ -260,7 +260,7 @@ function tests(): void {
       sh(breaking);
       lab.logged.length = 0;
       await lab.check();
-      assert.match(lab.logged.join(""), /somebody else changed part of the node's network/, breaking);
+      assert.match(lab.logged.join(""), /default bridge was modified externally/, breaking);
       for (const { node, other } of FAMILIES) {
         assert.equal(await lab.outside.call({ protocol: "tcp", host: node, port: 8084 }), `${id} ${other}`, breaking);
         assert.equal(await peer.call({ protocol: "tcp", host: other, port: 7000 }), `outside ${node}`, breaking);
@@ -302,7 +302,7 @@ function tests(): void {
     lab.logged.length = 0;
     await lab.network.start(bound());
     await lab.network.start(bound());
-    assert.match(lab.logged.join(""), /a published port is taken by another program.*8085\/tcp/);
+    assert.match(lab.logged.join(""), /another process is bound to a published port.*8085\/tcp/);
     assert.equal(await lab.outside.call(reached), `${lives.id} ${OUTSIDE}`);
     assert.doesNotMatch(sh("nft list map ip tsswarm ports"), /808[67]/, "what is not wired up is not published");
     const again = await lab.network.reserve({ taskId: neverMade, ports: [] });
@@ -347,7 +347,7 @@ function tests(): void {
     await once(gone, "exit");
     await assert.rejects(
       lab.network.attach(task.taskId, gone.pid ?? 0, bound()),
-      /making or changing a link.*\(E[A-Z]+\)/,
+      /creating or changing a link.*\(E[A-Z]+\)/,
     );
     assert.doesNotMatch(sh("ip -br link show; nft list ruleset"), /tsb|8089/);
   });

@@ -106,14 +106,14 @@ function tests(): void {
     assert.deepEqual(await lab.repair(0), []);
     inside(host, "ip route flush table 7877");
     const told = await lab.repair(0);
-    assert.ok(told.includes(`the route to ${other.v4}/32 by ${lab.node(1).addr}`), told.join());
+    assert.ok(told.includes(`the route to ${other.v4}/32 via ${lab.node(1).addr}`), told.join());
     assert.equal(await lab.ask(first, other.v4), other.name);
     inside(host, "ip rule del pref 7877");
     assert.equal((await lab.repair(0)).length, 1);
     inside(host, "ip link del $(ip -o link show type veth | grep -o 'tsd[0-9a-f]*')");
     assert.deepEqual(await lab.repair(0), [`the veth to ${first.v4}`]);
     inside(host, `ip route add 10.60.0.99/32 via ${lab.node(1).addr} table 7877`);
-    assert.deepEqual(await lab.repair(0), [`the route to 10.60.0.99/32 by ${lab.node(1).addr}, which is no more`]);
+    assert.deepEqual(await lab.repair(0), [`the route to 10.60.0.99/32 via ${lab.node(1).addr} (stale)`]);
     assert.equal(await lab.ask(first, other.v4), other.name);
     assert.deepEqual(await lab.repair(0), []);
   });
@@ -142,7 +142,7 @@ function tests(): void {
     await lab.addTask("web", 0);
     lab.move(0, "192.168.78.1");
     try {
-      await assert.rejects(lab.addTask("web", 1), /this one reaches n1 by a router only; /);
+      await assert.rejects(lab.addTask("web", 1), /this node reaches n1 only through a router; /);
     } finally {
       lab.move(0, "192.168.77.1");
     }

@@ -56,7 +56,7 @@ function tests(): void {
     assert.ok((await lab.repair(0)).length > 0);
     assert.equal(await lab.ask(first, other.v4), other.name);
     inside(lab.node(0).host, `${space} ip link del vx0`);
-    assert.ok((await lab.repair(0)).includes("the device of network app"));
+    assert.ok((await lab.repair(0)).includes("the VXLAN device of network app"));
     assert.equal(await lab.ask(first, other.v4), other.name);
     inside(first.peer, "ip addr flush dev eth1");
     assert.ok((await lab.repair(0)).includes(`the address ${first.v4} of a container`));
@@ -68,12 +68,12 @@ function tests(): void {
     const [{ host }, { host: other }] = [lab.node(0), lab.node(1)];
     const refused = (holder: string): Promise<void> =>
       assert.rejects(lab.addTask("web", 0), (error: Error) => {
-        const words = `network app cannot be made on this node: ${holder} has its VXLAN number 5000 on port 4789; remove that one, or make network app anew`;
+        const words = `cannot create network app on this node: ${holder} already uses VXLAN ID 5000 on port 4789; remove that device, or recreate network app`;
         assert.ok(error.message.includes(words), error.message);
         return true;
       });
     inside(host, "ip link add theirs type vxlan id 5000 dstport 4789 local 127.0.0.1");
-    await refused("the device theirs");
+    await refused("device theirs");
     inside(host, `ip link set theirs netns ${other.pid}`);
     t.after(() => inside(other, "ip link del theirs"));
     await refused("a device in another network namespace");
@@ -83,7 +83,7 @@ function tests(): void {
        mount --bind /proc/${other.pid}/ns/net /run/docker/netns/1-q7`,
     );
     t.after(() => inside(host, "umount -R /run"));
-    await refused("the device theirs of Docker, in /run/docker/netns/1-q7,");
+    await refused("Docker's device theirs in /run/docker/netns/1-q7");
   });
 
   test("where the kernel makes no macvlan devices, containers have veths into a bridge, which is mended as well", async () => {
@@ -291,7 +291,7 @@ function tests(): void {
     ];
     for (const command of broken) {
       inside(client.peer, `nft ${command}`);
-      assert.deepEqual(await lab.repair(0), [`the virtual addresses in task ${client.name}`], command);
+      assert.deepEqual(await lab.repair(0), [`the virtual IP rules of task ${client.name}`], command);
       assert.match(await lab.ask(client, VIRTUAL.v4), /^web/);
       assert.deepEqual(await lab.repair(0), []);
     }

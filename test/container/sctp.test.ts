@@ -95,7 +95,7 @@ function tests(): void {
     const refused = once(program, "error");
     program.listen(3868, "0.0.0.0");
     assert.equal(((await refused)[0] as NodeJS.ErrnoException).code, "EADDRINUSE");
-    await assert.rejects(worker.holdPort({ protocol: 6, port: 3868 }), /cannot take port 3868 .*EADDRINUSE/);
+    await assert.rejects(worker.holdPort({ protocol: 6, port: 3868 }), /cannot bind port 3868 .*EADDRINUSE/);
     closeSync(fd);
     await once(program.listen(3868, "0.0.0.0"), "listening");
     const NOBODYS_PROTOCOL = 253;

@@ -1,4 +1,4 @@
-// The addresses that the node's bridge has in its subnets, and what a container needs to go out by it. Pure.
+// Computes the default bridge's addresses, and the address and default route of a container on it. Pure.
 
 import { rtnetlink, rtnetlinkRouting } from "../../../native/index.ts";
 import { networkOf, toIpRange } from "../../../proto/base/ip.ts";
@@ -6,17 +6,20 @@ import { gatewayOf } from "./subnet.ts";
 
 type Address = Omit<rtnetlink.LinkAddress, "index">;
 
-/** The node asks for containers from it. The one that the kernel gives the bridge is there a second late, and nobody is found until then. */
+/**
+ * The source address for neighbour discovery. The kernel's own link-local address becomes usable a second late, and no
+ * container is reachable until then.
+ */
 export const LINK_LOCAL: Address = { address: "fe80::1", prefix: 64 };
 
-/** Of the subnet (CIDR form); the containers' gateway first. */
+/** Returns the bridge's addresses in `subnet` (CIDR), gateway first. */
 export function bridgeAddresses(subnet: string): readonly [Address, ...Address[]] {
   const range = networkOf(toIpRange(subnet));
   const gateway = { address: gatewayOf(range), prefix: range.prefix };
   return range.bits === 32 ? [gateway] : [gateway, LINK_LOCAL];
 }
 
-/** A container's own address, and its default route. `index`: of its device. */
+/** Returns the messages that add a container's address and default route. `index` is its interface index. */
 export function containerWay(container: {
   readonly index: number;
   readonly address: string;

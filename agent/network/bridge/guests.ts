@@ -1,11 +1,11 @@
-// What the node's bridge knows of the containers that people make on this machine, which share it with tasks and wire themselves.
+// The default bridge's view of standalone containers, which share it with tasks but create their own veths.
 
-/** Their veths' names begin so. */
+/** Name prefix of standalone containers' veths. */
 export const GUEST_VETH = "tsveth";
 
 export interface BridgeGuests {
-  /** Bare; those that they have on the bridge. */
+  /** Their addresses on the bridge, without prefix lengths. */
   addresses(): readonly string[];
-  /** CIDR form; of their other networks, which may have no routes yet. */
+  /** The subnets (CIDR) of their other networks, which may have no routes yet. */
   subnets(): readonly string[];
 }

@@ -1,23 +1,23 @@
-// The way through the host's own firewall: a drop in any base chain is final, so every forward chain that drops what it does not
-// know gets rules of ours at its head, known again by their comment. A table that its owner keeps to itself stays as it is.
-// Knows nothing of containers.
+// Lets our traffic through the host's firewall. A drop in any base chain is final, so we insert accept rules at the top
+// of every forward chain that drops by default, and identify them by their comment. Tables that another process owns
+// are left unchanged.
 
 import { type NetworkWorker, nftables } from "../../../native/index.ts";
 import { isSwarmError } from "../../../proto/base/errors.ts";
 import { MARK, PASS_RULES, TABLES, passMessages } from "./rules.ts";
 
 const FAMILIES = [nftables.FAMILY.IPV4, nftables.FAMILY.IPV6, nftables.FAMILY.INET] as const;
-/** A rule of nothing but these ends the chain for every packet that comes so far. */
+/** A rule with only these expressions matches every packet that reaches it. */
 const UNCONDITIONAL: ReadonlySet<string> = new Set(["counter", "log", "immediate", "reject"]);
 const VERDICT_DROP = 0;
 
 export interface HostFirewallOptions {
   readonly worker: NetworkWorker;
-  /** The device whose packets are to pass; "tsd+": all whose names begin with "tsd". */
+  /** The interface whose packets are accepted. "tsd+" matches all names that begin with "tsd". */
   readonly bridge: string;
-  /** How our rules for it are known again; absent: as those for containers. */
+  /** The comment that identifies our rules. Defaults to the one for the default bridge. */
   readonly mark?: string;
-  /** Told once of each table that takes no rules of ours. */
+  /** Called once for each table that rejects our rules. */
   readonly onClosed?: (table: string) => void;
 }
 
@@ -33,7 +33,7 @@ export class HostFirewall {
     this.#onClosed = options.onClosed ?? ((): void => undefined);
   }
 
-  /** Puts our rules where they are needed and are not whole. The answer: in how many chains. */
+  /** Adds or repairs our rules where they are needed. Returns the number of chains changed. */
   async pass(): Promise<number> {
     let changed = 0;
     for (const chain of await this.#forwardChains()) {
@@ -50,7 +50,7 @@ export class HostFirewall {
     return changed;
   }
 
-  /** Takes our rules away again. */
+  /** Removes our rules. */
   async withdraw(): Promise<void> {
     for (const chain of await this.#forwardChains()) {
       const ours = (await this.#rulesOf(chain)).filter((rule) => rule.comment === this.#device.mark);
@@ -76,7 +76,7 @@ export class HostFirewall {
     return nftables.rulesOf(messages);
   }
 
-  /** False: the chain's table belongs to a program that lets nobody else change it. */
+  /** Returns false if another process owns the chain's table and forbids changes. */
   async #commit({ table }: nftables.ChainName, messages: Parameters<typeof nftables.batch>[0]): Promise<boolean> {
     try {
       await this.#worker.run([{ protocol: "nftables", messages: nftables.batch(messages) }]);
@@ -91,7 +91,10 @@ export class HostFirewall {
   }
 }
 
-/** By policy, as iptables, Docker and ufw do it, or by a last rule without a condition, as firewalld does it. */
+/**
+ * Whether the chain drops by default, either by policy (iptables, Docker, ufw) or by an unconditional last rule
+ * (firewalld).
+ */
 function drops(chain: nftables.BaseChain, rules: readonly nftables.KnownRule[]): boolean {
   if (chain.policy === nftables.POLICY.DROP) return true;
   const last = rules.at(-1);

@@ -1,18 +1,18 @@
-// What of this machine's own IPv6 matters to networks: whether it has any, and that it goes on hearing its router.
+// The host's IPv6 settings: whether IPv6 is enabled, and keeping router advertisements working.
 
 import { readdir } from "node:fs/promises";
 import { readSysctl, writeSysctl } from "../sysctl.ts";
 
 const CONF = "net/ipv6/conf";
 
-/** A kernel without IPv6 has no such settings; where it is switched off, no device has addresses of it. */
+/** The sysctl is missing on a kernel built without IPv6. */
 export async function speaksV6(): Promise<boolean> {
   return (await readSysctl(`${CONF}/all/disable_ipv6`)) === "0";
 }
 
 /**
- * A machine that forwards IPv6 no longer hears its router's advertisements, unless it is told to all the same. To be called before it
- * forwards. Devices that lead to containers, which are no routers, are then told not to.
+ * A host that forwards IPv6 ignores router advertisements unless accept_ra is 2, so call this before enabling
+ * forwarding. Callers then disable accept_ra on the interfaces that face containers.
  */
 export async function keepHearingRouters(): Promise<void> {
   if ((await readSysctl(`${CONF}/all/forwarding`)) !== "0") return;

@@ -1,5 +1,5 @@
-// What the node's network is in the kernel: the bridge, the veths to containers, the table with the published ports. Each call
-// brings the kernel to the wanted state from whatever it is in.
+// The kernel state of the default bridge: the bridge device, the veths to containers and the published ports table.
+// Each method reaches the desired state from any starting state.
 
 import { type MapElement, type NetworkWorker, nftables, rtnetlink } from "../../../native/index.ts";
 import { defined } from "../../../proto/base/assert.ts";
@@ -34,16 +34,16 @@ const FAMILY = { v4: rtnetlink.AF.INET, v6: rtnetlink.AF.INET6 } as const;
 export interface KernelOptions {
   readonly worker: NetworkWorker;
   readonly bridge: string;
-  /** Told once of each table of the host's firewall that takes no rules of ours. */
+  /** Called once for each host firewall table that rejects our rules. */
   readonly onClosed?: (table: string) => void;
 }
 
-/** What is to be there. */
+/** The desired kernel state. */
 export interface WantedNetwork {
   readonly subnets: Subnets;
   /** Published ports. */
   readonly elements: readonly PortElement[];
-  /** The node's ends of the veths to containers. */
+  /** The host ends of the containers' veths. */
   readonly veths: ReadonlySet<string>;
 }
 
@@ -60,7 +60,7 @@ export class KernelNetwork {
     this.firewall = new HostFirewall(options);
   }
 
-  /** Bridge, sysctls, table and the way through the host's firewall. `wanted` is asked again right before it is applied. */
+  /** Sets up the bridge, sysctls, tables and host firewall rules. `wanted` is called again right before each use. */
   async build(wanted: () => WantedNetwork): Promise<void> {
     const { subnets } = wanted();
     await this.#ensureBridge(subnets);
@@ -72,7 +72,7 @@ export class KernelNetwork {
     await this.firewall.pass();
   }
 
-  /** What of it somebody else changed or took away, in words; empty: all is as wanted. */
+  /** Describes everything that was changed or removed externally. Returns an empty list if nothing was. */
   async drift({ subnets, elements, veths }: WantedNetwork): Promise<readonly string[]> {
     const families = familiesOf(subnets);
     const asked = this.#worker.run([
@@ -87,14 +87,14 @@ export class KernelNetwork {
     try {
       lists = await asked;
     } catch (error) {
-      if (isErrno(error, "ENOENT")) return ["an nf_tables table"];
+      if (isErrno(error, "ENOENT")) return ["an nftables table"];
       throw error;
     }
     const found: string[] = [];
     const links = rtnetlink.linksOf(lists[0] ?? []);
     const bridge = links.find((link) => link.name === this.#bridge);
     if (bridge?.up !== true || bridge.index !== this.#bridgeIndex) found.push("the bridge");
-    // A veth that is gone went with its container, which is soon detached.
+    // A missing veth was deleted with its container, which will be detached soon.
     const plugged = links.filter((link) => veths.has(link.name));
     if (plugged.some((link) => link.master !== this.#bridgeIndex || !link.up)) found.push("a container's veth");
     for (const [at, [family, subnet]] of families.entries()) {
@@ -116,8 +116,8 @@ export class KernelNetwork {
   }
 
   /**
-   * A veth from the bridge into the namespace of a process, with the addresses and the default routes there. The answer: the addresses that
-   * it has, which are those of IPv4 alone where IPv6 is switched off in the container.
+   * Creates a veth from the bridge into the namespace of `pid`, with addresses and default routes. Returns the assigned
+   * addresses, which are IPv4 only if the container has IPv6 disabled.
    */
   async plug(veth: {
     readonly name: string;
@@ -131,12 +131,12 @@ export class KernelNetwork {
       { protocol: "route", messages: [rtnetlink.makeVeth({ name, mtu: MTU, master: this.#bridgeIndex, peer })] },
       { protocol: "route", pid, messages: [rtnetlink.dumpLinks()] },
     ]);
-    // Its number is the kernel's choice: old tunnel modules put devices of their own into every new namespace.
+    // The index varies, because legacy tunnel modules add their own interfaces to every new namespace.
     const { index } = defined(
       rtnetlink.linksOf(list).find((link) => link.name === peer.name),
-      "the device just made",
+      "the new interface",
     );
-    // Other containers are no routers.
+    // Other containers must not act as routers.
     const settings = [[`net/ipv6/conf/${DEVICE}/accept_ra`, "0"]] as const;
     await this.#worker.act({ kind: "set", pid, settings });
     const messages = [
@@ -157,7 +157,7 @@ export class KernelNetwork {
     }
   }
 
-  /** What is gone already is no error: a veth goes with the namespace it leads to. */
+  /** Ignores a missing veth, since a veth is deleted with its peer's namespace. */
   async unplug(name: string): Promise<void> {
     this.#hairpins.delete(name);
     try {
@@ -171,7 +171,7 @@ export class KernelNetwork {
     if (elements.length > 0) await this.#nft(addPorts(elements));
   }
 
-  /** Elements that are not there are no error; the others go all the same. */
+  /** Ignores missing elements and still removes the others. */
   async withdraw(elements: readonly PortElement[]): Promise<void> {
     if (elements.length === 0) return;
     try {
@@ -182,14 +182,14 @@ export class KernelNetwork {
     }
   }
 
-  /** Names of the veths on the bridge. */
+  /** Returns the names of the veths on the bridge. */
   async veths(): Promise<readonly string[]> {
     const links = await this.#links();
     const bridge = links.find((link) => link.name === this.#bridge);
     return links.filter((link) => bridge !== undefined && link.master === bridge.index).map((link) => link.name);
   }
 
-  /** Bridge, table and our rules in the host's chains. */
+  /** Removes the bridge, the tables and our rules in the host's chains. */
   async remove(): Promise<void> {
     await this.firewall.withdraw();
     await this.#nft(dropTables());
@@ -202,13 +202,13 @@ export class KernelNetwork {
     await this.#unlessThere([rtnetlink.makeBridge({ name, mtu: MTU, mac: macOf(bridgeAddresses(v4)[0].address) })]);
     const bridge = (await this.#links()).find((link) => link.name === name);
     if (bridge?.kind !== "bridge") {
-      throw new SwarmError("FailedPrecondition", `the network device ${name} is no bridge; rename or remove it`);
+      throw new SwarmError("FailedPrecondition", `network interface ${name} is not a bridge; rename or remove it`);
     }
     this.#bridgeIndex = bridge.index;
     await this.#worker.run([{ protocol: "route", messages: [rtnetlink.setUp(bridge.index)] }]);
   }
 
-  /** Those of the subnet, and no others but what the kernel itself gives every device. */
+  /** Adds the subnet's addresses and removes all others except link-local ones. */
   async #ensureAddresses(family: Family, subnet: string): Promise<void> {
     const index = this.#bridgeIndex;
     const wanted = bridgeAddresses(subnet);
@@ -223,7 +223,7 @@ export class KernelNetwork {
       await this.#worker.run([{ protocol: "route", messages: [rtnetlink.deleteAddress(each)] }]);
   }
 
-  /** Veths that a bridge now gone has left behind. */
+  /** Reconnects veths whose bridge was deleted. */
   async #connectVeths(veths: ReadonlySet<string>): Promise<void> {
     const loose = (await this.#links()).filter(
       (link) => veths.has(link.name) && (link.master !== this.#bridgeIndex || !link.up),
@@ -245,8 +245,8 @@ export class KernelNetwork {
   }
 
   /**
-   * Where bridged packets pass IP's tables (br_netfilter), the port that a container calls is translated while its packet is
-   * still the bridge's; for one that calls itself the way is back by the same port, which only hairpin mode allows.
+   * With br_netfilter, DNAT happens while the packet is still on the bridge. A container that connects to its own
+   * published port then needs the packet sent back out of the same bridge port, which only hairpin mode allows.
    */
   async #withoutHairpin(veths: Iterable<string>): Promise<readonly string[]> {
     const settings = await Promise.all(BRIDGED_PASS_TABLES.map(readSysctl));
@@ -280,7 +280,7 @@ export class KernelNetwork {
         ? []
         : ([
             [`net/ipv6/conf/${bridge}/disable_ipv6`, "0"],
-            // Containers are no routers.
+            // Containers must not act as routers.
             [`net/ipv6/conf/${bridge}/accept_ra`, "0"],
             ["net/ipv6/conf/all/forwarding", "1"],
           ] as const)),
@@ -292,7 +292,7 @@ export function elementText({ key, data }: PortElement | MapElement): string {
   return `${Buffer.from(key).toString("hex")} ${Buffer.from(data).toString("hex")}`;
 }
 
-/** In any order; a list that is read while it grows may tell an element twice. */
+/** Compares as sets, because a dump can repeat an element if the list grows while it is read. */
 export function sameTexts(found: readonly string[], wanted: readonly string[]): boolean {
   const all = new Set(found);
   return all.size === new Set(wanted).size && wanted.every((each) => all.has(each));

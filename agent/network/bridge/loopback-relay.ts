@@ -1,5 +1,5 @@
-// A small relay for clients on [::1]: the kernel drops answers to ::1 that come in from a device, so this node listens there itself and
-// calls the published port on 127.0.0.1, from where the rules of published ports take it. TCP and UDP; knows nothing of tasks.
+// Relays TCP and UDP clients on [::1]. The kernel drops replies to ::1 that arrive on another interface, so the daemon
+// listens there itself and forwards to the published port on 127.0.0.1, where the DNAT rules apply.
 
 import { type RemoteInfo, type Socket as UdpSocket, createSocket } from "node:dgram";
 import { type Server, type Socket, connect, createServer } from "node:net";
@@ -9,21 +9,21 @@ import { type MeshPort, portKey } from "../mesh/mesh-plan.ts";
 
 const HERE = "::1";
 const PUBLISHED = "127.0.0.1";
-/** Connections at once of one port; more wait in the kernel's queue or are refused. */
+/** Concurrent connections per port. Further ones wait in the kernel's queue or are refused. */
 const CLIENTS_MAX = 1_000;
-/** UDP clients at once of one port; the one that has been silent longest makes room. */
+/** Concurrent UDP clients per port. The one that has been idle longest is evicted. */
 const UDP_CLIENTS_MAX = 250;
-/** As long as connection tracking remembers a UDP stream. */
+/** Matches the conntrack timeout for UDP streams. */
 const UDP_IDLE_MS = 120_000;
 
-/** As published. */
+/** A published port. */
 export type RelayedPort = Pick<MeshPort, "protocol" | "port">;
 
 export interface RelayEnds {
-  /** The IPv6 address that is listened on. */
+  /** The IPv6 address to listen on. */
   readonly here: string;
   readonly port: number;
-  /** The IPv4 address that is called; undefined: nobody is there now. */
+  /** Returns the IPv4 address to forward to, or undefined if there is none right now. */
   readonly there: () => string | undefined;
   readonly targetPort: number;
 }
@@ -40,7 +40,7 @@ export interface LoopbackRelayOptions {
 export class LoopbackRelay {
   readonly #options: LoopbackRelayOptions;
   readonly #listeners: Map<string, Listener> = new Map();
-  /** Ports that another program has on ::1, told once each. */
+  /** Ports whose listen failure was already logged. */
   readonly #told: Set<string> = new Set();
   #wanted: ReadonlyMap<string, RelayedPort> = new Map();
   #following: Promise<void> = Promise.resolve();
@@ -50,7 +50,7 @@ export class LoopbackRelay {
   }
 
   /**
-   * Listens on these ports and on no others: the last call's. One that another program has is told once, and tried again with the next call.
+   * Listens on exactly the ports of the latest call. A port that is in use is logged once and retried on the next call.
    */
   async serve(ports: readonly RelayedPort[]): Promise<void> {
     this.#wanted = new Map(ports.filter(({ protocol }) => protocol !== "sctp").map((port) => [portKey(port), port]));
@@ -84,11 +84,11 @@ export class LoopbackRelay {
       const code = (error as NodeJS.ErrnoException).code ?? "unknown";
       if (this.#told.has(key)) return;
       this.#told.add(key);
-      // A machine without IPv6 has no clients on ::1 either.
+      // A host without IPv6 has no clients on ::1 either.
       if (code === "EADDRNOTAVAIL" || code === "EAFNOSUPPORT") return;
-      logger.warn("a published port cannot be relayed on [::1]; clients there reach another program, or nobody", {
+      logger.warn("failed to relay a published port on [::1]; clients there will not reach the container", {
         port: `${port}/${protocol}`,
-        reason: code === "EADDRINUSE" ? "another program listens there" : code,
+        reason: code === "EADDRINUSE" ? "address already in use" : code,
       });
     }
   }
@@ -108,7 +108,7 @@ export function relayTcp({ here, port, targetPort, there }: RelayEnds): Promise<
       [task, client],
     ] as const) {
       clients.add(socket);
-      // A reset on one side is a reset on the other.
+      // Propagate a reset to the other side.
       socket.on("error", () => other.resetAndDestroy());
       socket.on("close", () => {
         clients.delete(socket);
@@ -142,7 +142,7 @@ interface UdpClient {
 }
 
 export function relayUdp({ here: address, port, targetPort, there }: RelayEnds, clock: Clock): Promise<Listener> {
-  /** By the client's address and port, the one silent longest first. */
+  /** Keyed by client address and port, least recently active first. */
   const clients = new Map<string, UdpClient>();
   const here = createSocket({ type: "udp6", ipv6Only: true });
   const drop = (from: string): void => {

@@ -1,5 +1,5 @@
-// The network of one node: a bridge that its containers hang on, an address for each, a way out, and published ports (mode
-// host). What is given out is journalled; what the kernel has is compared with it from time to time and repaired.
+// The node's default bridge network. It gives each container an address, external access and host-mode published ports.
+// Allocations are saved to disk, and the kernel state is periodically checked and repaired.
 
 import { readFile } from "node:fs/promises";
 import { NetworkWorker, closedFirewall } from "../../../native/index.ts";
@@ -29,21 +29,21 @@ export interface NodeNetworkOptions {
   readonly dir: string;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Absent: tsswarm0. */
+  /** Defaults to tsswarm0. */
   readonly bridge?: string;
-  /** CIDR form; absent: the first candidate that overlaps no route of the host. */
+  /** In CIDR notation. Defaults to the first candidate that overlaps no host route. */
   readonly subnet?: string;
 }
 
 export interface TaskNetwork {
-  /** CIDR form. */
+  /** In CIDR notation. */
   readonly addresses: readonly string[];
   readonly gateway: string;
-  /** As published: every port set. */
+  /** Every published port number is set. */
   readonly ports: readonly PortConfig[];
 }
 
-/** How often the kernel is looked at for what somebody else changed: `ufw reload` shuts containers off until then. */
+/** Interval between checks for external changes. After `ufw reload`, containers are cut off until the next check. */
 const CHECK_MS = 10_000;
 const VETH_NAME_LENGTH = 15;
 const PREFIX_V6 = 64;
@@ -52,22 +52,22 @@ export class NodeNetwork {
   readonly #options: NodeNetworkOptions;
   readonly #bridge: string;
   readonly #file: ReservationFile;
-  /** For the other parts of the node's network too; it ends with this one. */
+  /** Shared with the node's other network components. It stops when this network stops. */
   readonly worker: NetworkWorker = new NetworkWorker();
   readonly claims: PortClaims = new PortClaims({ worker: this.worker });
   readonly counters: PortCounters;
   readonly #relay: LoopbackRelay;
   readonly #kernel: KernelNetwork;
   #reserved: Map<string, Reserved> = new Map();
-  /** Those of the reserved whose veth and ports are to be in the kernel. */
+  /** The reservations whose veth and ports should be in the kernel. */
   readonly #attached: Set<string> = new Set();
-  /** Undefined: not started. */
+  /** Undefined until started. */
   #subnet: IpRange | undefined;
-  /** CIDR form; undefined: containers have no IPv6 by the bridge. */
+  /** In CIDR notation. Undefined if the bridge has no IPv6. */
   #subnetV6: string | undefined;
   #lastOffset = 0;
   #guests: BridgeGuests | undefined;
-  /** It starts and stops for one caller at a time. */
+  /** Serializes start and stop. */
   readonly #turn: Slots = new Slots(1);
   #stopCheck: () => void = () => undefined;
   #checking: Promise<void> = Promise.resolve();
@@ -82,24 +82,27 @@ export class NodeNetwork {
     this.#relay = new LoopbackRelay(options);
   }
 
-  /** Makes what is missing and adopts what is there. Again is nothing. */
+  /** Creates what is missing and adopts what exists. Idempotent. */
   async start(signal: AbortSignal): Promise<void> {
     signal.throwIfAborted();
     await this.#turn.run(() => this.#start(), signal);
   }
 
-  /** From now on it is theirs too, and stays when tasks need it no more. */
+  /** Shares the bridge with standalone containers. It then stays even when tasks no longer need it. */
   host(guests: BridgeGuests): void {
     this.#guests = guests;
   }
 
-  /** The next free address, in CIDR form. It is taken for as long as the guests say that they have it. */
+  /**
+   * Returns the next free address (CIDR) for a standalone container. It is in use for as long as `addresses()` lists
+   * it.
+   */
   lend(): string {
     const subnet = this.#started();
     return `${this.#nextAddress(subnet)}/${subnet.prefix}`;
   }
 
-  /** Its device, and its IPv4 subnet in CIDR form. */
+  /** Returns the bridge's interface name and IPv4 subnet (CIDR). */
   describe(): { readonly name: string; readonly subnet: string } {
     return { name: this.#bridge, subnet: printCidr(this.#started()) };
   }
@@ -121,7 +124,7 @@ export class NodeNetwork {
     this.#subnetV6 = await this.#chooseSubnetV6(saved.subnetV6, saved.reserved.size > 0);
     this.#reserved = new Map(saved.reserved);
     this.#lastOffset = saved.lastOffset;
-    // A veth goes with its container's namespace: whose is there was attached and lives.
+    // A veth is deleted with its container's namespace, so an existing one means an attached, live container.
     const veths = new Set(await this.#kernel.veths());
     this.#attached.clear();
     for (const taskId of this.#reserved.keys()) if (veths.has(vethName(taskId))) this.#attached.add(taskId);
@@ -132,14 +135,14 @@ export class NodeNetwork {
     this.#checkLater();
   }
 
-  /** An address and the ports, taken until `detach`. Throws FailedPrecondition naming the port and who has it. */
+  /** Reserves an address and the ports until `detach`. Throws FailedPrecondition naming a port in use and its owner. */
   async reserve(task: { readonly taskId: string; readonly ports: readonly PortConfig[] }): Promise<TaskNetwork> {
     const subnet = this.#started();
     const { taskId } = task;
     const known = this.#reserved.get(taskId);
     if (known !== undefined) return this.#view(known, subnet);
     const wanted = task.ports.filter((port) => port.publishMode === PortConfig_PublishMode.HOST);
-    // Noted before anything is waited for, so that two tasks never get the same.
+    // Recorded before the first await, so that two tasks never get the same address.
     const address = this.#nextAddress(subnet);
     const addresses =
       this.#subnetV6 === undefined
@@ -159,7 +162,7 @@ export class NodeNetwork {
     return this.#view({ ...addresses, ports: held }, subnet);
   }
 
-  /** Wires the container's namespace up and publishes its ports. `pid`: a process in it. */
+  /** Connects the container's namespace and publishes its ports. `pid` is a process in that namespace. */
   async attach(taskId: string, pid: number, signal: AbortSignal): Promise<void> {
     signal.throwIfAborted();
     const subnet = this.#started();
@@ -180,12 +183,12 @@ export class NodeNetwork {
     await this.#followPorts();
   }
 
-  /** Nothing but the ports of this node leads to a container, and who comes there is served until its end. */
+  /** Does nothing. Only this node's own ports route to the container, and it serves them until it exits. */
   withdraw(_taskId: string, _signal: AbortSignal): Promise<void> {
     return Promise.resolve();
   }
 
-  /** Ports, veth and address are free again. Call it when the container has ended; what is not there is no error. */
+  /** Releases the ports, veth and address after the container has exited. Idempotent. */
   async detach(taskId: string, _signal: AbortSignal): Promise<void> {
     const reserved = this.#reserved.get(taskId);
     if (reserved === undefined) return;
@@ -203,7 +206,7 @@ export class NodeNetwork {
     });
   }
 
-  /** Gives back what belongs to none of these, takes veths away that belong to nobody, and repairs the rest. */
+  /** Releases the reservations of tasks not in `live`, deletes orphaned veths and repairs the rest. */
   async reconcile(live: ReadonlySet<string>, signal: AbortSignal): Promise<void> {
     await this.#keepOnly(live, signal);
     await this.#check();
@@ -214,12 +217,15 @@ export class NodeNetwork {
     const known = new Set([...this.#reserved.keys()].map(vethName));
     for (const name of await this.#kernel.veths()) {
       if (known.has(name) || name.startsWith(GUEST_VETH)) continue;
-      this.#options.logger.warn("a veth on the bridge belongs to no container; it is taken away", { veth: name });
+      this.#options.logger.warn("removing an orphaned veth from the bridge", { veth: name });
       await this.#kernel.unplug(name);
     }
   }
 
-  /** `remove` takes bridge, table and our rules in the host's firewall away, or only what tasks have where there are guests. */
+  /**
+   * `remove` deletes the bridge, the tables and our host firewall rules. If standalone containers share the bridge, it
+   * only releases the tasks' resources.
+   */
   stop(options: { readonly remove: boolean }, signal: AbortSignal): Promise<void> {
     return this.#turn.run(
       () =>
@@ -242,7 +248,10 @@ export class NodeNetwork {
     await this.worker.stop();
   }
 
-  /** The configured one; else the one of last time, which containers that run are bound to; else one that nothing overlaps. */
+  /**
+   * Prefers the configured subnet, then the previous one (running containers depend on it), then any that overlaps
+   * nothing.
+   */
   async #chooseSubnet(saved: string | undefined, inUse: boolean): Promise<IpRange> {
     if (this.#options.subnet !== undefined) return parseSubnet(this.#options.subnet);
     const [guest] = this.#guests?.addresses() ?? [];
@@ -254,14 +263,11 @@ export class NodeNetwork {
     if (saved !== undefined && (inUse || isFree(saved))) return parseSubnet(saved);
     const free = CANDIDATES.find(isFree);
     if (free === undefined)
-      throw new SwarmError(
-        "FailedPrecondition",
-        "every subnet that could be this node's overlaps a route of the host; choose one",
-      );
+      throw new SwarmError("FailedPrecondition", "all candidate bridge subnets overlap host routes; specify a subnet");
     return parseSubnet(free);
   }
 
-  /** As the IPv4 one; but where there is none, all goes on without. */
+  /** Like `#chooseSubnet`, but if no subnet is free the bridge runs without IPv6. */
   async #chooseSubnetV6(saved: string | undefined, inUse: boolean): Promise<string | undefined> {
     if (!(await speaksV6())) return undefined;
     const routes = routesV6Of(await readFile("/proc/thread-self/net/ipv6_route", "utf8"), this.#bridge);
@@ -269,22 +275,24 @@ export class NodeNetwork {
     const free = CANDIDATES_V6.find((subnet) => isFreeV6(subnet, routes));
     if (free === undefined)
       this.#options.logger.warn(
-        "every IPv6 subnet that could be this node's overlaps a route of the host; containers have IPv4 alone",
+        "all candidate IPv6 bridge subnets overlap host routes; containers will have IPv4 only",
       );
     return free;
   }
 
-  /** After a restart the container is running whoever has the port now: it is told, and the redirection wins. */
+  /**
+   * Reclaims a running container's port after a restart. If another process took it, the DNAT rule still wins, so warn.
+   */
   async #keep(port: PortConfig, taskId: string): Promise<void> {
     const reason = await this.claims.keep(port, taskId);
     if (reason === undefined) return;
-    this.#options.logger.warn("a published port is taken by another program, which will hear nothing", {
+    this.#options.logger.warn("another process is bound to a published port and will receive no traffic", {
       port: printPort(port),
       reason,
     });
   }
 
-  /** Compares at once what is looked at now and then. */
+  /** Runs the periodic check now. */
   mend(): Promise<void> {
     this.#checking = this.#checking.catch(() => undefined).then(() => this.#check());
     return this.#checking;
@@ -294,7 +302,7 @@ export class NodeNetwork {
     this.#stopCheck = this.#options.clock.after(CHECK_MS, () => {
       this.#checking = this.#check()
         .catch((error: unknown) => {
-          this.#options.logger.warn("the node's network could not be checked", { error: errorText(error) });
+          this.#options.logger.warn("failed to check the default bridge", { error: errorText(error) });
         })
         .finally(() => {
           if (this.#subnet !== undefined) this.#checkLater();
@@ -306,13 +314,13 @@ export class NodeNetwork {
     const subnet = this.#started();
     const changed = await this.#kernel.drift(this.#wanted(subnet));
     if (changed.length > 0) {
-      this.#options.logger.warn("somebody else changed part of the node's network; it is made again", {
+      this.#options.logger.warn("default bridge was modified externally; restoring it", {
         what: changed.join(", "),
       });
       await this.#build(subnet);
       await this.counters.mend();
     } else if ((await this.#kernel.firewall.pass()) > 0) {
-      this.#options.logger.info("the host's firewall is told to let containers pass");
+      this.#options.logger.info("added host firewall rules to allow container traffic");
     }
     await this.#followPorts();
   }
@@ -347,7 +355,7 @@ export class NodeNetwork {
     return reserved.ports.flatMap((port) => portElements(port, address));
   }
 
-  /** Published ports are counted, and answer on [::1] too. */
+  /** Updates the port counters and the [::1] relay. */
   async #followPorts(): Promise<void> {
     const ports = [...this.#attached].flatMap((containerId) =>
       (this.#reserved.get(containerId)?.ports ?? []).map((port) => countedPort(port, { containerId })),
@@ -356,7 +364,7 @@ export class NodeNetwork {
   }
 
   #started(): IpRange {
-    if (this.#subnet === undefined) throw new SwarmError("Unavailable", "the node's network is not started");
+    if (this.#subnet === undefined) throw new SwarmError("Unavailable", "the default bridge is not started");
     return this.#subnet;
   }
 
@@ -389,7 +397,7 @@ function pairOf({ address, addressV6: v6 }: Reserved): Pair {
   return v6 === undefined ? { v4: address } : { v4: address, v6 };
 }
 
-/** The host's end of a container's veth; interface names have at most 15 letters. */
+/** Names the host end of a container's veth. Interface names are limited to 15 characters. */
 function vethName(taskId: string): string {
   return `ts${taskId}`.slice(0, VETH_NAME_LENGTH);
 }

@@ -1,6 +1,6 @@
-// Which container has which published port of this node. Each is held with a real socket for as long as it is published: another
-// program that wants it is told "address in use" at once, instead of starting and never hearing anything. Packets never reach
-// the socket: nf_tables redirects them.
+// Tracks which container owns each published port on this node. A real socket holds the port while it is published, so
+// another process gets "address in use" instead of binding and never receiving traffic. Packets never reach the socket,
+// because nftables redirects them.
 
 import { type Socket as UdpSocket, createSocket } from "node:dgram";
 import { closeSync } from "node:fs";
@@ -12,20 +12,22 @@ import { PROTOCOL_NUMBER, printPort } from "../../../proto/model/port.ts";
 import { NO_SCTP, leadsSctp } from "./sctp.ts";
 
 const EVERYWHERE = "0.0.0.0";
-/** Where ports that are left to us are chosen from. */
+/** The range for dynamically assigned ports. */
 export const DYNAMIC_PORTS = { first: 32_768, last: 60_999 } as const;
 
-/** `hostIp`: of IPv4; absent: every address. */
+/** `hostIp` is an IPv4 address. If absent, the port is bound on all addresses. */
 export type HostPort = PortConfig & { readonly hostIp?: string };
 
-/** What of a socket matters here. */
 interface Holder {
   close(closed: () => void): void;
 }
 
 interface Claim {
   readonly owner: string;
-  /** Absent while it is being opened, where another program has the port, and where nobody can: the kernel has no sockets of the protocol. */
+  /**
+   * Undefined while the socket is being opened, if another process has the port, or if the kernel has no sockets for
+   * the protocol.
+   */
   socket: Holder | undefined;
 }
 
@@ -47,8 +49,8 @@ export class PortClaims {
   }
 
   /**
-   * Takes the port, or a free one for port 0, and answers which. Throws as `hold` does, ResourceExhausted when none is free, and
-   * FailedPrecondition where the kernel cannot lead the protocol to containers.
+   * Claims the port, or a free one for port 0, and returns it. Throws like `hold`, and also ResourceExhausted if no
+   * port is free and FailedPrecondition if the kernel cannot DNAT the protocol.
    */
   async take(port: HostPort, owner: string): Promise<PortConfig> {
     if (port.protocol === PortConfig_Protocol.SCTP && !leadsSctp()) throw new SwarmError("FailedPrecondition", NO_SCTP);
@@ -70,11 +72,11 @@ export class PortClaims {
     }
     throw new SwarmError(
       "ResourceExhausted",
-      `no port from ${DYNAMIC_PORTS.first} to ${DYNAMIC_PORTS.last} is free on this node`,
+      `no free port in the range ${DYNAMIC_PORTS.first}-${DYNAMIC_PORTS.last} on this node`,
     );
   }
 
-  /** Takes the port. Throws FailedPrecondition naming the container, or saying that another program has it. */
+  /** Claims the port. Throws FailedPrecondition if a container (named in the error) or another process has it. */
   async hold(port: HostPort, owner: string): Promise<void> {
     const name = nameOf(port);
     const other = this.#claims.get(name);
@@ -84,7 +86,7 @@ export class PortClaims {
         `port ${name} is already in use on this node by container ${other.owner.slice(0, 12)}; publish another port or stop that container`,
       );
     }
-    // Noted before anything is waited for, so that two containers never get the same.
+    // Recorded before the first await, so that two containers never get the same port.
     const claim: Claim = { owner, socket: undefined };
     this.#claims.set(name, claim);
     try {
@@ -99,13 +101,13 @@ export class PortClaims {
       }
       throw new SwarmError(
         "FailedPrecondition",
-        `port ${name} is already in use on this node by a program outside of tsswarm; stop it or publish another port`,
+        `port ${name} is already in use on this node by a process outside of tsswarm; stop it or publish another port`,
         { cause: error },
       );
     }
   }
 
-  /** For a container that runs already: the port stays its own whoever holds it. The answer says what stands against it. */
+  /** Claims the port for a running container, even if it cannot be bound. Returns the reason if binding failed. */
   async keep(port: HostPort, owner: string): Promise<string | undefined> {
     try {
       await this.hold(port, owner);
@@ -117,7 +119,7 @@ export class PortClaims {
     }
   }
 
-  /** Only the owner can; again is nothing. */
+  /** Does nothing unless `owner` owns the port. */
   async release(port: HostPort, owner: string): Promise<void> {
     const claim = this.#claims.get(nameOf(port));
     if (claim?.owner !== owner) return;
@@ -161,7 +163,7 @@ async function closed({ socket }: Claim): Promise<void> {
 
 function holdTcp(port: HostPort): Promise<Server> {
   return new Promise((resolve, reject) => {
-    // Only when the redirection is missing does a client get here; better refused than left waiting.
+    // A client only gets here if the DNAT rule is missing. A reset is better than leaving it waiting.
     const server = createServer((client) => client.resetAndDestroy());
     server.on("error", reject);
     server.listen({ port: port.publishedPort, host: port.hostIp ?? EVERYWHERE, exclusive: true }, () =>

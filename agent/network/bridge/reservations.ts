@@ -1,5 +1,5 @@
-// Which container of this node has which address and which published ports, in memory and in one JSON file, so that a
-// restarted agent knows what its running containers hold. Containers do not survive a loss of power: nothing is synced.
+// Stores each container's address and published ports in a JSON file, so that a restarted agent knows what its running
+// containers hold. The file is not synced, because containers do not survive a power failure either.
 
 import { mkdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -10,7 +10,7 @@ import { PortConfig } from "../../../proto/gen/specs.ts";
 
 export interface Reserved {
   readonly address: string;
-  /** Absent: it has none by the bridge. */
+  /** Absent if the container has no IPv6 address on the bridge. */
   readonly addressV6?: string;
   readonly ports: readonly PortConfig[];
 }
@@ -35,13 +35,16 @@ export class ReservationFile {
     this.#logger = options.logger;
   }
 
-  /** Empty where there is no file. A damaged one is told and taken for empty: what runs is then cut off, and no address is given out twice. */
+  /**
+   * A missing file reads as empty. So does a corrupt one, which is logged. Running containers are then disconnected, so
+   * no address is assigned twice.
+   */
   async read(): Promise<SavedNetwork> {
     const empty: SavedNetwork = { subnet: undefined, subnetV6: undefined, lastOffset: 0, reserved: new Map() };
     try {
       const saved = JSON.parse(await readFile(join(this.#dir, FILE), "utf8")) as {
         readonly subnet?: string;
-        /** A daemon without IPv6 on the bridge wrote neither this nor the addresses of it. */
+        /** A daemon without IPv6 on the bridge wrote neither this field nor IPv6 addresses. */
         readonly subnetV6?: string;
         readonly lastOffset?: number;
         readonly reserved?: Readonly<
@@ -56,12 +59,12 @@ export class ReservationFile {
       return { subnet, subnetV6, lastOffset, reserved: new Map(reserved) };
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code === "ENOENT") return empty;
-      this.#logger.error("the reservations of addresses cannot be read and are made anew", { error: errorText(error) });
+      this.#logger.error("failed to read address reservations; starting with none", { error: errorText(error) });
       return empty;
     }
   }
 
-  /** Settles when this state or a later one is in the file. Calls while a write is under way share the next one. */
+  /** Resolves once this state or a later one is written. Calls made during a write share the next write. */
   async write(state: SavedNetwork): Promise<void> {
     const isFirst = this.#next === undefined;
     this.#next = state;
@@ -80,7 +83,7 @@ export class ReservationFile {
       await writeAtomic(path, JSON.stringify(saved), { sync: false, mode: 0o666 });
     } catch (error) {
       const code = (error as NodeJS.ErrnoException).code === "ENOSPC" ? "ResourceExhausted" : "Internal";
-      throw new SwarmError(code, `the addresses of containers cannot be written down: ${errorText(error)}`, {
+      throw new SwarmError(code, `failed to save container address reservations: ${errorText(error)}`, {
         cause: error,
       });
     }

@@ -1,5 +1,5 @@
-// The node's nf_tables tables, one a family: published ports in a map, so that publishing one is one element; the way out for containers;
-// and the host's own firewall told to let our bridge pass. All as messages, pure.
+// Builds the netlink messages for the default bridge's nftables tables, one per address family: a map with one element
+// per published port, masquerading for outbound traffic, and accept rules for the host's firewall. Pure.
 
 import {
   type MapElement,
@@ -44,7 +44,7 @@ export const PORTS: Readonly<Record<Family, TableName & { readonly map: string }
   v4: { ...TABLES.v4, map: "ports" },
   v6: { ...TABLES.v6, map: "ports" },
 };
-/** How our rules in the host's chains are known again. */
+/** The comment that identifies our rules in the host's chains. */
 export const MARK = "tsswarm: containers of this node";
 
 const { TYPE } = nftablesSets;
@@ -68,10 +68,10 @@ export const CHAINS: Readonly<Record<Chain, Parameters<typeof nftables.addBaseCh
   postrouting: { type: "nat", hook: nftables.HOOK.POSTROUTING, priority: PRIORITY.SRCNAT },
 };
 
-/** CIDR form. */
+/** In CIDR notation. */
 export interface Subnets {
   readonly v4: string;
-  /** Absent: containers have no IPv6 by the bridge. */
+  /** Undefined if the bridge has no IPv6. */
   readonly v6: string | undefined;
 }
 
@@ -81,7 +81,7 @@ export interface TableOptions {
   readonly subnet: string;
 }
 
-/** The rules of the table of one family, chain by chain in their order. None of them is about one container. */
+/** Returns the rules of one family's table, in order within each chain. None is specific to a container. */
 export function tableRules({ bridge, family, subnet }: TableOptions): readonly TableRule<Chain>[] {
   const name = interfaceName(bridge);
   const fromBridge = [meta(META.IIFNAME, R.A), compare(R.A, name)];
@@ -126,7 +126,7 @@ export function tableRules({ bridge, family, subnet }: TableOptions): readonly T
     : [...notLedOn<Chain>({ incoming: "prerouting", own: "output" }), ...common];
 }
 
-/** Leads a packet to where the map says for the key in the registers. */
+/** DNATs a packet to the map's value for the key in the registers. */
 export function toMappedPort(family: Family, map: string): readonly Expression[] {
   const place = family === "v4" ? { family: NF_FAMILY.IPV4, port: R.B } : { family: NF_FAMILY.IPV6, port: R.E };
   return [
@@ -143,7 +143,7 @@ export function portMap(family: Family): Parameters<typeof nftables.addMap>[1] {
   };
 }
 
-/** Both tables with these ports, made anew whatever there was; for one transaction. */
+/** Returns one transaction that recreates both tables with these ports. */
 export function tableMessages(
   options: { readonly bridge: string; readonly subnets: Subnets },
   elements: readonly PortElement[],
@@ -156,12 +156,12 @@ export function tableMessages(
   ];
 }
 
-/** Takes both tables away, whether they are there or not. */
+/** Deletes both tables, whether or not they exist. */
 export function dropTables(): readonly Message[] {
   return [...dropTable(TABLES.v4), ...dropTable(TABLES.v6)];
 }
 
-/** The families that containers have, with their subnets. */
+/** Returns the enabled address families with their subnets. */
 export function familiesOf({ v4, v6 }: Subnets): readonly (readonly [Family, string])[] {
   return v6 === undefined
     ? [["v4", v4]]
@@ -188,7 +188,7 @@ export function addPorts(elements: readonly PortElement[]): readonly Message[] {
   return chunked(elements).map(([family, part]) => nftables.addElements(PORTS[family], part));
 }
 
-/** One that is not there fails the transaction. */
+/** A missing element fails the transaction. */
 export function removePorts(elements: readonly PortElement[]): readonly Message[] {
   return chunked(elements).map(([family, part]) =>
     nftables.deleteElements(
@@ -198,7 +198,7 @@ export function removePorts(elements: readonly PortElement[]): readonly Message[
   );
 }
 
-/** An attribute holds at most 64 KiB, so many elements go in several messages. */
+/** A netlink attribute holds at most 64 KiB, so long lists are split across messages. */
 function chunked(elements: readonly PortElement[]): readonly (readonly [Family, readonly PortElement[]])[] {
   return (["v4", "v6"] as const).flatMap((family) => {
     const own = elements.filter((element) => element.family === family);
@@ -210,12 +210,12 @@ function chunked(elements: readonly PortElement[]): readonly (readonly [Family, 
   });
 }
 
-/** An element of the map of one family. */
+/** An element of one family's port map. */
 export interface PortElement extends MapElement {
   readonly family: Family;
 }
 
-/** The elements that publish a port of a container: one for each of its addresses. */
+/** Returns the map elements that publish a port, one per container address. */
 export function portElements(port: PortConfig, { v4, v6 }: Pair): readonly PortElement[] {
   const key = elementKey({ protocol: protocolName(port.protocol), port: port.publishedPort });
   const element = (family: Family, address: string): PortElement => ({
@@ -227,9 +227,9 @@ export function portElements(port: PortConfig, { v4, v6 }: Pair): readonly PortE
 }
 
 /**
- * Rules at the head of a chain of the host that let our bridge's packets pass it; what comes in to containers is decided in our
- * own table. A name that ends with "+" stands for all devices whose names begin so, as iptables has it. Only what iptables can read too:
- * anything else in a table of its own makes it refuse the whole table.
+ * Inserts rules at the top of a host chain that accept the interface's packets. Our own table filters inbound traffic.
+ * As in iptables, a name that ends with "+" matches by prefix. The rules use only expressions that iptables can parse,
+ * because any other makes it reject the whole table.
  */
 export function passMessages(
   chain: ChainName,

@@ -1,14 +1,14 @@
-// Whether this node's kernel can lead SCTP to containers.
+// Detects whether this node's kernel can DNAT SCTP to containers.
 
 import { existsSync } from "node:fs";
 
 export const NO_SCTP =
-  "SCTP ports cannot be published on this node: its kernel does not track SCTP connections; keep the service to nodes whose kernel does (CONFIG_NF_CT_PROTO_SCTP), or use tcp or udp";
+  "SCTP ports cannot be published on this node: its kernel does not track SCTP connections; constrain the service to nodes with CONFIG_NF_CT_PROTO_SCTP, or use tcp or udp";
 
 /**
- * Ports of SCTP are translated by the kernel's connection tracking where it was built with CONFIG_NF_CT_PROTO_SCTP, which has these
- * settings; else a packet would reach the container at the published port's number instead of the target's, or not at all. Sockets of SCTP
- * are not needed. To be asked when the node's tables are there, which bring connection tracking along.
+ * Conntrack translates SCTP ports only with CONFIG_NF_CT_PROTO_SCTP, which also provides this sysctl. Without it, a
+ * packet would arrive on the published port instead of the target port, or not at all. SCTP sockets are not needed.
+ * Call this after the node's tables exist, since they load conntrack.
  */
 export function leadsSctp(): boolean {
   return existsSync("/proc/sys/net/netfilter/nf_conntrack_sctp_timeout_established");

@@ -2,10 +2,10 @@
 
 import { type IpRange, overlaps, toIpRange } from "../../../proto/base/ip.ts";
 
-/** Tried in order. Networks of the cluster get none of these: managers keep fd00:254::/32 for what nodes use inside. */
+/** Tried in order. Cluster networks never get these, because managers reserve fd00:254::/32 for node-internal use. */
 export const CANDIDATES_V6: readonly string[] = Array.from({ length: 16 }, (_, index) => `fd00:254:${index + 1}::/64`);
 
-/** The destinations of /proc/net/ipv6_route that do not go out by `bridge`; the default route is none. */
+/** Parses the destinations in /proc/net/ipv6_route, except the default route and routes via `bridge`. */
 export function routesV6Of(table: string, bridge: string): readonly IpRange[] {
   return table
     .split("\n")
@@ -19,7 +19,7 @@ export function routesV6Of(table: string, bridge: string): readonly IpRange[] {
     .filter(({ prefix }) => prefix > 0);
 }
 
-/** Whether none of these routes leads to an address of the subnet (CIDR form). */
+/** Whether `subnet` (CIDR) overlaps none of the routes. */
 export function isFreeV6(subnet: string, routes: readonly IpRange[]): boolean {
   const range = toIpRange(subnet);
   return !routes.some((route) => overlaps(route, range));

@@ -1,9 +1,9 @@
-// The addresses of the node's bridge: which subnet it has, and which address is the next to give away. Pure.
+// Chooses the default bridge's IPv4 subnet and allocates addresses in it. Pure.
 
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { type IpRange, networkOf, parseCidr, printAddress, printCidr, toIpRange } from "../../../proto/base/ip.ts";
 
-/** Tried in order; the first that overlaps no route of the host is taken. */
+/** Tried in order. The first that overlaps no host route is used. */
 export const CANDIDATES: readonly string[] = [
   ...Array.from({ length: 14 }, (_, index) => `172.${30 - index}.0.0/16`),
   ...Array.from({ length: 16 }, (_, index) => `10.${200 + index}.0.0/16`),
@@ -27,8 +27,8 @@ export function gatewayOf(subnet: IpRange): string {
 }
 
 /**
- * The next free address after `last`, around the subnet: one that was given back rests as long as it can. Throws
- * ResourceExhausted when none is left.
+ * Returns the next free address after `last`, wrapping around, so that a released address is reused as late as
+ * possible. Throws ResourceExhausted if none is free.
  */
 export function nextAddress(
   subnet: IpRange,
@@ -43,7 +43,7 @@ export function nextAddress(
   }
   throw new SwarmError(
     "ResourceExhausted",
-    `no address is left in ${printCidr(subnet)}, the subnet of this node's bridge: ${options.taken.size} are in use`,
+    `no free address in ${printCidr(subnet)}, the subnet of this node's bridge: ${options.taken.size} are in use`,
   );
 }
 
@@ -51,7 +51,7 @@ export function offsetOf(subnet: IpRange, address: string): number {
   return Number(toIpRange(address).address - subnet.address);
 }
 
-/** The destinations of /proc/net/route (hexadecimal, little-endian) that do not go out by `bridge`; the default route is none. */
+/** Parses the destinations in /proc/net/route (little-endian hex), except the default route and routes via `bridge`. */
 export function routesOf(table: string, bridge: string): readonly IpRange[] {
   return table
     .split("\n")

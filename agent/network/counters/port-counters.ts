@@ -1,5 +1,6 @@
-// The kernel's counters of published ports. They have a table of their own, which is there while there are ports: the tables that lead
-// packets are made anew at times, and counters would go with them. What the kernel refuses is logged: a port serves without its counters.
+// Kernel traffic counters for published ports. They have their own table, which exists only while ports are published,
+// because recreating the NAT tables would reset them. Kernel errors are only logged, since a port works without its
+// counters.
 
 import { isDeepStrictEqual } from "node:util";
 import { type NetworkWorker, nftables, nftablesSets } from "../../../native/index.ts";
@@ -20,7 +21,7 @@ export interface CountedPort {
   readonly owner: PortOwner;
 }
 
-/** Without an owner until the port that an earlier daemon left is adopted. */
+/** `owner` is undefined until a port left by a previous daemon is adopted. */
 export type PortCount = Omit<CountedPort, "owner"> & { readonly owner: PortOwner | undefined } & Readonly<
     Record<"connections" | "receivedBytes" | "sentBytes", number>
   >;
@@ -38,9 +39,9 @@ export class PortCounters {
   readonly #space: MeshSpace;
   readonly #logger: Logger;
   readonly #turn = new Slots(1);
-  /** By their keys in hex. A kind that is absent keeps what an earlier daemon left. */
+  /** Ports by hex key. For a kind that is not set yet, the previous daemon's ports are kept. */
   readonly #wanted = new Map<PortKind, ReadonlyMap<string, PortOwner>>();
-  /** How many ports the table should have. */
+  /** The number of ports that the table should have. */
   #size = 0;
   #last: readonly PortCount[] = [];
   #isFailing = false;
@@ -50,7 +51,7 @@ export class PortCounters {
     this.#logger = options.logger;
   }
 
-  /** From now on these and no others of their kind. */
+  /** Replaces the counted ports of this kind. */
   async count(kind: PortKind, list: readonly CountedPort[]): Promise<void> {
     const ports = new Map(list.map((port) => [elementKey(port).toString("hex"), port.owner]));
     if (isDeepStrictEqual(this.#wanted.get(kind), ports)) return;
@@ -58,12 +59,12 @@ export class PortCounters {
     await this.mend();
   }
 
-  /** Puts back what somebody else took away. */
+  /** Restores anything that was removed externally. */
   mend(): Promise<void> {
     return this.#attempt(() => this.#write(), NEVER);
   }
 
-  /** Mends what it finds missing. When the kernel does not answer, the counts stand still. */
+  /** Reads the counters and repairs the table if needed. Returns the previous counts if the kernel request fails. */
   async read(signal: AbortSignal): Promise<readonly PortCount[]> {
     if (this.#size === 0 && !this.#isFailing) return [];
     await this.#attempt(async () => {
@@ -82,7 +83,7 @@ export class PortCounters {
         this.#isFailing = false;
       } catch (error) {
         if (!isSwarmError(error)) throw error;
-        if (!this.#isFailing) this.#logger.warn("published ports cannot be counted", { error: error.message });
+        if (!this.#isFailing) this.#logger.warn("failed to count traffic on published ports", { error: error.message });
         this.#isFailing = true;
       }
     }, signal);

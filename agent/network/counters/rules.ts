@@ -1,5 +1,5 @@
-// A table that counts what comes in at published ports, and decides nothing. Each port is an element with a counter in three sets. A
-// connection is translated on the node where it came in and on no other, so it is counted once. Pure.
+// Builds an nftables table that counts traffic on published ports and filters nothing. Each port is an element with a
+// counter in three sets. A connection is translated only on the node where it arrived, so it is counted once. Pure.
 
 import { expressions, nftables, nftablesSets, statements } from "../../../native/index.ts";
 import { PROTOCOL_NUMBER } from "../../../proto/model/port.ts";
@@ -20,14 +20,17 @@ const { HOOK } = nftables;
 const { TYPE } = nftablesSets;
 
 export const TABLE: TableName = { family: nftables.FAMILY.INET, table: "tsswarm-count" };
-/** Each lists its ports in a set that no rule reads, for the next daemon. A port that several have belongs to the first. */
+/**
+ * Each kind lists its ports in a set that no rule reads, for the next daemon. A port in several kinds belongs to the
+ * first.
+ */
 export const KINDS = ["ingress", "host", "machine"] as const;
 export type PortKind = (typeof KINDS)[number];
 export const SETS = ["connections", "received", "sent"] as const;
 const BASE_CHAINS = {
-  // A chain of this type sees the first packet of a connection and no other.
+  // A nat chain sees only the first packet of a connection.
   first: { type: "nat", hook: HOOK.POSTROUTING, to: "begun" },
-  // Every packet passes one of these: it leaves by a device, or is an answer to a client on this node.
+  // Every packet passes one of these two: it either leaves on an interface or is a reply to a local client.
   postrouting: { type: "filter", hook: HOOK.POSTROUTING, to: "traffic" },
   input: { type: "filter", hook: HOOK.INPUT, to: "traffic" },
 } as const;
@@ -44,7 +47,7 @@ export const RULES: readonly TableRule[] = [
     comment: "what came by a published port",
     expressions: [...TRANSLATED, statements.goto(to)],
   })),
-  // nft cannot read its own listing of such a rule unless it names the protocol.
+  // nft cannot parse its own listing of such a rule unless the rule names the protocol.
   ...Object.entries(PROTOCOL_NUMBER).flatMap(([protocol, number]) =>
     SETS.map((name) => ({
       chain: COUNTED[name].chain,
@@ -59,7 +62,7 @@ export const RULES: readonly TableRule[] = [
   ),
 ];
 
-/** Without ports, made anew whatever there was. */
+/** Recreates the table with no ports. */
 export function counterTable(): readonly Message[] {
   const key = { type: (TYPE.PROTOCOL << 6) | TYPE.SERVICE, length: 8 };
   return [

@@ -1,42 +1,42 @@
-// Macvlan devices of containers that have ended. A device of that kind is in the container's namespace alone, which lives on as long as
-// a connection in it does: one whose other end has stopped reading holds it for minutes, and with it the MAC and the addresses that the
-// next container is to have. So each namespace is given a number while it can be named by a process.
+// Deletes the macvlan interfaces of exited containers. Such an interface exists only in the container's namespace,
+// which lives as long as any connection in it. A peer that stops reading can hold it for minutes, along with the MAC
+// and addresses that the next container needs. So each namespace is assigned an ID (nsid) while it still has a process.
 
 import { rtnetlink, rtnetlinkLinks, rtnetlinkNamespaces } from "../../../native/index.ts";
 import { isSwarmError } from "../../../proto/base/errors.ts";
 import type { MeshSpace } from "../mesh/mesh-space.ts";
 
 const KIND = "macvlan";
-/** Of a number that no namespace has any more. */
+/** The errno for an ID whose namespace no longer exists. */
 const GONE = "EINVAL";
 
 export class LeftDevices {
   readonly #space: MeshSpace;
   readonly #where: "host" | "ingress";
-  /** Numbers of namespaces, by the MAC of the device there. */
+  /** Namespace IDs by the MAC of the interface in them. */
   readonly #numbers: Map<string, number> = new Map();
 
-  /** `where`: the namespace of what the devices stand on. */
+  /** `where` is the namespace of the parent interface. */
   constructor(space: MeshSpace, where: "host" | "ingress") {
     this.#space = space;
     this.#where = where;
   }
 
-  /** To be called while the container runs, also by a daemon that finds it running. */
+  /** Call this while the container runs, including when a restarted daemon finds it running. */
   async note(mac: string, pid: number): Promise<void> {
     await this.#space.ensure(this.#where, [rtnetlinkNamespaces.numberNamespace(pid)]);
     const [number] = await this.#numbersOf(rtnetlinkNamespaces.getNamespace(pid));
     if (number !== undefined) this.#numbers.set(mac, number);
   }
 
-  /** The device of a container that has ended. What is gone already is no error. */
+  /** Deletes an exited container's interface if it still exists. */
   async remove(mac: string): Promise<void> {
     const number = this.#numbers.get(mac);
     this.#numbers.delete(mac);
     if (number !== undefined) await this.#removeFrom(number, mac);
   }
 
-  /** Wherever one is that an earlier daemon has left, but for the one of process `pid`. */
+  /** Deletes interfaces with this MAC that a previous daemon left behind, in all namespaces except that of `pid`. */
   async sweep(mac: string, pid: number): Promise<void> {
     const own = await this.#numbersOf(rtnetlinkNamespaces.getNamespace(pid));
     for (const number of await this.#numbersOf(rtnetlinkNamespaces.dumpNamespaces()))
@@ -47,7 +47,7 @@ export class LeftDevices {
     return rtnetlinkNamespaces.namespacesOf(await this.#space.list(this.#where, message));
   }
 
-  /** The number may be another namespace's by now: the MAC tells. */
+  /** The ID may have been reused for another namespace, so match by MAC. */
   async #removeFrom(number: number, mac: string): Promise<void> {
     try {
       const list = await this.#space.list(this.#where, rtnetlinkNamespaces.dumpLinksIn(number));

@@ -1,5 +1,5 @@
-// Networks of driver macvlan: containers are in the network that a device of their node is in, each with an address and a MAC of its own
-// there. Nothing is made on the node, and nothing outlives a container.
+// The macvlan driver. Each container joins the network of a host interface with its own address and MAC. Nothing is
+// created on the host, and nothing outlives the container.
 
 import { type NetworkWorker, rtnetlink, rtnetlinkRouting } from "../../../native/index.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
@@ -23,7 +23,7 @@ export interface MacvlansOptions {
 }
 
 const EVERYWHERE = { v4: "0.0.0.0/0", v6: "::/0" } as const;
-/** In a container: from here on the routing tables of its devices, by their indexes, which are also the priorities of their rules. */
+/** Inside a container, each interface's routing table number and rule priority is this plus the interface index. */
 const FIRST_TABLE = 1_000;
 
 export function isMacvlan(network: NetworkEntry): boolean {
@@ -57,7 +57,7 @@ export class Macvlans implements NetworkPart {
     this.#wired.set(wiring.containerId, { ...wiring, attachments });
   }
 
-  /** The devices end with the container, whatever still holds its namespace. */
+  /** Deletes the container's interfaces even if something still holds its namespace. */
   async detach(containerId: string, signal: AbortSignal): Promise<void> {
     const wiring = this.#wired.get(containerId);
     this.#wired.delete(containerId);
@@ -67,7 +67,7 @@ export class Macvlans implements NetworkPart {
     }
   }
 
-  /** Who else is on the network is told by the network itself. */
+  /** Does nothing, because peers are discovered on the physical network. */
   apply(_table: NetworkTable, _changes: TableChanges, _signal: AbortSignal): Promise<void> {
     return Promise.resolve();
   }
@@ -100,14 +100,14 @@ export class Macvlans implements NetworkPart {
     const { network } = attachment;
     const device = deviceOf(attachment);
     if (device === undefined)
-      throw new SwarmError("FailedPrecondition", `a task on network ${network.name} has no IPv4 address there`);
+      throw new SwarmError("FailedPrecondition", `task has no IPv4 address on network ${network.name}`);
     const parent = network.options[PARENT_OPTION] ?? "";
     const links = rtnetlink.linksOf(await this.#space.list("host", rtnetlink.dumpLinks()));
     const link = links.find(({ name }) => name === parent);
     if (link === undefined)
       throw new SwarmError(
         "FailedPrecondition",
-        `network ${network.name} is on device ${parent}, which this node does not have: keep its services on nodes with the device by a constraint`,
+        `parent interface ${parent} of network ${network.name} does not exist on this node; constrain its services to nodes that have it`,
       );
     const mtu = network.mtu > 0 ? Math.min(network.mtu, link.mtu) : link.mtu;
     const under = { kind: "device" as const, where: "host" as const, index: link.index, mtu, left: this.#left };
@@ -116,7 +116,7 @@ export class Macvlans implements NetworkPart {
     return found;
   }
 
-  /** What comes by the network's gateway is answered by it; where there is no other way out, it is the way out. */
+  /** Routes replies back through the network's gateway, which also becomes the default route if there is no other. */
   async #lead(device: OverlayDevice, to: { readonly network: NetworkEntry; readonly pid: number }): Promise<void> {
     const { network, pid } = to;
     const link = await deviceIn(this.#space, { pid, mac: device.mac });

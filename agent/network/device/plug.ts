@@ -1,5 +1,5 @@
-// A container's device on a network, with its addresses: a macvlan device that stands on a device of the node or of a namespace beside it,
-// or a veth into a bridge there. Made where it is missing, mended where it is not as it should be.
+// Creates or repairs a container's interface on a network, with its addresses. The interface is either a macvlan on a
+// parent in the host or a pinned namespace, or a veth into a bridge there.
 
 import { existsSync } from "node:fs";
 import { rtnetlink, rtnetlinkLinks } from "../../../native/index.ts";
@@ -9,10 +9,10 @@ import type { MeshSpace } from "../mesh/mesh-space.ts";
 import type { OverlayDevice } from "../overlay/overlay-plan.ts";
 
 export interface PlugRequest {
-  /** Its name, for sentences. */
+  /** The network's name, for messages. */
   readonly network: string;
   readonly device: OverlayDevice;
-  /** What the device stands on, or is plugged into. */
+  /** The parent interface or bridge. */
   readonly under: {
     readonly where: "host" | "ingress";
     readonly index: number;
@@ -22,21 +22,22 @@ export interface PlugRequest {
   readonly pid: number;
 }
 
-/** A container has eth0 of the node's bridge. */
+/** eth0 belongs to the default bridge. */
 const FIRST_DEVICE = 1;
 const KINDS: ReadonlySet<string> = new Set(["macvlan", "veth"]);
-/** The node's ends of veths begin so. */
+/** Name prefix of the bridge ends of veths. */
 const VETH = "c-";
 const HAS_V6 = existsSync("/proc/sys/net/ipv6");
 
-/** The answer: what was not as it should be, in words. Throws Unavailable where somebody takes the device away meanwhile. */
+/** Returns a description of each repair. Throws Unavailable if the interface is deleted concurrently. */
 export async function plugDevice(space: MeshSpace, request: PlugRequest): Promise<readonly string[]> {
   const { network, device, under, pid } = request;
   const { mtu } = under;
   const present = await deviceIn(space, { pid, mac: device.mac });
   if (present === undefined) await make(space, request);
   const link = present ?? (await deviceIn(space, { pid, mac: device.mac }));
-  if (link === undefined) throw new SwarmError("Unavailable", `the device on network ${network} went as it was made`);
+  if (link === undefined)
+    throw new SwarmError("Unavailable", `interface on network ${network} was deleted while it was being created`);
   const { index, up } = link;
   if (under.kind === "bridge") await keepPlugged(space, request);
   if (link.mtu !== mtu) await space.route({ pid }, [rtnetlinkLinks.setMtu({ index, mtu })]);
@@ -49,14 +50,14 @@ export async function plugDevice(space: MeshSpace, request: PlugRequest): Promis
     { pid },
     missing.map((each) => rtnetlink.addAddress({ index, ...each })),
   );
-  if (present === undefined) return [`the device of a container on network ${network}`];
+  if (present === undefined) return [`the interface of a container on network ${network}`];
   return [
-    ...(up ? [] : [`a container's device on network ${network} was down`]),
+    ...(up ? [] : [`a container's interface on network ${network} was down`]),
     ...missing.map(({ address }) => `the address ${address} of a container`),
   ];
 }
 
-/** What a container that has ended has of a bridge; its end goes with this one. What is gone already is no error. */
+/** Deletes an exited container's veth pair from the bridge if it still exists. */
 export async function unplugFromBridge(
   space: MeshSpace,
   of: { readonly where: "host" | "ingress"; readonly mac: string },
@@ -64,7 +65,7 @@ export async function unplugFromBridge(
   await space.drop(of.where, [rtnetlink.deleteLink(vethName(of.mac))]);
 }
 
-/** Undefined: the container has none with that MAC. */
+/** Finds the container's interface by MAC. */
 export async function deviceIn(
   space: MeshSpace,
   of: { readonly pid: number; readonly mac: string },
@@ -74,12 +75,12 @@ export async function deviceIn(
   return rtnetlink.linksOf(list).find(({ kind, index }) => KINDS.has(kind) && macs.get(index) === of.mac);
 }
 
-/** Whether this kernel has the address's family. */
+/** Whether the kernel supports the address's family. */
 export function speaks(address: string): boolean {
   return HAS_V6 || !address.includes(":");
 }
 
-/** The kernel has one macvlan device up with a MAC: one that is left of a container before gives way. */
+/** Only one macvlan interface per MAC can be up, so one left by a previous container is deleted. */
 async function setUp(space: MeshSpace, { device, under, pid }: PlugRequest, index: number): Promise<void> {
   const up = [rtnetlink.setUp(index)];
   try {
@@ -91,7 +92,7 @@ async function setUp(space: MeshSpace, { device, under, pid }: PlugRequest, inde
   }
 }
 
-/** A veth may have lost its bridge, with which it was made. */
+/** Reconnects a veth whose bridge was deleted. */
 async function keepPlugged(space: MeshSpace, { device, under }: PlugRequest): Promise<void> {
   const links = rtnetlink.linksOf(await space.list(under.where, rtnetlink.dumpLinks()));
   const end = links.find(({ name }) => name === vethName(device.mac));
@@ -108,15 +109,15 @@ async function make(space: MeshSpace, { device, under, pid }: PlugRequest): Prom
   if (kind === "device") {
     await space.route(where, [rtnetlinkLinks.makeMacvlan({ ...end, mtu, link: index })]);
   } else {
-    // An end that is left over leads to nobody.
+    // Delete any leftover veth with this name.
     await space.drop(where, [rtnetlink.deleteLink(vethName(device.mac))]);
     await space.route(where, [rtnetlink.makeVeth({ name: vethName(device.mac), mtu, master: index, peer: end })]);
   }
-  // On networks of the cluster nobody is a router; on the node's own there may be one.
+  // Cluster networks have no routers, but the host's physical network may.
   if (where === "ingress" && HAS_V6) await space.set({ pid }, [[`net/ipv6/conf/${end.name}/accept_ra`, "0"]]);
 }
 
-/** By the last four bytes of the MAC, which are the address. */
+/** Uses the last four bytes of the MAC, which are the IPv4 address. */
 function vethName(mac: string): string {
   return `${VETH}${mac.split(":").slice(2).join("")}`;
 }

@@ -1,5 +1,5 @@
-// Networks without encapsulation in the kernel of this node: a veth to each container, and routes in a table of their own, which is asked
-// before the node's. What is there says itself what it is for, so that nothing need be remembered of it.
+// The kernel state of direct (unencapsulated) networks: a veth per container, and routes in a dedicated table that is
+// consulted before the main one. All of it can be identified from the kernel, so nothing is stored.
 
 import {
   type NetworkWorker,
@@ -17,22 +17,22 @@ import { MESH } from "../mesh/mesh-names.ts";
 import { macOf } from "../mesh/mesh-plan.ts";
 import { MeshSpace } from "../mesh/mesh-space.ts";
 
-/** The node's ends of veths begin so; the container's address follows, in hexadecimal. */
+/** Name prefix of the host ends of veths. The container's address follows in hex. */
 const VETH = "tsd";
 const VETH_NAME = /^tsd([0-9a-f]{8})$/;
-/** Of the routing table, and of the rule that leads to it. */
+/** The routing table number, which is also the priority of its policy rule. */
 const TABLE = 7_877;
 const PRIORITY = 7_877;
 const MARK = "tsswarm: networks without encapsulation";
 const UNREACHABLE = 7;
 const LOOPBACK_INDEX = 1;
-/** A container has eth0 of the node's bridge. */
+/** eth0 belongs to the default bridge. */
 const FIRST_DEVICE = 1;
 
 export interface DirectVeth {
-  /** Of the container, bare. */
+  /** The container's address, without a prefix length. */
   readonly address: string;
-  /** CIDR form. */
+  /** In CIDR notation. */
   readonly subnet: string;
   readonly mtu: number;
   /** A process in the container's namespace. */
@@ -48,7 +48,7 @@ export class DirectKernel {
     this.#firewall = new HostFirewall({ worker, bridge: `${VETH}+`, mark: MARK });
   }
 
-  /** The device that has the address; undefined: none has. */
+  /** Finds the interface that has this address. */
   async uplink(address: string): Promise<Uplink | undefined> {
     const addresses = rtnetlink.addressesOf(await this.#space.list("host", rtnetlink.dumpAddresses()));
     const holder = addresses.find((each) => each.address === address);
@@ -57,12 +57,12 @@ export class DirectKernel {
     return { index: link.index, address: `${address}/${holder.prefix}`, mtu: link.mtu };
   }
 
-  /** Addresses that veths of this node lead to. */
+  /** Returns the container addresses that have a veth on this node. */
   async plugged(): Promise<readonly string[]> {
     return (await this.#links("host")).flatMap(({ name }) => addressOf(name) ?? []);
   }
 
-  /** The answer: what was not as it should be, in words. */
+  /** Creates or repairs the veth. Returns a description of each repair. */
   async plug(veth: DirectVeth): Promise<readonly string[]> {
     const { address, subnet, mtu, pid } = veth;
     const name = nameOf(address);
@@ -71,7 +71,7 @@ export class DirectKernel {
     let [outside, inside] = [await this.#outside(name), await this.#inside(pid, mac)];
     if (outside === undefined || inside === undefined) {
       found.push(`the veth to ${address}`);
-      // One that is left of a container that had the address before.
+      // Delete any veth left by a previous container with this address.
       await this.#space.drop("host", [rtnetlink.deleteLink(name)]);
       const names = new Set((await this.#links({ pid })).map((link) => link.name));
       let number = FIRST_DEVICE;
@@ -82,7 +82,7 @@ export class DirectKernel {
       ]);
       [outside, inside] = [await this.#outside(name), await this.#inside(pid, mac)];
     }
-    const [here, there] = [defined(outside, "the veth just made"), defined(inside, "the device just made")];
+    const [here, there] = [defined(outside, "the new veth"), defined(inside, "the new interface")];
     if (found.length === 0 && !(here.up && there.up)) found.push(`the veth to ${address} was down`);
     const mtus = [
       ["host", here],
@@ -97,7 +97,7 @@ export class DirectKernel {
       rtnetlinkNeighbours.putNeighbour({ index, address: hop, mac: MESH.gateway.mac }),
       rtnetlinkRouting.putRoute({ to: subnetOf(subnet), via: hop, index, onlink: true, source: address }),
     ]);
-    // Containers are no routers, whatever this node listens to elsewhere.
+    // Containers must not act as routers, even if the host accepts advertisements on other interfaces.
     await this.#space.set("host", [[`net/ipv6/conf/${name}/accept_ra`, "0"]]);
     await this.#space.route("host", [
       rtnetlink.setUp(here.index),
@@ -107,19 +107,19 @@ export class DirectKernel {
     return found;
   }
 
-  /** Its route goes with it. What is not there is no error. */
+  /** Deletes the veth, and with it its route, if it exists. */
   async unplug(address: string): Promise<void> {
     await this.#space.drop("host", [rtnetlink.deleteLink(nameOf(address))]);
   }
 
-  /** Routes to other nodes, and the way to them. The answer: what was not as it should be, in words. */
+  /** Applies the routes to other nodes and their policy rule. Returns a description of each repair. */
   async follow(plan: DirectPlan, uplink: Uplink): Promise<readonly string[]> {
     const found = [...(await this.#space.set("host", [["net/ipv4/ip_forward", "1"]]))];
     const { INET } = rtnetlink.AF;
     const rule = { family: INET, priority: PRIORITY, table: TABLE };
     const rules = rtnetlinkRouting.rulesOf(await this.#space.list("host", rtnetlinkRouting.dumpRules(INET)));
     if (!rules.some(({ table }) => table === TABLE)) {
-      found.push("the rule that leads to the routes of networks without encapsulation");
+      found.push("the policy routing rule for direct networks");
       await this.#space.ensure("host", [rtnetlinkRouting.addRule(rule)]);
     }
     const known = new Map((await this.#routes()).map((route) => [routeText(route), route]));
@@ -134,7 +134,7 @@ export class DirectKernel {
     );
     const missing = [...wanted].filter(([text]) => !known.has(text));
     const stale = [...known].filter(([text]) => !wanted.has(text));
-    found.push(...missing.map(([text]) => text), ...stale.map(([text]) => `${text}, which is no more`));
+    found.push(...missing.map(([text]) => text), ...stale.map(([text]) => `${text} (stale)`));
     for (const [, { to, via, index }] of stale)
       await this.#space.drop("host", [deleting({ to, ...(via === undefined ? {} : { via }), index })]);
     await this.#space.route(
@@ -145,7 +145,7 @@ export class DirectKernel {
     return found;
   }
 
-  /** All of it, whatever there is. */
+  /** Removes all kernel state of direct networks. */
   async remove(): Promise<void> {
     for (const address of await this.plugged()) await this.unplug(address);
     const { INET } = rtnetlink.AF;
@@ -155,12 +155,12 @@ export class DirectKernel {
     await this.#firewall.withdraw();
   }
 
-  /** Whether anything of it is there. */
+  /** Whether any such kernel state exists. */
   async isThere(): Promise<boolean> {
     return (await this.plugged()).length > 0 || (await this.#routes()).length > 0;
   }
 
-  /** But those to containers of this node, which are their veths'. */
+  /** Excludes routes to local containers, which belong to their veths. */
   async #routes(): Promise<readonly rtnetlinkRouting.KnownRoute[]> {
     const list = await this.#space.list("host", rtnetlinkRouting.dumpRoutes(rtnetlink.AF.INET));
     return rtnetlinkRouting
@@ -207,7 +207,7 @@ function routeText({
   readonly via: string | undefined;
   readonly type: number;
 }): string {
-  return type === UNREACHABLE ? `the end of ${to}` : `the route to ${to} by ${via ?? "a veth"}`;
+  return type === UNREACHABLE ? `the unreachable route for ${to}` : `the route to ${to} via ${via ?? "a veth"}`;
 }
 
 function nameOf(address: string): string {

@@ -1,5 +1,5 @@
-// What networks without encapsulation come to on this node, worked out from the leader's table: routes to the containers of other nodes by the
-// addresses of those nodes, and nothing for addresses that nobody has. Pure; knows nothing of the kernel.
+// Computes this node's routes for direct (unencapsulated) networks from the network table. Remote containers are routed
+// via their node's address, and unassigned addresses are unreachable. Pure.
 
 import type { NetworkEntry } from "../../../proto/gen/networks.ts";
 import { isDirect } from "../../../proto/model/network-driver.ts";
@@ -7,25 +7,25 @@ import { subnetOf } from "../mesh/mesh-constants.ts";
 import { addressesOn, pairOf } from "../mesh/mesh-plan.ts";
 import type { NetworkTable } from "../part.ts";
 
-/** Where this node's packets leave it: the address that others send to, with the bits of its network. */
+/** The interface that has the node's data path address. */
 export interface Uplink {
   readonly index: number;
-  /** CIDR form. */
+  /** In CIDR notation. */
   readonly address: string;
-  /** Bytes. */
+  /** In bytes. */
   readonly mtu: number;
 }
 
 export interface DirectPlan {
-  /** By destination in CIDR form: the node that it is reached by; undefined: nobody there. */
+  /** The next hop by destination (CIDR). Undefined means unreachable. */
   readonly routes: ReadonlyMap<string, string | undefined>;
-  /** Addresses of this node's containers, as the table says. */
+  /** Addresses of this node's containers, according to the table. */
   readonly own: ReadonlySet<string>;
-  /** Names of nodes that packets would have to pass a router to, and which get none for that. */
+  /** Names of nodes that are only reachable through a router, and therefore get no routes. */
   readonly beyond: readonly string[];
 }
 
-/** `used`: ids of the networks. */
+/** `used` holds network IDs. */
 export function planDirect(
   table: NetworkTable,
   { used, nodeId, uplink }: { readonly used: ReadonlySet<string>; readonly nodeId: string; readonly uplink: Uplink },
@@ -50,7 +50,7 @@ export function planDirect(
   return { routes, own, beyond: [...beyond].sort() };
 }
 
-/** Ids of the networks without encapsulation that tasks of this node are on, as the table says. */
+/** Returns the IDs of the direct networks that this node's tasks are attached to, according to the table. */
 export function directsOf(table: NetworkTable, nodeId: string): ReadonlySet<string> {
   const direct = new Set([...table.networks.values()].filter((each) => isDirectEntry(each)).map(({ id }) => id));
   if (direct.size === 0) return direct;

@@ -1,5 +1,5 @@
-// Networks without encapsulation on this node (`--opt tsswarm.datapath=direct`): packets of containers go as they are, along routes to the
-// node that has them. What that is in the kernel is direct-kernel.ts's, what it is to be direct-plan.ts's.
+// Direct networks (`--opt tsswarm.datapath=direct`), which route container packets to the destination node without
+// encapsulation. direct-plan.ts computes the desired state and direct-kernel.ts applies it.
 
 import type { NetworkWorker } from "../../../native/index.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
@@ -18,7 +18,7 @@ import {
 export interface DirectOptions {
   readonly worker: NetworkWorker;
   readonly nodeId: string;
-  /** Where packets for containers of this node are sent: a bare address. */
+  /** The address that other nodes route this node's container traffic to. */
   readonly dataPath: { readonly addr: string };
 }
 
@@ -31,7 +31,7 @@ export class Direct implements NetworkPart {
   readonly #kernel: DirectKernel;
   readonly #wired: Map<string, Wiring> = new Map();
   #table: NetworkTable | undefined;
-  /** Whether there may be anything in the kernel. */
+  /** Whether the kernel may hold state for direct networks. */
   #isUsed = true;
 
   constructor(options: DirectOptions) {
@@ -45,7 +45,10 @@ export class Direct implements NetworkPart {
     await this.#follow(table);
   }
 
-  /** Throws FailedPrecondition where a node of the network is behind a router, or this one is not known by an address of its own. */
+  /**
+   * Throws FailedPrecondition if another node on the network is behind a router, or if this node's data path address is
+   * not local.
+   */
   async attach(wiring: Wiring, table: NetworkTable, signal: AbortSignal): Promise<void> {
     const attachments = wiring.attachments.filter(({ network }) => isDirectEntry(network));
     if (attachments.length === 0) return;
@@ -53,14 +56,14 @@ export class Direct implements NetworkPart {
     if (uplink === undefined)
       throw new SwarmError(
         "FailedPrecondition",
-        `network ${attachments[0]?.network.name ?? ""} is without encapsulation, and no device of this node has the address ${this.#options.dataPath.addr} that the others send to (it must be one of IPv4); make the network without --opt tsswarm.datapath`,
+        `network ${attachments[0]?.network.name ?? ""} uses the direct datapath, but the data path address ${this.#options.dataPath.addr} is not an IPv4 address of any interface on this node; create the network without --opt tsswarm.datapath`,
       );
     const used = new Set(attachments.map(({ network }) => network.id));
     const { beyond } = planDirect(table, { used, nodeId: this.#options.nodeId, uplink });
     if (beyond.length > 0)
       throw new SwarmError(
         "FailedPrecondition",
-        `network ${attachments[0]?.network.name ?? ""} is without encapsulation, which needs nodes in one network of their own, and this one reaches ${beyond.slice(0, 8).join(", ")} by a router only; keep the service on nodes beside each other by a constraint, or make the network without --opt tsswarm.datapath`,
+        `network ${attachments[0]?.network.name ?? ""} uses the direct datapath, which requires all nodes to be on the same subnet, but this node reaches ${beyond.slice(0, 8).join(", ")} only through a router; constrain the service to nodes on one subnet, or create the network without --opt tsswarm.datapath`,
       );
     this.#wired.set(wiring.containerId, { ...wiring, attachments });
     await this.#follow(table);
@@ -103,7 +106,7 @@ export class Direct implements NetworkPart {
     this.#wired.clear();
   }
 
-  /** The answer: what was not as the table has it, in words. */
+  /** Returns a description of each difference from the table. */
   async #follow(table: NetworkTable): Promise<readonly string[]> {
     this.#table = table;
     const { nodeId } = this.#options;
@@ -117,7 +120,7 @@ export class Direct implements NetworkPart {
     this.#isUsed = true;
     const uplink = await this.#uplink();
     const plan = uplink === undefined ? EMPTY : planDirect(table, { used, nodeId, uplink });
-    // A veth that is left belongs to a container that ended while no daemon was there.
+    // Any other veth belongs to a container that exited while the daemon was down.
     const kept = new Set([...plan.own, ...this.#addresses()]);
     for (const address of await this.#kernel.plugged()) if (!kept.has(address)) await this.#kernel.unplug(address);
     return this.#kernel.follow(plan, uplink ?? NOWHERE);
@@ -154,10 +157,10 @@ export class Direct implements NetworkPart {
   }
 }
 
-/** Of IPv4, bare. */
+/** Returns the IPv4 address without its prefix length. */
 function addressOf({ network, addresses }: WiredNetwork): string {
   const pair = pairOf(addresses.map(bare));
   if (pair === undefined)
-    throw new SwarmError("FailedPrecondition", `a task on network ${network.name} has no IPv4 address there`);
+    throw new SwarmError("FailedPrecondition", `task has no IPv4 address on network ${network.name}`);
   return pair.v4;
 }

@@ -1,5 +1,5 @@
-// What each address of the networks stands for, as the leader's table says: a service, a task, or a task that is gone. A change of the
-// table costs what it touches. Pure; knows no container and nothing of the kernel.
+// Maps each network address to a service, a task or a removed task, according to the network table. An update costs
+// time proportional to the entries that changed. Pure.
 
 import type { EndpointEntry, NetworkEntry, ServiceEntry } from "../../../proto/gen/networks.ts";
 import { addressesOn, bare, pairOf } from "../mesh/mesh-plan.ts";
@@ -8,16 +8,16 @@ import type { NetworkTable, TableChanges } from "../part.ts";
 import { Seen } from "../table/seen.ts";
 
 export type Meaning =
-  /** A virtual address, and the addresses of the tasks that serve, in order. */
+  /** A virtual IP, with the sorted addresses of its serving tasks. */
   | { readonly kind: "service"; readonly backends: readonly string[] }
   | { readonly kind: "task" }
-  /** It was a task's, and nobody has it: what is still sent there is reset. */
+  /** The unassigned address of a removed task. Connections to it are reset. */
   | { readonly kind: "gone" };
 
-/** Addresses whose meaning changed, by network. */
+/** Addresses whose target changed, by network ID. */
 export type ChangedAddresses = ReadonlyMap<string, ReadonlySet<string>>;
 
-/** Addresses of tasks that are gone, remembered for each network; the oldest are forgotten first. */
+/** How many addresses of removed tasks are remembered per network. The oldest are evicted first. */
 const GONE_MAX = 1_000;
 const TASK: Meaning = { kind: "task" };
 const GONE: Meaning = { kind: "gone" };
@@ -33,7 +33,7 @@ interface Known {
   readonly places: Map<string, Map<string, Place>>;
   readonly virtual: Map<string, Extract<Meaning, { readonly kind: "service" }>>;
   readonly virtualOf: Map<string, readonly string[]>;
-  /** How many tasks have the address: a successor may come before its predecessor has gone. */
+  /** The number of tasks with each address. A replacement can appear before its predecessor is removed. */
   readonly living: Map<string, number>;
   readonly gone: Set<string>;
 }
@@ -48,7 +48,7 @@ export class Directory {
   };
   #changed = new Map<string, Set<string>>();
 
-  /** `nodeId`: of the node that it is asked on. */
+  /** `nodeId` is the local node. */
   constructor(nodeId: string) {
     this.#nodeId = nodeId;
   }
@@ -61,7 +61,7 @@ export class Directory {
     return known?.gone.has(address) === true ? GONE : undefined;
   }
 
-  /** Those of services, and of tasks that are gone. */
+  /** Returns the addresses of services and removed tasks. */
   addressesOn(networkId: string): readonly string[] {
     const known = this.#networks.get(networkId);
     return known === undefined ? [] : [...known.virtual.keys(), ...known.gone];
@@ -95,7 +95,7 @@ export class Directory {
     return changed;
   }
 
-  /** A network that this node hears of for the first time: entries on it may have been known by others of their networks. */
+  /** Indexes a new network. Its entries may already be in the table because of their other networks. */
   #begin(network: NetworkEntry, table: NetworkTable): void {
     if (network.ingress) return;
     const known: Known = {
@@ -115,7 +115,7 @@ export class Directory {
     return new Set(places.flatMap(({ networkId }) => this.#networks.get(networkId) ?? []));
   }
 
-  /** Each task once: one that is counted already is counted anew. */
+  /** Counts each task once, replacing its previous entry. */
   #place(
     known: Known,
     { before, after }: { readonly before: EndpointEntry | undefined; readonly after: EndpointEntry | undefined },

@@ -7,7 +7,7 @@ import type { Logger } from "../../../proto/base/log.ts";
 import { type ContainerPort, FLOW_PROTOCOLS, protocolOf, stalePortFlows } from "./port-flows.ts";
 
 const FAMILIES = [rtnetlink.AF.INET, rtnetlink.AF.INET6];
-/** In one request, so that the socket has room for every acknowledgement. */
+/** Deletions per request, so that all acknowledgements fit in the socket buffer. */
 const DELETIONS_MAX = 1_000;
 
 /** `own` holds the node's addresses. */
@@ -41,7 +41,10 @@ export async function deleteFlows(
   }
 }
 
-/** Moves the steady senders of these ports to their containers. A failure is logged: it must not fail a start or a removal. */
+/**
+ * Moves the active flows of these ports to their containers. Failures are only logged, so they cannot fail a start or
+ * removal.
+ */
 export async function redirectFlows(
   { worker, logger }: { readonly worker: NetworkWorker; readonly logger: Logger },
   ports: readonly ContainerPort[],
@@ -51,7 +54,7 @@ export async function redirectFlows(
     await deleteFlows(worker, protocols, (connections, own) => stalePortFlows(connections, { ports, own }));
   } catch (error) {
     if (!isSwarmError(error)) throw error;
-    logger.warn("cannot delete the tracked flows of a published port; its UDP clients may need a new source port", {
+    logger.warn("failed to delete conntrack entries of a published port; its UDP clients may need a new source port", {
       error: errorText(error),
     });
   }

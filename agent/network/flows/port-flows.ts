@@ -1,5 +1,6 @@
-// Finds the connection-tracking entries that send a published port's clients to the wrong place. The kernel translates a flow
-// once, at its first packet. UDP and SCTP flows are not reset, so a steady sender keeps its entry until it is deleted. Pure.
+// Finds the conntrack entries that send a published port's clients to the wrong destination. The kernel translates a
+// flow once, at its first packet. UDP and SCTP flows are not reset, so an active sender keeps its entry until it is
+// deleted. Pure.
 
 import type { conntrack } from "../../../native/index.ts";
 import type { PortConfig } from "../../../proto/gen/specs.ts";
@@ -21,9 +22,9 @@ export interface Delivery {
 /** A port that one container publishes on this node. */
 export interface ContainerPort {
   readonly port: PortConfig;
-  /** "0.0.0.0" and "::" mean every address of that family. Absent: every address of the node. */
+  /** "0.0.0.0" and "::" mean all addresses of that family. If absent, all addresses of the node. */
   readonly hostIp?: string;
-  /** The container's. Empty: the port is no longer published. */
+  /** The container's addresses. Empty if the port is no longer published. */
   readonly addresses: readonly string[];
 }
 

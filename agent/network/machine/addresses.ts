@@ -1,26 +1,26 @@
-// Which subnets a new network of this machine gets, and which address a container gets there. Pure.
+// Allocates subnets to new local networks and addresses to their containers. Pure.
 
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { type IpRange, covers, overlaps, printAddress, printCidr, toIpRange } from "../../../proto/base/ip.ts";
 import { IpamConfig, type NetworkSpec } from "../../../proto/gen/specs.ts";
 import { complete, isHostIn, partsOf } from "../../../proto/model/ipam.ts";
 
-/** Docker's, in smaller parts: a bridge has 1,023 ports at most. */
+/** Docker's default pools, split into smaller subnets because a bridge has at most 1,023 ports. */
 const POOLS = {
   32: { prefix: 20, bases: ["172.18.0.0/15", "172.20.0.0/14", "172.24.0.0/13", "192.168.0.0/16"] },
   128: { prefix: 64, bases: ["fd00:254:100::/48"] },
 } as const;
 
 export interface UsedSubnet {
-  /** CIDR form. */
+  /** In CIDR notation. */
   readonly subnet: string;
-  /** "network web" */
+  /** The owner, for messages: "network web". */
   readonly by: string;
-  /** A route to much that is far away, as VPNs have them: who names a part of it may have that. */
+  /** A broad route to remote networks, as VPNs install. A user may still request a subnet inside it. */
   readonly isWide: boolean;
 }
 
-/** Throws PermissionDenied, as Docker does, for a subnet that somebody has, and ResourceExhausted when none is left. */
+/** Throws PermissionDenied for a subnet that is in use, as Docker does, and ResourceExhausted if none is free. */
 export function allotSubnets(spec: NetworkSpec, used: readonly UsedSubnet[]): readonly IpamConfig[] {
   const others = used.map((each) => ({ ...each, range: toIpRange(each.subnet) }));
   return (spec.ipv6 ? ([32, 128] as const) : ([32] as const)).map((bits) => {
@@ -43,20 +43,20 @@ function freeSubnet(bits: 32 | 128, others: readonly { readonly range: IpRange }
       if (!others.some(({ range }) => overlaps(range, part))) return printCidr(part);
   throw new SwarmError(
     "ResourceExhausted",
-    "all predefined address pools have been fully subnetted: remove networks with `network prune`, or name a --subnet",
+    "all predefined address pools have been fully subnetted: remove networks with `network prune`, or specify --subnet",
   );
 }
 
 export interface AddressQuestion {
-  /** Its name. */
+  /** The network's name. */
   readonly network: string;
-  /** Bare; empty: any. */
+  /** The requested address without a prefix length, or empty for any. */
   readonly asked: string;
-  /** Who has them, by bare address. */
+  /** The owner of each assigned address. */
   readonly taken: ReadonlyMap<string, string>;
 }
 
-/** CIDR form. The lowest that is free, as with Docker: a container that starts again mostly has what it had. */
+/** Returns the lowest free address (CIDR), as Docker does, so a restarted container usually keeps its address. */
 export function chooseAddress(
   { gateway, ipRange, subnet }: IpamConfig,
   { asked, network, taken }: AddressQuestion,
@@ -78,7 +78,6 @@ export function chooseAddress(
   );
 }
 
-/** The one way to write an address. */
 export function canonical(address: string): string {
   return printAddress(toIpRange(address));
 }

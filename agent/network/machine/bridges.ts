@@ -1,4 +1,4 @@
-// The bridges of this machine's own networks in the kernel, with their addresses and their way through the host's firewall.
+// Manages the bridge devices of local networks, with their addresses and host firewall rules.
 
 import { type NetworkWorker, rtnetlink, rtnetlinkRouting } from "../../../native/index.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
@@ -13,7 +13,10 @@ import type { UsedSubnet } from "./addresses.ts";
 import { DEVICE_PREFIX, OPTION, bridgeOf } from "./network.ts";
 
 const { INET, INET6 } = rtnetlink.AF;
-/** Prefixes of routes: a shorter one than the first says which way is out, than the second that it is no single network. */
+/**
+ * Route prefix lengths. A route shorter than `narrow` acts as a default route, and one shorter than `lan` is not a
+ * single network.
+ */
 const ROUTE = { narrow: 8, lan: 16 } as const;
 
 export class Bridges {
@@ -29,14 +32,14 @@ export class Bridges {
     return rtnetlink.linksOf(await this.#space.list("host", rtnetlink.dumpLinks()));
   }
 
-  /** From whatever state it is in. */
+  /** Creates the bridge or repairs it. */
   async make(network: NetworkEntry): Promise<void> {
     const { gateways, mtu, subnets } = network;
     const name = bridgeOf(network);
     await this.#space.ensure("host", [rtnetlink.makeBridge({ name, mtu, mac: macOf(gateways[0] ?? "") })]);
     const [link] = rtnetlink.linksOf(await this.#space.list("host", rtnetlink.getLink(name)));
     if (link?.kind !== "bridge")
-      throw new SwarmError("FailedPrecondition", `the network device ${name} is no bridge; rename or remove it`);
+      throw new SwarmError("FailedPrecondition", `network interface ${name} is not a bridge; rename or remove it`);
     const hasV6 = subnets.length > 1;
     await this.#space.set("host", [[`net/ipv4/conf/${name}/route_localnet`, "1"], ...settingsV6(name, hasV6)]);
     const own = subnets.map((subnet, at) => ({ address: gateways[at] ?? "", prefix: toIpRange(subnet).prefix }));
@@ -51,7 +54,7 @@ export class Bridges {
     if (named !== undefined) await this.#hostFirewall(named).withdraw();
   }
 
-  /** Those whose bridge is gone, is down or lacks an address. */
+  /** Returns the networks whose bridge is missing, is down or lacks an address. */
   async broken(networks: readonly NetworkEntry[]): Promise<readonly NetworkEntry[]> {
     if (networks.length === 0) return [];
     const up = new Map((await this.links()).filter((link) => link.up).map(({ index, name }) => [index, name]));
@@ -65,14 +68,14 @@ export class Bridges {
       await this.#hostFirewall(name).pass();
   }
 
-  /** What this machine has routes to. */
+  /** Returns the subnets that the host has routes to. */
   async routed(): Promise<readonly UsedSubnet[]> {
     return rtnetlinkRouting
       .routesOf(await this.#dump(rtnetlinkRouting.dumpRoutes))
       .filter(({ to }) => toIpRange(to).prefix >= ROUTE.narrow)
       .map(({ to, via }) => ({
         subnet: to,
-        by: "this machine's routes",
+        by: "the host's routes",
         isWide: via !== undefined || toIpRange(to).prefix < ROUTE.lan,
       }));
   }
@@ -86,7 +89,7 @@ export class Bridges {
   }
 }
 
-/** Of a device on one of these networks, where nobody is a router. */
+/** The IPv6 sysctls for an interface on a local network, where router advertisements are not trusted. */
 export function settingsV6(device: string, hasV6: boolean): readonly (readonly [string, string])[] {
   if (!speaks("::")) return [];
   return [

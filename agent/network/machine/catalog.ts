@@ -1,4 +1,4 @@
-// The networks that this machine has: made, found and removed, kept on the disk, and kept in the kernel as they should be.
+// Creates, finds and removes local networks, stores them on disk and keeps their kernel state repaired.
 
 import type { Clock } from "../../../proto/base/clock.ts";
 import { SwarmError, errorText, isSwarmError } from "../../../proto/base/errors.ts";
@@ -26,7 +26,7 @@ export interface CatalogOptions {
   readonly firewall: Firewall;
   readonly veths: Veths;
   readonly members: Members;
-  /** Those of the cluster that this machine knows of. */
+  /** Returns the cluster networks that this node knows. */
   readonly others: () => Iterable<NetworkEntry>;
   readonly clock: Clock;
   readonly random: Random;
@@ -40,7 +40,7 @@ export class Catalog {
   readonly #records: Records<MachineNetwork>;
   readonly #bridges: Bridges;
   readonly #networks = new Map<string, MachineNetwork>();
-  /** One change at a time. */
+  /** Serializes changes. */
   readonly #turn = new Slots(1);
   #hasStaleRules = false;
 
@@ -54,7 +54,7 @@ export class Catalog {
     for (const network of this.#records.read()) this.#networks.set(network.id, network);
   }
 
-  /** The default bridge is there already. */
+  /** The default bridge must already be started. */
   async start(signal: AbortSignal): Promise<void> {
     const { bridge, clock, firewall } = this.#options;
     const { name, subnet } = bridge.describe();
@@ -76,19 +76,21 @@ export class Catalog {
     return [...this.#networks.values()];
   }
 
-  /** Those that people made. */
+  /** Returns the user-defined networks. */
   custom(): readonly NetworkEntry[] {
     return this.list()
       .filter((network) => !isPredefined(network))
       .map(entryOf);
   }
 
-  /** By id or name. */
+  /** Looks up a network by ID or name. */
   get(ref: string): MachineNetwork | undefined {
     return this.#networks.get(ref) ?? this.list().find(({ spec }) => spec.name === ref);
   }
 
-  /** To be asked after the cluster, whose network "db" is not the one here whose id begins so. */
+  /**
+   * Call this after searching the cluster, so that a cluster network named "db" wins over a local ID with that prefix.
+   */
   byPrefix(ref: string): MachineNetwork {
     const [found, ...more] = this.list().filter(({ id }) => ref !== "" && id.startsWith(ref));
     if (found === undefined) throw new SwarmError("NotFound", `network ${ref} not found`);
@@ -118,7 +120,7 @@ export class Catalog {
     }, signal);
   }
 
-  /** Throws PermissionDenied while a container runs on it. */
+  /** Throws PermissionDenied while a running container is attached. */
   remove(id: string, signal: AbortSignal): Promise<void> {
     return this.#turn.run(async () => {
       const network = this.byPrefix(id);
@@ -144,7 +146,7 @@ export class Catalog {
     }, signal);
   }
 
-  /** Makes again what a restart of the machine, or somebody else, took away. */
+  /** Recreates anything lost in a reboot or removed externally. */
   mend(signal: AbortSignal): Promise<void> {
     const { firewall, logger, members, veths } = this.#options;
     return this.#turn.run(async () => {
@@ -152,13 +154,13 @@ export class Catalog {
       if (this.#hasStaleRules) await firewall.write(networks);
       this.#hasStaleRules = false;
       if (!(await firewall.isIntact())) {
-        logger.warn("somebody else changed the rules of this machine's networks; they are made again");
+        logger.warn("nftables rules of local networks were modified externally; restoring them");
         await firewall.write(networks);
       }
       for (const network of await this.#bridges.broken(networks))
         await this.#bridges.make(network).catch((error: unknown) => {
           if (!isSwarmError(error)) throw error;
-          logger.error("the bridge of a network cannot be made", { network: network.name, error: errorText(error) });
+          logger.error("failed to create the bridge for a network", { network: network.name, error: errorText(error) });
         });
       await veths.mend(await this.#bridges.links(), members.all());
       await this.#bridges.passHostFirewall(networks);
@@ -175,15 +177,15 @@ export class Catalog {
     if (this.custom().length >= NETWORKS_MAX)
       throw new SwarmError(
         "ResourceExhausted",
-        `a machine has ${NETWORKS_MAX} networks at most: remove some with \`network prune\``,
+        `a host can have at most ${NETWORKS_MAX} networks: remove some with \`network prune\``,
       );
     if (spec.ipv6 && !(await speaksV6()))
-      throw new SwarmError("InvalidArgument", "IPv6 is switched off on this machine: make the network without it");
+      throw new SwarmError("InvalidArgument", "IPv6 is disabled on this host: create the network without it");
     const device = spec.options[OPTION.device];
     if (device !== undefined && (await this.#bridges.links()).some(({ name }) => name === device))
       throw new SwarmError(
         "AlreadyExists",
-        `this machine has a device ${device} already: give the bridge another name`,
+        `interface ${device} already exists on this host: choose another bridge name`,
       );
     const used = known.flatMap(({ name, subnets }) =>
       subnets.map((subnet) => ({ subnet, by: `network ${name}`, isWide: false })),
@@ -192,7 +194,10 @@ export class Catalog {
     return { ...wish, id: Buffer.from(random.bytes(32)).toString("hex"), createdAtMs: clock.now(), ipam };
   }
 
-  /** Its rules lead nowhere, and go with the next check: removing many networks writes the table once. */
+  /**
+   * The network's rules are now inert and are removed at the next check, so removing many networks rewrites the table
+   * once.
+   */
   async #unmake(network: MachineNetwork): Promise<void> {
     await this.#bridges.remove(entryOf(network));
     this.#hasStaleRules = true;

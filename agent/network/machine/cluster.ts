@@ -1,5 +1,5 @@
-// People's containers on networks of the cluster: the leader is asked for their addresses, and told when they go. What it did not hear
-// shows in the table that it sends, and is said again.
+// Attaches standalone containers to cluster networks by requesting addresses from the leader and releasing them. A lost
+// request shows up as a difference in the leader's network table and is sent again.
 
 import { errorText, isSwarmError } from "../../../proto/base/errors.ts";
 import { KeyedLock } from "../../../proto/base/keyed-lock.ts";
@@ -12,9 +12,9 @@ import type { Member } from "./members.ts";
 export class ClusterPlaces {
   readonly #node: NodeNetworks;
   readonly #logger: Logger;
-  /** By id, with the addresses that the leader gave. */
+  /** Attachments by ID, with the addresses that the leader assigned. */
   readonly #held = new Map<string, Member>();
-  /** The leader hears of each in the order in which things happen. */
+  /** Keeps the requests for each attachment in order. */
   readonly #lock = new KeyedLock();
 
   constructor(options: { readonly node: NodeNetworks; readonly logger: Logger }) {
@@ -22,18 +22,18 @@ export class ClusterPlaces {
     this.#logger = options.logger;
   }
 
-  /** Undefined: there is no such network, or no cluster. */
+  /** Returns undefined if the network does not exist or the node is not in a cluster. */
   async find(ref: string, signal: AbortSignal): Promise<NetworkEntry | undefined> {
     if (!this.#node.isInCluster()) return undefined;
     return (await this.#node.leader(signal)).find(ref, signal);
   }
 
-  /** What an earlier daemon was given. */
+  /** Adopts an attachment made by a previous daemon. */
   adopt(member: Member): void {
     this.#held.set(member.id, member);
   }
 
-  /** `member.addresses` are those asked for. Again gives it other names. */
+  /** `member.addresses` holds the requested addresses. Calling it again updates the names. */
   take(member: Member, signal: AbortSignal): Promise<readonly string[]> {
     return this.#lock.run(member.id, () => this.#attach(member, signal));
   }
@@ -43,7 +43,7 @@ export class ClusterPlaces {
     await this.#tell(id, signal);
   }
 
-  /** Tells the leader where its table differs from what runs here. */
+  /** Reports to the leader wherever its table differs from the local attachments. */
   async compare(signal: AbortSignal): Promise<void> {
     const listed = this.#node.guestIds();
     for (const id of [...listed, ...this.#held.keys()])
@@ -59,7 +59,9 @@ export class ClusterPlaces {
         else await this.#attach(member, signal);
       } catch (error) {
         if (!isSwarmError(error) && !signal.aborted) throw error;
-        this.#logger.warn("the leader is told later of a container on its network", { error: errorText(error) });
+        this.#logger.warn("failed to report a network attachment to the leader; will retry", {
+          error: errorText(error),
+        });
       }
     });
   }

@@ -1,4 +1,4 @@
-// What a running container has of networks and ports, as it is shown. Pure.
+// Builds the view of a running container's networks and ports that the API displays. Pure.
 
 import { PublishedPort } from "../../../proto/gen/containers.ts";
 import { macOf } from "../mesh/mesh-plan.ts";
@@ -16,7 +16,7 @@ export function heldConnections({ members, ports }: Holding): Connections {
   return { endpoints, ports: waysOut(members).length > 0 ? ports : [] };
 }
 
-/** As with Docker, a task is shown on the bridge only when it is on no other network. */
+/** As in Docker, a task is shown on the bridge only if it has no other network. */
 export function taskConnections(containerId: string, task: TaskWires): Connections {
   const own = { ...entryOf({ own: BRIDGE, host: HOST, none: NONE }[task.namespace]), gateways: [task.gateway] };
   const scope = task.attachments.length > 0 ? "swarm" : "local";

@@ -1,4 +1,4 @@
-// Keeps the kernel's rules as this machine's networks and published ports want them. What they are is rules.ts's.
+// Keeps the nftables rules in sync with the local networks and published ports. rules.ts defines the rules.
 
 import { nftables } from "../../../native/index.ts";
 import { isSwarmError } from "../../../proto/base/errors.ts";
@@ -17,18 +17,20 @@ const FAMILIES: readonly Family[] = speaks("::") ? ["v4", "v6"] : ["v4"];
 
 export interface Published {
   readonly ports: readonly BoundPort[];
-  /** The container's, bare; none: its ports lead nowhere. */
+  /** The container's addresses, without prefix lengths. If empty, its ports are not forwarded. */
   readonly addresses: readonly string[];
 }
 
 type RedirectFlows = (ports: readonly ContainerPort[]) => Promise<void>;
 
-/** Invariant: messages are sent in the turn in which they are worked out, so the kernel gets changes in their order. */
+/**
+ * Invariant: messages are sent in the same tick in which they are computed, so the kernel receives changes in order.
+ */
 export class Firewall {
   readonly #space: MeshSpace;
   readonly #counters: PortCounters;
   readonly #redirectFlows: RedirectFlows;
-  /** By container. */
+  /** Keyed by container ID. */
   readonly #published = new Map<string, Published>();
   #networks: readonly NetworkEntry[] = [];
 
@@ -38,7 +40,7 @@ export class Firewall {
     this.#space = space;
   }
 
-  /** What an earlier daemon published, to be kept by `write`. */
+  /** Adopts ports published by a previous daemon, so that `write` keeps them. */
   adopt(containerId: string, published: Published): void {
     this.#published.set(containerId, published);
   }
@@ -62,7 +64,7 @@ export class Firewall {
       await this.#space.nft("host", [...old, ...leadMessages("add", leadsOf(ports, addresses))]);
     } catch (error) {
       if (!isSwarmError(error)) throw error;
-      // Somebody else has changed the table.
+      // The table was modified externally.
       await this.write(this.#networks);
     }
     if (ports.length > 0) await this.#count();

@@ -1,5 +1,5 @@
-// What each container has of this machine's networks, from before its start to its end. It is noted in a folder that a restart of the
-// machine empties, for the next daemon.
+// Tracks each standalone container's network resources from before it starts until it exits. They are saved for the
+// next daemon in a directory that a reboot clears.
 
 import { defined } from "../../../proto/base/assert.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
@@ -38,12 +38,12 @@ export class Holdings {
     this.#records = new Records(options);
   }
 
-  /** By container. */
+  /** Keyed by container ID. */
   get all(): ReadonlyMap<string, Holding> {
     return this.#all;
   }
 
-  /** What an earlier daemon left, of containers that still run. */
+  /** Loads the previous daemon's records of containers that are still running. */
   load(): void {
     for (const holding of this.#records.read()) {
       if (hasEnded(holding.pid)) this.#records.remove(holding.id);
@@ -93,7 +93,7 @@ export class Holdings {
     return this.#lock.run(id, () => this.#release(id, signal));
   }
 
-  /** Containers that were on networks of a cluster that this machine has left run on without them. */
+  /** Drops cluster attachments after the node has left the cluster. The containers keep running. */
   async leaveCluster(signal: AbortSignal): Promise<void> {
     for (const id of [...this.#all.keys()])
       await this.#lock.run(id, async () => {
@@ -108,7 +108,7 @@ export class Holdings {
   async #move(before: Holding, members: readonly Member[], signal: AbortSignal): Promise<void> {
     const { places, wires } = this.#options;
     const after = { ...before, members };
-    // The machine's own namespace is never wired.
+    // The host's namespace must never be reconfigured.
     const isAllowed = isOn(before.members, HOST) === isOn(members, HOST);
     try {
       if (!isAllowed) throw hostIsForGood();
@@ -175,13 +175,13 @@ export class Holdings {
   #of(id: string): Holding {
     const holding = this.#all.get(id);
     if (holding === undefined)
-      throw new SwarmError("FailedPrecondition", `container ${id} has no networks: restart it`);
+      throw new SwarmError("FailedPrecondition", `container ${id} has no network state: restart it`);
     return holding;
   }
 }
 
 function requestOf({ machine }: NetworkRequest): MachineRequest {
-  return defined(machine, "the request of a container that is no task");
+  return defined(machine, "the network request of a standalone container");
 }
 
 function isOn(members: readonly Member[], { id }: { readonly id: string }): boolean {

@@ -1,5 +1,5 @@
-// The ports of this machine that people's containers publish: chosen, and held so that nobody else gets them. On IPv6 a relay holds them,
-// which serves the clients that no rule can: those on ::1, and those of a container that has IPv4 alone.
+// Chooses and holds the host ports that standalone containers publish. On IPv6 a relay holds the port and serves the
+// clients that DNAT cannot: those on ::1, and those of an IPv4-only container.
 
 import type { Clock } from "../../../proto/base/clock.ts";
 import { SwarmError, errorText, isSwarmError } from "../../../proto/base/errors.ts";
@@ -13,14 +13,14 @@ import { relayTcp, relayUdp } from "../bridge/loopback-relay.ts";
 import { DYNAMIC_PORTS, type PortClaims } from "../bridge/port-claims.ts";
 import { canonical } from "./addresses.ts";
 
-/** Port and address are set. */
+/** A published port with its port number and address set. */
 export type BoundPort = PublishedPort & { readonly port: PortConfig };
 
 export interface HostPortsOptions {
   readonly claims: PortClaims;
-  /** Those that the cluster needs, while this machine is in one. */
+  /** Returns the ports reserved for the cluster while this host is in one. */
   readonly ownPorts: () => readonly OwnPort[];
-  /** The IPv4 address that a container's ports lead to now. */
+  /** Returns the IPv4 address that a container's ports currently forward to. */
   readonly addressOf: (containerId: string) => string | undefined;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -34,7 +34,7 @@ export function isEverywhere(hostIp: string): boolean {
 
 export class HostPorts {
   readonly #options: HostPortsOptions;
-  /** By container: what lets its ports go. */
+  /** The functions that release each container's ports. */
   readonly #held = new Map<string, (() => Promise<void>)[]>();
   #turn = 0;
 
@@ -42,27 +42,27 @@ export class HostPorts {
     this.#options = options;
   }
 
-  /** Held until `release`, which is also to be called when this fails. */
+  /** Holds the ports until `release`, which must also be called if this fails. */
   async take(containerId: string, ports: readonly PublishedPort[]): Promise<readonly BoundPort[]> {
     const bound: BoundPort[] = [];
-    // What is left to us must not take what is asked for.
+    // Bind fixed ports first, so that a dynamic port cannot take one of them.
     const isOpen = ({ lastPort = 0, port }: PublishedPort): number => Number(lastPort > 0 || port?.publishedPort === 0);
     for (const asked of ports.toSorted((a, b) => isOpen(a) - isOpen(b))) {
       const first = await this.#choose(containerId, asked);
       bound.push(first);
       const onV6 = { ...first, hostIp: "::" };
-      // Where there is no IPv6, or a program has the port there, IPv4 serves all the same.
+      // If IPv6 is unavailable or the port is in use there, publish on IPv4 only.
       if (asked.hostIp === "" && (await this.#hold(containerId, onV6)) === undefined) bound.push(onV6);
     }
     return bound;
   }
 
-  /** Those of a container that runs already. */
+  /** Reclaims the ports of a container that is already running. */
   async keep(containerId: string, ports: readonly BoundPort[]): Promise<void> {
     for (const port of ports) {
       const refusal = await this.#hold(containerId, port);
       if (refusal !== undefined)
-        this.#options.logger.warn("a published port cannot be held again", { reason: refusal.message });
+        this.#options.logger.warn("failed to rebind a published port", { reason: refusal.message });
     }
   }
 
@@ -75,9 +75,9 @@ export class HostPorts {
   async #choose(containerId: string, asked: PublishedPort): Promise<BoundPort> {
     const { lastPort = 0, port = PortConfig.create() } = asked;
     if (asked.hostIp !== "" && parseAddress(asked.hostIp) === undefined)
-      throw new SwarmError("InvalidArgument", `invalid IP address to publish a port on: ${asked.hostIp}`);
+      throw new SwarmError("InvalidArgument", `invalid host IP address for a published port: ${asked.hostIp}`);
     if (port.targetPort === 0 || Math.max(port.targetPort, port.publishedPort, lastPort) > PORT_MAX)
-      throw new SwarmError("InvalidArgument", `invalid port specification: a port is from 1 to ${PORT_MAX}`);
+      throw new SwarmError("InvalidArgument", `invalid port specification: ports must be from 1 to ${PORT_MAX}`);
     const hostIp = canonical(asked.hostIp || "0.0.0.0");
     const isAny = port.publishedPort === 0;
     const { first, last } = isAny
@@ -97,15 +97,15 @@ export class HostPorts {
     const own = this.#options
       .ownPorts()
       .find((each) => each.port === publishedPort && each.protocol === protocolName(protocol));
-    return own && new SwarmError("AlreadyExists", `${bindFailed(bound)}: the port is the cluster's own: ${own.use}`);
+    return own && new SwarmError("AlreadyExists", `${bindFailed(bound)}: port is reserved for the cluster: ${own.use}`);
   }
 
-  /** The answer: why not; AlreadyExists where another port may do. */
+  /** Returns the error on failure. AlreadyExists means that another port may work. */
   async #hold(containerId: string, bound: BoundPort): Promise<SwarmError | undefined> {
     const owner = this.#options.claims.ownerOf({ ...bound.port, hostIp: bound.hostIp });
     const allocated = (to: string): SwarmError =>
       new SwarmError("AlreadyExists", `${bindFailed(bound)}: port is already allocated (${to})`);
-    if (owner !== undefined) return allocated(`container ${owner.slice(0, 12)} has it`);
+    if (owner !== undefined) return allocated(`used by container ${owner.slice(0, 12)}`);
     try {
       const letGo = await this.#open(containerId, bound);
       const held = this.#held.get(containerId) ?? [];
@@ -115,8 +115,8 @@ export class HostPorts {
     } catch (error) {
       const cause = isSwarmError(error) ? (error.cause ?? error) : error;
       const errno = isSwarmError(cause) ? cause.details["errno"] : (cause as NodeJS.ErrnoException).code;
-      if (errno === "EADDRINUSE") return allocated("address already in use by a program, a service or a container");
-      const why = errno === "EADDRNOTAVAIL" ? "this machine has no such address" : errorText(cause);
+      if (errno === "EADDRINUSE") return allocated("address already in use by a process, service or container");
+      const why = errno === "EADDRNOTAVAIL" ? "this host has no such address" : errorText(cause);
       return new SwarmError("FailedPrecondition", `${bindFailed(bound)}: ${why}`, { cause });
     }
   }
@@ -128,7 +128,7 @@ export class HostPorts {
       return () => claims.release({ ...port, hostIp }, containerId);
     }
     if (port.protocol === PortConfig_Protocol.SCTP)
-      throw new SwarmError("InvalidArgument", "SCTP is published on IPv4");
+      throw new SwarmError("InvalidArgument", "SCTP ports can only be published on IPv4");
     const ends = {
       here: hostIp,
       port: port.publishedPort,

@@ -1,5 +1,5 @@
-// The networks of people's containers, put together. They begin with their first use, so that a machine that runs tasks alone has nothing
-// of them, and from then on last until it is rebooted, whatever clusters it joins and leaves.
+// Networking for standalone containers. It starts on first use, so a host that only runs tasks has none of its state,
+// and then lasts until reboot, even if the node joins or leaves a cluster.
 
 import { existsSync, mkdirSync } from "node:fs";
 import { errorText } from "../../../proto/base/errors.ts";
@@ -28,19 +28,21 @@ import { Veths } from "./veths.ts";
 import { Wires, isShared, publishedBy } from "./wires.ts";
 
 export interface MachineNetworksOptions extends Omit<ResolversOptions, "worker"> {
-  /** Of the networks. */
+  /** Where networks are stored. */
   readonly dir: string;
-  /** Of what running containers have. That it exists tells the next daemon that the networks have begun. */
+  /**
+   * Where the state of running containers is stored. Its existence tells the next daemon that networking was started.
+   */
   readonly runDir: string;
   readonly bridge: NodeNetwork;
   readonly node: NodeNetworks;
-  /** Those that the cluster needs, while this machine is in one. */
+  /** Returns the ports reserved for the cluster while this host is in one. */
   readonly ownPorts: () => readonly OwnPort[];
 }
 
 export type NetworkCatalog = Pick<Catalog, "list" | "get" | "create" | "remove">;
 
-/** How often kernel and leader are compared with what should be. */
+/** Interval between checks of the kernel and the leader's table against the desired state. */
 const CHECK_MS = 10_000;
 
 export class MachineNetworks implements EngineNetworks {
@@ -54,7 +56,7 @@ export class MachineNetworks implements EngineNetworks {
   readonly #resolvers: Resolvers;
   readonly #holdings: Holdings;
   #started: Promise<void> | undefined;
-  /** Ends the checks. */
+  /** Stops the checks when aborted. */
   #life: AbortSignal = new AbortController().signal;
 
   constructor(options: MachineNetworksOptions) {
@@ -74,7 +76,10 @@ export class MachineNetworks implements EngineNetworks {
     this.#holdings = new Holdings({ ...options, dir: options.runDir, places: this.#places, ports: this.#ports, wires });
   }
 
-  /** Takes up what an earlier daemon left, and keeps it in order until the signal aborts. To be called before the node's networks start. */
+  /**
+   * Adopts the previous daemon's state and maintains it until the signal aborts. Call it before the cluster networks
+   * start.
+   */
   async open(signal: AbortSignal): Promise<void> {
     this.#life = signal;
     this.#catalog.load();
@@ -139,7 +144,7 @@ export class MachineNetworks implements EngineNetworks {
     return this.#holdings.change(wires, signal);
   }
 
-  /** No other container could take its clients: they are served until its end. */
+  /** Does nothing. No other container could take over the clients, so they are served until it exits. */
   withdraw(): Promise<void> {
     return Promise.resolve();
   }
@@ -159,12 +164,12 @@ export class MachineNetworks implements EngineNetworks {
     return task === undefined ? UNCONNECTED : taskConnections(containerId, task);
   }
 
-  /** The address that "host-gateway" stands for. */
+  /** Returns the address that "host-gateway" resolves to. */
   async hostGateway(): Promise<string> {
     return (await this.catalog()).get(BRIDGE.id)?.ipam[0]?.gateway ?? "";
   }
 
-  /** Once; the next use tries again what failed. */
+  /** Starts once. After a failure, the next use retries. */
   #start(): Promise<void> {
     return (this.#started ??= this.#begin(this.#life).catch((error: unknown) => {
       this.#started = undefined;
@@ -200,7 +205,6 @@ export class MachineNetworks implements EngineNetworks {
   }
 
   #warn(error: unknown): void {
-    if (!this.#life.aborted)
-      this.#options.logger.warn("this machine's networks could not be checked", { error: errorText(error) });
+    if (!this.#life.aborted) this.#options.logger.warn("failed to check local networks", { error: errorText(error) });
   }
 }

@@ -1,4 +1,4 @@
-// Which container is on which network, with which addresses and under which names. Pure.
+// Tracks which containers are on each network, with their addresses and DNS names. Pure.
 
 import type { NetworkEntry } from "../../../proto/gen/networks.ts";
 import { bare } from "../names/dns-names.ts";
@@ -12,23 +12,23 @@ export interface Member {
   readonly containerId: string;
   readonly network: NetworkEntry;
   readonly scope: "local" | "swarm";
-  /** CIDR form; the IPv4 one first. None on `host` and `none`. */
+  /** In CIDR notation, IPv4 first. Empty on `host` and `none`. */
   readonly addresses: readonly string[];
   readonly mac: string;
   /** The container's name first. */
   readonly names: readonly string[];
-  /** What it alone calls others there: "container:alias". */
+  /** Links ("container:alias"), which only this container can resolve. */
   readonly links: readonly string[];
-  /** In the container; empty: the next "eth". */
+  /** The interface name in the container, or empty for the next free "ethN". */
   readonly device: string;
-  /** The way out is by the highest. */
+  /** The attachment with the highest priority provides the default route. */
   readonly priority: number;
-  /** Nobody asked for it: the default bridge as the way out of a container that is on overlays alone. */
+  /** Set for the implicit default bridge attachment that gives an overlay-only container external access. */
   readonly isHidden: boolean;
 }
 
 export class Members {
-  /** By network, then by id. */
+  /** Keyed by network ID, then member ID. */
   readonly #members = new Map<string, Map<string, Member>>();
 
   put(member: Member): void {
@@ -49,7 +49,7 @@ export class Members {
     return [...this.#members.keys()].flatMap((id) => this.on(id));
   }
 
-  /** "NAME.NETWORK" is a name too. Containers that share an alias are all in the answer. */
+  /** Also resolves "NAME.NETWORK". Returns all containers that share an alias. */
   find(name: string, { links, network }: Member): NameRecord | undefined {
     const asked = name.toLowerCase().replace(/\.$/, "");
     const link = links.map((each) => each.toLowerCase().split(":")).find((names) => names.includes(asked));
@@ -70,17 +70,20 @@ export class Members {
   }
 }
 
-/** Whether it is there by a veth into a bridge of this machine. */
+/** Whether the container is attached through a veth to a bridge on this host. */
 export function isBridged({ addresses, scope }: Member): boolean {
   return scope === "local" && addresses.length > 0;
 }
 
-/** As with Docker, the default bridge has no names but those of links. */
+/** As in Docker, only links resolve on the default bridge. */
 export function hasNames({ addresses, links, network }: Member): boolean {
   return addresses.length > 0 && (network.id !== BRIDGE.id || links.length > 0);
 }
 
-/** A container's address that it goes out by and that its published ports lead to, and the gateway there: IPv4, then IPv6 if it has any. */
+/**
+ * Returns the address and gateway of a container's default route, for IPv4 and then IPv6 if it has any. Published ports
+ * forward to the same addresses.
+ */
 export function waysOut(members: readonly Member[]): readonly { readonly address: string; readonly via: string }[] {
   const open = members
     .filter((each) => isBridged(each) && !each.network.internal)

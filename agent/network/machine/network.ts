@@ -1,4 +1,4 @@
-// A network of one machine: what is stored of it, the three that are always there, and what its options mean. Pure.
+// Defines a local network: its stored form, the three predefined networks and the driver options. Pure.
 
 import { createHash } from "node:crypto";
 import { NetworkEntry } from "../../../proto/gen/networks.ts";
@@ -7,14 +7,14 @@ import { BRIDGE_DRIVER, HOST_DRIVER, MTU_OPTION, NULL_DRIVER } from "../../../pr
 
 export interface NetworkWish {
   readonly spec: NetworkSpec;
-  /** Bare addresses that no container gets, by what has them. */
+  /** Addresses excluded from allocation, keyed by the name of their owner. */
   readonly auxiliary: Readonly<Record<string, string>>;
 }
 
 export interface MachineNetwork extends NetworkWish {
   readonly id: string;
   readonly createdAtMs: number;
-  /** Every field set; the IPv4 one first. */
+  /** Fully populated, IPv4 first. */
   readonly ipam: readonly IpamConfig[];
 }
 
@@ -25,7 +25,7 @@ export const OPTION = {
   hostIp: "com.docker.network.bridge.host_binding_ipv4",
 } as const;
 
-/** Names of bridges begin so, unless somebody names one. */
+/** Prefix of generated bridge names. */
 export const DEVICE_PREFIX = "tsnet";
 const DEVICE_LENGTH = 15;
 const ETHERNET_MTU = 1_500;
@@ -38,7 +38,7 @@ export function isPredefined({ id }: { readonly id: string }): boolean {
   return id === BRIDGE.id || id === HOST.id || id === NONE.id;
 }
 
-/** In the form that networks of the cluster have on a node. */
+/** Converts to the form that cluster networks have on a node. */
 export function entryOf({ id, ipam, spec }: MachineNetwork): NetworkEntry {
   const { driver, internal, name, options } = spec;
   return {
@@ -53,12 +53,12 @@ export function bridgeOf({ id, options }: NetworkEntry): string {
   return options[OPTION.device] ?? `${DEVICE_PREFIX}${id}`.slice(0, DEVICE_LENGTH);
 }
 
-/** Of an option that is on unless it says otherwise. */
+/** For options that default to true. */
 export function isOff(value: string | undefined): boolean {
   return /^(0|f|false)$/i.test(value ?? "");
 }
 
-/** 64 hex digits, always the same for the same words. */
+/** Returns a deterministic ID of 64 hex digits. */
 export function idOf(...words: readonly string[]): string {
   return createHash("sha256").update(words.join(" ")).digest("hex");
 }

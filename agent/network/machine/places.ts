@@ -1,5 +1,5 @@
-// From the places that a container asks for to what it has there: networks are found, here or in the cluster, and addresses taken and
-// given back. Nothing of the kernel is touched.
+// Resolves a container's requested attachments to local or cluster networks, and allocates and releases their
+// addresses. Does not touch the kernel.
 
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { overlaps, toIpRange } from "../../../proto/base/ip.ts";
@@ -27,7 +27,7 @@ export interface PlacesOptions {
 export interface Asked {
   readonly containerId: string;
   readonly request: MachineRequest;
-  /** What it has already, and keeps where it stays. */
+  /** The current attachments, which are reused if they are requested again. */
   readonly had: readonly Member[];
 }
 
@@ -52,14 +52,14 @@ export class Places {
 
   async check(places: readonly NetworkPlace[], signal: AbortSignal): Promise<readonly FoundPlace[]> {
     if (places.length > PLACES_MAX)
-      throw new SwarmError("InvalidArgument", `a container is on ${PLACES_MAX} networks at most`);
+      throw new SwarmError("InvalidArgument", `a container can be attached to at most ${PLACES_MAX} networks`);
     const found = await Promise.all(places.map((place) => this.find(place, signal)));
     checkPlaces(found);
     checkApart(found);
     return found;
   }
 
-  /** All or nothing. What it had and asks for no more is still to be given back. */
+  /** Allocates all attachments or none. The caller must still release the ones that are no longer requested. */
   async take(asked: Asked, signal: AbortSignal): Promise<readonly Member[]> {
     const found = await this.check(asked.request.places, signal);
     const bridge = NetworkPlace.create({ network: BRIDGE.id });
@@ -75,7 +75,7 @@ export class Places {
     return taken;
   }
 
-  /** Gives back what is in `from` alone. */
+  /** Releases the attachments that are in `from` but not in `to`. */
   async settle({ from, to }: Change, signal: AbortSignal): Promise<void> {
     const { cluster, members } = this.#options;
     const gone = leaving({ from, to });
@@ -107,7 +107,7 @@ export class Places {
     let addresses = old?.addresses ?? [place.address, place.addressV6].filter((each) => each !== "");
     if (scope === "swarm" && old?.names.join() !== names.join())
       addresses = await this.#options.cluster.take({ ...facts, addresses, mac: "" }, signal);
-    // Chosen and noted in one turn, so that no two get the same.
+    // Chosen and recorded in the same tick, so that no two containers get the same address.
     else if (old === undefined) addresses = this.#choose(found);
     const mac = addresses[0] === undefined ? "" : place.mac.toLowerCase() || macOf(bare(addresses[0]));
     const member = { ...facts, addresses, mac: old?.mac ?? mac };
@@ -137,14 +137,14 @@ export function leaving({ from, to }: Change): readonly Member[] {
   return from.filter(({ id }) => to.every((each) => each.id !== id));
 }
 
-/** As for tasks: an overlay has no gateway, and ports of this machine lead into no network of the cluster. */
+/** As for tasks, an overlay has no gateway, and host ports do not forward into cluster networks. */
 function needsWayOut(places: readonly FoundPlace[], { ports }: MachineRequest): boolean {
   const open = places.filter(({ network }) => !network.internal);
   if (open.length === 0 || open.some(({ scope }) => scope === "local")) return false;
   return ports.length > 0 || !open.some(({ network }) => isMacvlan(network));
 }
 
-/** A machine does not know all subnets of the cluster when it makes a network. */
+/** Overlaps are possible because a node does not know every cluster subnet when it creates a local network. */
 function checkApart(places: readonly FoundPlace[]): void {
   const all = places.flatMap(({ network: { name, subnets } }) =>
     subnets.map((subnet) => ({ title: `${name} (${subnet})`, range: toIpRange(subnet) })),
@@ -154,7 +154,7 @@ function checkApart(places: readonly FoundPlace[]): void {
     if (other !== undefined)
       throw new SwarmError(
         "InvalidArgument",
-        `networks ${one.title} and ${other.title} overlap: no container can be on both`,
+        `networks ${one.title} and ${other.title} overlap: a container cannot be attached to both`,
       );
   }
 }

@@ -1,4 +1,4 @@
-// A folder with a JSON file for each thing, by its id. A file that cannot be read is named in the log and left as it is.
+// Stores records in a directory, one JSON file per ID. An unreadable file is logged and left in place.
 
 import { existsSync, mkdirSync, readFileSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
@@ -21,10 +21,10 @@ export class Records<T extends { readonly id: string }> {
       const path = join(this.#dir, name);
       try {
         const record = JSON.parse(readFileSync(path, "utf8")) as T;
-        if (this.#path(record.id) !== path) throw new Error("its id is not that of its name");
+        if (this.#path(record.id) !== path) throw new Error("record ID does not match the file name");
         return [record];
       } catch (error) {
-        this.#logger.error("a file of this machine's networks is damaged and left out", {
+        this.#logger.error("skipping a corrupt local network file", {
           path,
           error: errorText(error),
         });
@@ -33,12 +33,12 @@ export class Records<T extends { readonly id: string }> {
     });
   }
 
-  /** Outlives the daemon, but not a power cut. */
+  /** Writes without syncing. The record survives a daemon restart but not a power failure. */
   note(record: T): void {
     writeAtomicBlocking(this.#place(record), JSON.stringify(record));
   }
 
-  /** On the disk when it settles. */
+  /** Resolves once the record is synced to disk. */
   async keep(record: T): Promise<void> {
     await writeAtomic(this.#place(record), JSON.stringify(record), { sync: true });
   }

@@ -1,5 +1,6 @@
-// The nf_tables tables of this machine's own networks, one a family: for each network the rules that the default bridge has, and published
-// ports in two maps, of those that answer everywhere and of those on one address. All as messages, pure.
+// Builds the netlink messages for the nftables tables of local networks, one per address family. Each network gets the
+// same rules as the default bridge. Published ports are in two maps, one for all addresses and one for specific
+// addresses. Pure.
 
 import {
   type MapElement,
@@ -34,7 +35,7 @@ export const MACHINE_TABLES: Readonly<Record<Family, TableName>> = {
   v6: { family: nftables.FAMILY.IPV6, table: TABLE },
 };
 export const MAPS = ["bound", "ports"] as const;
-/** Of one message. */
+/** Elements per message. */
 const ELEMENTS_MAX = 500;
 
 export interface Lead extends MapElement {
@@ -87,7 +88,7 @@ function networkRules(family: Family, network: NetworkEntry): readonly TableRule
   return rules.map((rule) => ({ ...rule, comment: `${bridge}: ${rule.comment}` }));
 }
 
-/** The table without ports, made anew whatever there was. */
+/** Recreates the table with no ports. */
 export function machineTable(family: Family, networks: readonly NetworkEntry[]): readonly Message[] {
   const table = MACHINE_TABLES[family];
   const { data, key } = portMap(family);
@@ -106,7 +107,7 @@ export function machineTable(family: Family, networks: readonly NetworkEntry[]):
   ];
 }
 
-/** `addresses`: the container's, bare. A port is led to the one of its own family. */
+/** Maps each port to the container address of the same family. `addresses` have no prefix lengths. */
 export function leadsOf(ports: readonly BoundPort[], addresses: readonly string[]): readonly Lead[] {
   return ports.flatMap(({ hostIp, port }): Lead[] => {
     const family = familyOf(hostIp);

@@ -1,4 +1,4 @@
-// The networks of containers that people make on this machine, as the engine and the API see them. They need no cluster.
+// The interface that the engine and the API use for the networks of standalone containers. It needs no cluster.
 
 import type { NetworkPlace, PublishedPort } from "../../../proto/gen/containers.ts";
 import type { ContainerWires, NetworkRequest, Reservation } from "../request.ts";
@@ -10,37 +10,46 @@ export interface NamedNetwork {
   readonly driver: string;
 }
 
-/** A running container's place on a network. What it has not got is empty. */
+/** A running container's endpoint on a network. Fields that do not apply are empty. */
 export interface Endpoint {
   readonly id: string;
   readonly networkId: string;
   readonly networkName: string;
-  /** CIDR form. */
+  /** In CIDR notation. */
   readonly address: string;
   readonly addressV6: string;
   readonly gateway: string;
   readonly gatewayV6: string;
   readonly mac: string;
-  /** What others there find it by. */
+  /** The names that other containers on the network can resolve it by. */
   readonly dnsNames: readonly string[];
 }
 
 export interface Connections {
   readonly endpoints: readonly Endpoint[];
-  /** Every port is set, and so is `hostIp`: one that answers everywhere is there as "0.0.0.0", and as "::" with IPv6. */
+  /**
+   * The port number and `hostIp` are always set. A port on all addresses appears as "0.0.0.0", and also as "::" with
+   * IPv6.
+   */
   readonly ports: readonly PublishedPort[];
 }
 
 /**
- * What the engine asks. A container is on the `places` of its request and nowhere else. Networks are named there by id, or by name: then a
- * network that was removed and made again is found. For the mode "container:<id>" that container must be attached.
+ * The network operations that the engine calls. A container is attached to exactly the `places` in its request.
+ * Networks are referenced by ID or by name, and a name also finds a network that was recreated. In mode
+ * "container:<id>", that container must already be attached.
  */
 export interface EngineNetworks {
-  /** By id, name or the beginning of an id; "default" is "bridge". Throws NotFound, and PermissionDenied for one that is not attachable. */
+  /**
+   * Accepts an ID, name or ID prefix, and "default" for "bridge". Throws NotFound, or PermissionDenied if the network
+   * is not attachable.
+   */
   resolve(ref: string, signal: AbortSignal): Promise<NamedNetwork>;
-  /** The same places, each with its network's id. Throws as `resolve`, and InvalidArgument for what a container cannot have there. */
+  /**
+   * Returns the attachments with their network IDs. Throws like `resolve`, and InvalidArgument for invalid settings.
+   */
   check(places: readonly NetworkPlace[], signal: AbortSignal): Promise<readonly NetworkPlace[]>;
-  /** Undefined: this machine knows no such network now. */
+  /** Returns undefined if this host does not currently know the network. */
   nameOf(networkId: string): string | undefined;
   driverOf(networkId: string): string | undefined;
   reserve(
@@ -48,14 +57,14 @@ export interface EngineNetworks {
     signal: AbortSignal,
   ): Promise<Reservation>;
   attach(wires: ContainerWires, signal: AbortSignal): Promise<void>;
-  /** For a container that an earlier daemon attached. */
+  /** Adopts a container that a previous daemon attached. */
   resume(wires: ContainerWires, signal: AbortSignal): Promise<void>;
-  /** Brings a running container to other places or another name; when that fails it has what it had. */
+  /** Changes a running container's attachments or name. Rolls back on failure. */
   change(wires: ContainerWires, signal: AbortSignal): Promise<Reservation>;
   withdraw(containerId: string, signal: AbortSignal): Promise<void>;
   detach(containerId: string, signal: AbortSignal): Promise<void>;
-  /** Gives back what belongs to none of these. Tasks are not touched. */
+  /** Releases the resources of all other standalone containers. Tasks are not affected. */
   reconcile(containerIds: ReadonlySet<string>, signal: AbortSignal): Promise<void>;
-  /** Of a task's container too. Empty for one that does not run. */
+  /** Also works for task containers. Empty if the container is not running. */
   connectionsOf(containerId: string): Connections;
 }

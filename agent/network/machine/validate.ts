@@ -1,4 +1,4 @@
-// Whether a network of this machine, and a container's places on networks, may be as they are asked for. Pure: throws what cannot be.
+// Validates local network specs and container attachments, and throws if they are invalid. Pure.
 
 import { isIPv4 } from "node:net";
 import { SwarmError } from "../../../proto/base/errors.ts";
@@ -14,7 +14,7 @@ export const INTERFACE_OPTION = "com.docker.network.endpoint.ifname";
 const NAME = /^[^\p{Cc}\s/][^\p{Cc}/]{0,254}$/u;
 const DEVICE = /^\w[\w.-]{0,14}$/;
 const SWITCH = /^(0|1|f|t|false|true)$/i;
-/** Of one device, which multicast addresses are not. */
+/** Matches unicast addresses only. */
 const MAC = /^[0-9a-f][02468ace](:[0-9a-f]{2}){5}$/i;
 const SPEC_BYTES_MAX = 262_144;
 
@@ -23,18 +23,18 @@ export function checkNetwork({ auxiliary, spec }: NetworkWish): void {
   if (["bridge", "host", "none", "ingress", "default"].includes(name))
     throw new SwarmError("PermissionDenied", `operation is not permitted on predefined ${name} network`);
   if (!NAME.test(name) || name.startsWith("container:"))
-    throw invalid("name", name, 'it has 1 to 255 characters, no slash, and does not begin with "container:"');
+    throw invalid("name", name, 'must be 1 to 255 characters, with no slash, and must not begin with "container:"');
   if (driver === "host" || driver === "null")
     throw new SwarmError("PermissionDenied", `only one instance of "${driver}" network is allowed`);
   if (driver !== BRIDGE_DRIVER)
     throw invalid(
       "driver",
       driver,
-      "one machine has bridge networks; overlay and macvlan networks are a cluster's (--scope swarm)",
+      "local networks must use the bridge driver; overlay and macvlan networks need --scope swarm",
     );
-  if (spec.ingress) throw invalid("driver", driver, "an ingress network is an overlay");
+  if (spec.ingress) throw invalid("driver", driver, "an ingress network must use the overlay driver");
   if (NetworkSpec.encode(spec).finish().byteLength > SPEC_BYTES_MAX)
-    throw invalid("network", name, `its labels and options may take ${SPEC_BYTES_MAX} bytes`);
+    throw invalid("network", name, `labels and options must not exceed ${SPEC_BYTES_MAX} bytes`);
   for (const [key, value] of Object.entries(spec.options)) {
     const fault = optionFault({ key, value }, spec);
     if (fault !== undefined) throw invalid(`option ${key}`, value, fault);
@@ -44,21 +44,22 @@ export function checkNetwork({ auxiliary, spec }: NetworkWish): void {
     if (fault !== undefined) throw invalid(fault.field.replace("_", "-"), fault.value, fault.expected);
   }
   if (new Set(ipam.map(({ subnet }) => subnet.includes(":"))).size < ipam.length)
-    throw invalid("network", name, "it has one subnet of IPv4 and one of IPv6 at most");
+    throw invalid("network", name, "at most one IPv4 subnet and one IPv6 subnet are allowed");
   for (const address of Object.values(auxiliary))
     if (!ipam.some(({ subnet }) => isHostIn({ subnet, address })))
-      throw invalid("auxiliary address", address, "no subnet of the network has it");
+      throw invalid("auxiliary address", address, "not in any subnet of the network");
 }
 
-/** Options that mean nothing here are kept and shown, as with Docker. */
+/** As in Docker, unknown options are stored and displayed. */
 function optionFault(
   { key, value }: { readonly key: string; readonly value: string },
   spec: NetworkSpec,
 ): string | undefined {
   if (key === MTU_OPTION) return mtuFault(value, spec);
-  if (key === OPTION.device && !DEVICE.test(value)) return "a device's name has 1 to 15 letters, digits, _ . or -";
-  if (key === OPTION.hostIp && !isIPv4(value)) return "it must be an IPv4 address";
-  if ((key === OPTION.icc || key === OPTION.masquerade) && !SWITCH.test(value)) return "it is true or false";
+  if (key === OPTION.device && !DEVICE.test(value))
+    return "an interface name must be 1 to 15 letters, digits, _ . or -";
+  if (key === OPTION.hostIp && !isIPv4(value)) return "must be an IPv4 address";
+  if ((key === OPTION.icc || key === OPTION.masquerade) && !SWITCH.test(value)) return "must be true or false";
   if (key.startsWith("com.docker.network.bridge.gateway_mode") && value !== "nat") return 'only "nat" is supported';
   return undefined;
 }
@@ -90,14 +91,15 @@ function checkPlace({ network, place, scope }: FoundPlace): void {
   const { aliases, mac } = place;
   if (aliases.length > 0 && network.id === BRIDGE.id)
     throw refused("network-scoped alias is supported only for containers in user defined networks");
-  if (aliases.length > ALIASES_MAX) throw refused(`a container has ${ALIASES_MAX} aliases on a network at most`);
-  for (const alias of aliases) if (!isAlias(alias)) throw invalid("alias", alias, "it has 1 to 255 characters");
-  if (mac !== "" && !MAC.test(mac)) throw invalid("MAC address", mac, "it must be one such as 02:42:ac:11:00:02");
+  if (aliases.length > ALIASES_MAX) throw refused(`a container can have at most ${ALIASES_MAX} aliases on a network`);
+  for (const alias of aliases) if (!isAlias(alias)) throw invalid("alias", alias, "must be 1 to 255 characters");
+  if (mac !== "" && !MAC.test(mac))
+    throw invalid("MAC address", mac, "must be a unicast address such as 02:42:ac:11:00:02");
   if (mac !== "" && scope === "swarm")
-    throw invalid("MAC address", mac, "on a network of the cluster it follows from the IP address");
+    throw invalid("MAC address", mac, "on a cluster network it is derived from the IP address");
   const device = place.driverOptions[INTERFACE_OPTION];
   if (device !== undefined && !DEVICE.test(device))
-    throw invalid("interface name", device, "no device can be called so");
+    throw invalid("interface name", device, "must be 1 to 15 letters, digits, _ . or -");
   for (const [address, bits] of [
     [place.address, 32],
     [place.addressV6, 128],

@@ -1,5 +1,6 @@
-// The veths from people's containers into this machine's bridges. Taking one away makes the caller wait for the kernel, so that of a container
-// that has ended is left to go with its namespace. It is named by its address: who gets that next finds it, should it still be there.
+// Manages the veths between standalone containers and local bridges. Deleting a veth blocks on the kernel, so an exited
+// container's veth is left to disappear with its namespace. Veths are named after their address, so the address's next
+// owner finds any leftover.
 
 import { rtnetlink, rtnetlinkRouting } from "../../../native/index.ts";
 import { defined } from "../../../proto/base/assert.ts";
@@ -31,7 +32,7 @@ export class Veths {
       await this.unplug(member);
       await this.#space.route("host", make);
     }
-    // Its neighbours may remember another MAC for the address.
+    // Neighbours may have cached another MAC for this address.
     const announce = [`net/ipv4/conf/${name}/arp_notify`, "1"] as const;
     const [index] = await Promise.all([
       this.#indexOf({ pid }, name),
@@ -49,18 +50,18 @@ export class Veths {
     await this.#space.drop("host", [rtnetlink.deleteLink(vethOf(member))]);
   }
 
-  /** Sets the default routes of the container that has these. */
+  /** Sets the container's default routes for these attachments. */
   async leadOut(members: readonly Member[], pid: number): Promise<void> {
     const routes = waysOut(members).map(({ via }) => ({ to: via.includes(":") ? "::/0" : "0.0.0.0/0", via }));
     await this.#space.route({ pid }, routes.map(rtnetlinkRouting.putRoute));
   }
 
-  /** Takes away those of nobody, and plugs those in again that have lost their bridge. */
+  /** Deletes orphaned veths and reconnects those that lost their bridge. */
   async mend(links: readonly rtnetlink.Link[], members: readonly Member[]): Promise<void> {
     const owners = new Map(members.filter(isBridged).map((member) => [vethOf(member), member]));
     const indexes = new Map(links.map(({ index, name }) => [name, index]));
     const veths = links.filter(({ kind, name }) => kind === "veth" && name.startsWith(GUEST_VETH));
-    // All are asked for in this turn, before another container can be given one of their names.
+    // Send all requests in this tick, before another container can reuse one of the names.
     const mended = veths.map(async (link) => {
       const owner = owners.get(link.name);
       if (owner === undefined) return this.#space.drop("host", [rtnetlink.deleteLink(link.name)]);
@@ -75,7 +76,8 @@ export class Veths {
     const names = new Set(
       rtnetlink.linksOf(await this.#space.list({ pid }, rtnetlink.dumpLinks())).map(({ name }) => name),
     );
-    if (names.has(device)) throw new SwarmError("InvalidArgument", `the container has an interface ${device} already`);
+    if (names.has(device))
+      throw new SwarmError("InvalidArgument", `the container already has an interface named ${device}`);
     let number = 0;
     while (names.has(`eth${number}`)) number += 1;
     return device || `eth${number}`;
@@ -83,11 +85,11 @@ export class Veths {
 
   async #indexOf(where: Where, name: string): Promise<number> {
     const [link] = rtnetlink.linksOf(await this.#space.list(where, rtnetlink.getLink(name)));
-    return defined(link, "a device that the kernel did not deny").index;
+    return defined(link, "an interface in the kernel's reply").index;
   }
 }
 
-/** Hairpin mode lets a container call its own published port where bridged packets pass IP's tables. */
+/** With br_netfilter, a container needs hairpin mode to reach its own published port. */
 function portSettings(member: Member): readonly Message[] {
   const name = vethOf(member);
   return [isOff(member.network.options[OPTION.icc]) ? rtnetlink.setIsolated(name) : rtnetlink.setHairpin(name)];

@@ -1,5 +1,5 @@
-// Brings a container's network namespace from what it had to what it is to have: veths, routes, devices on the cluster's networks,
-// its DNS server, and the ways from its published ports.
+// Applies attachment changes to a standalone container's network namespace: veths, routes, interfaces on cluster
+// networks, its DNS server and its port forwarding.
 
 import { type Resolver, type Wiring, isEnclosed } from "../part.ts";
 import type { Resolvers } from "../names/resolvers.ts";
@@ -11,16 +11,16 @@ import { type Member, type Members, hasNames, isBridged, waysOut } from "./membe
 import { leaving } from "./places.ts";
 import type { Veths } from "./veths.ts";
 
-/** What a container has of this machine's networks. */
+/** The network resources allocated to one container. */
 export interface Holding {
-  /** The container's. */
+  /** The container ID. */
   readonly id: string;
-  /** A process in its namespace; 0: it is not attached yet. */
+  /** A process in its namespace, or 0 if it is not attached yet. */
   readonly pid: number;
   readonly members: readonly Member[];
   readonly ports: readonly BoundPort[];
   readonly dnsServers: readonly string[];
-  /** Of one that is in another container's namespace. */
+  /** Set if it shares another container's namespace. */
   readonly shared?: Reservation;
 }
 
@@ -45,20 +45,20 @@ export class Wires {
     const [gone, come] = [leaving({ from: had, to: members }), leaving({ from: members, to: had })];
     for (const member of come.filter(isBridged)) await veths.plug(member, pid);
     for (const member of gone.filter(isBridged)) await veths.unplug(member);
-    // Routes that the container set itself stay as long as its way out does.
+    // Routes that the container set itself are kept as long as its default route is unchanged.
     if (JSON.stringify(waysOut(had)) !== JSON.stringify(waysOut(members))) await veths.leadOut(members, pid);
     if ([...gone, ...come].some(isShared)) await node.wireGuest(wiringOf(holding), signal);
     await this.#serveNames(holding);
     await firewall.publish(id, publishedBy(holding));
   }
 
-  /** Takes up what needs a daemon. */
+  /** Restarts the features that need a running daemon. */
   async resume(holding: Holding, signal: AbortSignal): Promise<void> {
     await this.#serveNames(holding);
     if (holding.members.some(isShared)) await this.#options.node.resumeGuest(wiringOf(holding), signal);
   }
 
-  /** Of a container that has ended. */
+  /** Cleans up after a container has exited. */
   async end({ id, members, ports }: Holding, signal: AbortSignal): Promise<void> {
     const { firewall, node, resolvers } = this.#options;
     resolvers.close(id);
@@ -66,7 +66,7 @@ export class Wires {
     if (members.some(isShared)) await node.detach(id, signal);
   }
 
-  /** Who had a server keeps it: its programs may have read resolv.conf once and for all. */
+  /** A container keeps its DNS server once it has one, because its processes may have read resolv.conf only once. */
   async #serveNames(holding: Holding): Promise<void> {
     const { resolvers } = this.#options;
     if (holding.members.some(hasNames) || resolvers.has(holding.id)) await resolvers.serve(this.#resolverOf(holding));

@@ -1,5 +1,5 @@
-// Whether a change of the table can mean anything for published ports: most are of services and tasks that are not on the ingress network.
-// Pure.
+// Detects whether a network table change can affect published ports. Most changes concern services and tasks that are
+// not on the ingress network. Pure.
 
 import type { NetworkTable, TableChanges } from "../part.ts";
 import { Seen } from "../table/seen.ts";

@@ -1,5 +1,5 @@
-// What of the mesh is the same whatever tasks and other nodes there are: addresses, routes, rules and settings of the two namespaces.
-// Answers find their way by one rule and one route a family, for all nodes. Pure.
+// The mesh configuration that does not depend on tasks or other nodes: addresses, routes, policy rules and sysctls for
+// both namespaces. One rule and one route per address family carry the replies to all nodes. Pure.
 
 import type { rtnetlink, rtnetlinkNeighbours, rtnetlinkRouting } from "../../../native/index.ts";
 import { networkOf, printCidr, toIpRange } from "../../../proto/base/ip.ts";
@@ -8,7 +8,7 @@ import { MESH } from "./mesh-names.ts";
 import type { MeshPlan } from "./mesh-plan.ts";
 
 export interface SpaceConstants {
-  /** Indexes of devices that are up. */
+  /** Indexes of the interfaces that must be up. */
   readonly links: readonly number[];
   readonly addresses: readonly rtnetlink.LinkAddress[];
   readonly neighbours: readonly rtnetlinkNeighbours.Neighbour[];
@@ -23,10 +23,10 @@ export interface MeshConstants {
 
 const LOOPBACK_INDEX = 1;
 const RULE_PRIORITY = 100;
-/** After every route to a task: what leads to no task is told so. */
+/** Ranks below every task route, so that unassigned addresses are reported as unreachable. */
 const LAST_METRIC = 4_096;
 const AF = { v4: 2, v6: 10 } as const;
-/** UDP clients that are silent for long are known still, so that a server can speak first (seconds). */
+/** Conntrack timeout in seconds. It keeps idle UDP clients tracked, so that the server can send first. */
 const UDP_STREAM_S = "600";
 
 export function constantsOf(
@@ -94,15 +94,15 @@ export function constantsOf(
   };
 }
 
-/** Below /proc/sys. */
+/** Names are relative to /proc/sys. */
 export function hostSettings(): readonly (readonly [string, string])[] {
   return [
     ["net/ipv4/ip_forward", "1"],
     ["net/ipv6/conf/all/forwarding", "1"],
     [`net/ipv6/conf/${MESH.hostDevice}/disable_ipv6`, "0"],
-    // Nobody there is a router, whatever this node listens to elsewhere.
+    // Ignore router advertisements here, even if the host accepts them on other interfaces.
     [`net/ipv6/conf/${MESH.hostDevice}/accept_ra`, "0"],
-    // 127.0.0.1 as a client: its packets leave by this device alone, and a rule keeps others from coming in by it.
+    // Allows 127.0.0.1 as a client on this interface only. A rule drops inbound connections to 127.0.0.0/8.
     [`net/ipv4/conf/${MESH.hostDevice}/route_localnet`, "1"],
   ];
 }
@@ -111,20 +111,20 @@ export function ingressSettings(): readonly (readonly [string, string])[] {
   return [
     ["net/ipv4/ip_forward", "1"],
     ["net/ipv6/conf/all/forwarding", "1"],
-    // Clients' packets come in by other devices than routes to them lead out by.
+    // Routing is asymmetric: client packets arrive on a different interface than the route to the client uses.
     ...["all", "default", MESH.vxlan, MESH.ingressDevice].map(
       (name) => [`net/ipv4/conf/${name}/rp_filter`, "0"] as const,
     ),
     ...["all", "default"].map((name) => [`net/ipv4/conf/${name}/send_redirects`, "0"] as const),
     ...[MESH.vxlan, MESH.ingressDevice].map((name) => [`net/ipv6/conf/${name}/disable_ipv6`, "0"] as const),
-    // Errors and resets that this namespace itself sends find the way of the packet that they answer.
+    // Errors and resets that this namespace generates follow the return path of the packet that caused them.
     ["net/ipv4/fwmark_reflect", "1"],
     ["net/ipv6/fwmark_reflect", "1"],
     ["net/netfilter/nf_conntrack_udp_timeout_stream", UDP_STREAM_S],
   ];
 }
 
-/** CIDR form with the bits behind the prefix zero, as the kernel lists it. */
+/** Clears the host bits of a CIDR, as the kernel lists it. */
 export function subnetOf(cidr: string): string {
   return printCidr(networkOf(toIpRange(cidr)));
 }

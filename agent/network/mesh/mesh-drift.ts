@@ -1,4 +1,4 @@
-// Compares what the kernel has of the mesh with what is wanted, and says in words what differs.
+// Compares the mesh's kernel state with the desired state and describes the differences.
 
 import {
   type MapElement,
@@ -87,7 +87,7 @@ async function deviceDrift(space: MeshSpace, { devices, mtu, vxlan }: MeshWanted
       const link = links[place].find((each) => each.name === name);
       return link?.index !== index || !link.up || link.mtu !== mtu || (name === MESH.vxlan && !isSame);
     })
-    .map(({ name }) => `the device ${name}`);
+    .map(({ name }) => `the interface ${name}`);
 }
 
 async function constantDrift(space: MeshSpace, place: Place, wanted: SpaceConstants): Promise<readonly string[]> {
@@ -121,7 +121,7 @@ async function constantDrift(space: MeshSpace, place: Place, wanted: SpaceConsta
       .map(({ to }) => `the route to ${to} ${NAMES[place]}`),
     ...wanted.rules
       .filter(({ family, priority, table, mark }) => !rules.has(`${family} ${priority} ${table} ${mark}`))
-      .map(() => "the rule for answers"),
+      .map(() => "the policy routing rule for replies"),
     ...wanted.neighbours
       .filter(({ index, address, mac }) => !neighbours.has(`${index} ${address} ${mac}`))
       .map(({ address }) => `the neighbour ${address}`),
@@ -141,11 +141,11 @@ async function entryDrift(space: MeshSpace, { devices, entries }: MeshWanted): P
   const known = await ofKernel(space, devices.vxlan);
   return [
     ...[...entries.keys()].filter((text) => !known.has(text)),
-    ...[...known.keys()].filter((text) => !entries.has(text)).map((text) => `${text}, which is no more`),
+    ...[...known.keys()].filter((text) => !entries.has(text)).map((text) => `${text} (stale)`),
   ];
 }
 
-/** What the kernel knows of other nodes and their tasks, as entries by their text. */
+/** Reads the kernel's entries for other nodes and their tasks, keyed by their text. */
 export async function ofKernel(space: MeshSpace, vxlan: number): Promise<ReadonlyMap<string, MeshEntry>> {
   const entries: MeshEntry[] = [];
   for (const { index, mac, underlay } of rtnetlinkNeighbours.forwardsOf(
@@ -167,7 +167,7 @@ async function ruleDrift(space: MeshSpace, { plan, host, devices }: MeshWanted):
   const wanted: readonly (readonly [Place, TableName, readonly string[], string])[] = [
     ["host", HOST_TABLE, [...hostRules(host).map(ruleText), ...portRuleTexts(plan.ports)], "the rules on this node"],
     ["ingress", INGRESS_TABLE, ingressRules({ plan, devices }).map(ruleText), "the rules in the ingress namespace"],
-    ["ingress", EGRESS_TABLE, egressRules(plan).map(ruleText), "the rule for the way out to other nodes"],
+    ["ingress", EGRESS_TABLE, egressRules(plan).map(ruleText), "the egress rule for other nodes"],
   ];
   const found: string[] = [];
   for (const [place, table, texts, words] of wanted) {
@@ -214,7 +214,7 @@ function elementText({ key, chain }: nftablesSets.VerdictElement): string {
   return `${keyText({ key })} ${chain}`;
 }
 
-/** In any order; a list that is read while it grows may tell an element twice. */
+/** Compares as sets, because a dump can repeat an element if the list grows while it is read. */
 function sameTexts(found: readonly string[], wanted: readonly string[]): boolean {
   const all = new Set(found);
   return all.size === new Set(wanted).size && wanted.every((each) => all.has(each));

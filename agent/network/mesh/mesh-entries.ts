@@ -1,6 +1,6 @@
-// What the ingress namespace knows of other nodes and their tasks: one entry a node for where its encapsulated packets go, one a family for
-// its MAC, and one a task and family for the node that it is on. Each has a text that it is known by, so that what the kernel lists
-// and what is wanted are compared as sets. Pure.
+// The ingress namespace's entries for other nodes and their tasks: an FDB entry per node, a neighbour entry per node
+// and family, and a route per task and family. Each has a text key, so that actual and desired entries can be compared
+// as sets. Pure.
 
 import type { MeshPlan } from "./mesh-plan.ts";
 
@@ -14,7 +14,7 @@ export interface EntryChanges {
   readonly added: readonly MeshEntry[];
 }
 
-/** By text. */
+/** Returns the desired entries, keyed by their text. */
 export function entriesOf(plan: MeshPlan): ReadonlyMap<string, MeshEntry> {
   const hasV6 = plan.subnets.v6 !== undefined;
   const entries: MeshEntry[] = [];
@@ -40,7 +40,7 @@ export function entryText(entry: MeshEntry): string {
   }
 }
 
-/** What leads from one set to the other. What goes, goes first: a task that has moved has a new route in its old one's place. */
+/** Diffs two sets of entries. Apply removals first, because a moved task's new route replaces its old one. */
 export function entryChanges(from: ReadonlyMap<string, MeshEntry>, to: ReadonlyMap<string, MeshEntry>): EntryChanges {
   return {
     gone: [...from].filter(([text]) => !to.has(text)).map(([, entry]) => entry),

@@ -26,7 +26,7 @@ export function staleFlows(
   const ports = new Map(plan.ports.map((port) => [`${PROTOCOL_NUMBER[port.protocol]} ${port.port}`, port]));
   const tasks = new Set(addressTexts(plan));
   const isStale = ({ sentTo, receiver }: Delivery, port: MeshPort): boolean => {
-    // A flow to a container outside the mesh is deleted when that container gives up the port.
+    // A flow to a container outside the mesh is deleted when that container releases the port.
     if (!isOfMesh(plan, receiver.address))
       return receiver.address === sentTo.address && port.kept?.includes(sentTo.address) !== true;
     if (!tasks.has(receiver.address)) return true;

@@ -1,6 +1,7 @@
-// The rules of the ingress namespace, as messages. The node that a client came in by is written in the source MAC of the packet that it
-// routed here. Its last four bytes become the connection's mark, answers get that mark, and a rule on the way out writes it into the
-// destination MAC: so answers go back by the node that knows the client, for any number of nodes. Pure.
+// Builds the nftables rules of the ingress namespace. A packet's source MAC identifies the node where the client
+// connected. Its last four bytes become the connection mark, replies inherit the mark, and an egress rule writes it
+// into the destination MAC. Replies therefore return through the node that tracks the client, for any number of nodes.
+// Pure.
 
 import { expressions, nftables, nftablesSets, statements } from "../../../native/index.ts";
 import { ipBytes } from "../../../proto/base/ip.ts";
@@ -31,22 +32,22 @@ const { COMPARE, META, compare, conntrack, mask, meta, payload } = expressions;
 
 export const INGRESS_TABLE: TableName = { family: nftables.FAMILY.INET, table: "mesh" };
 export const EGRESS_TABLE: TableName = { family: nftablesSets.FAMILY_NETDEV, table: "mesh" };
-/** Addresses of the tasks of this node. */
+/** Addresses of this node's tasks. */
 export const LOCAL: Readonly<Record<keyof Pair, SetName>> = {
   v4: { ...INGRESS_TABLE, set: "local4" },
   v6: { ...INGRESS_TABLE, set: "local6" },
 };
-/** Of those, the ones that answer and do not call. */
+/** The subset that may reply but not open connections. */
 export const ENCLOSED: Readonly<Record<keyof Pair, SetName>> = {
   v4: { ...INGRESS_TABLE, set: "enclosed4" },
   v6: { ...INGRESS_TABLE, set: "enclosed6" },
 };
 export interface LocalTask {
   readonly address: Pair;
-  /** It is on internal networks alone. */
+  /** The task is attached only to internal networks. */
   readonly enclosed: boolean;
 }
-/** The last four bytes of the source MAC, and of those the last two: enough to tell nodes of one subnet apart. */
+/** The last four bytes of the source MAC, and the last two, which are enough to distinguish the nodes of one subnet. */
 const SOURCE_NODE = { base: BASE.LINK, offset: 8, length: 4 } as const;
 const SOURCE_ZONE = { base: BASE.LINK, offset: 10, length: 2 } as const;
 const DESTINATION_NODE = { base: BASE.LINK, offset: 2, length: 4 } as const;
@@ -56,7 +57,8 @@ const TCP = 6;
 const CHAINS: Readonly<Record<string, Parameters<typeof nftables.addBaseChain>[1]>> = {
   zones: { type: "filter", hook: HOOK.PREROUTING, priority: PRIORITY.RAW },
   marks: { type: "filter", hook: HOOK.PREROUTING, priority: PRIORITY.MANGLE },
-  // Empty on purpose: with it every connection has a reply tuple of its own, also where two clients share address and port.
+  // Deliberately empty. A nat chain gives every connection a unique reply tuple, even if two clients share an address
+  // and port.
   unique: { type: "nat", hook: HOOK.POSTROUTING, priority: PRIORITY.SRCNAT },
 };
 const FROM_NODES = "from_nodes";
@@ -64,11 +66,11 @@ const FROM_HOST = "from_host";
 
 export interface IngressOptions {
   readonly plan: MeshPlan;
-  /** Indexes of the devices: comparing a number costs every packet less than comparing a name. */
+  /** Interface indexes, which are cheaper to compare per packet than names. */
   readonly devices: { readonly ingress: number; readonly vxlan: number };
 }
 
-/** Whatever comes in by neither device is an answer, or a call, of a task. */
+/** Packets that arrive on neither interface come from a local task. */
 export function ingressRules({ plan, devices }: IngressOptions): readonly TableRule[] {
   const families = familiesOf(plan);
   const cameBy = (index: number): TableRule["expressions"] => [meta(META.IIF, R.A), compare(R.A, hostU32(index))];
@@ -167,7 +169,7 @@ export function ingressRules({ plan, devices }: IngressOptions): readonly TableR
   ];
 }
 
-/** Both tables of the ingress namespace, made anew whatever there was; for one transaction. The device of the other nodes must be there. */
+/** Returns one transaction that recreates both tables of the ingress namespace. The VXLAN device must exist. */
 export function ingressMessages(options: IngressOptions, local: readonly LocalTask[]): readonly Message[] {
   const egress = { ...EGRESS_TABLE, chain: "egress" };
   return [
@@ -205,18 +207,18 @@ export function egressRules(plan: MeshPlan): readonly TableRule[] {
   ];
 }
 
-/** What the marks of all nodes have in common, in the order of memory: the first two bytes of their addresses. */
+/** Returns the prefix shared by all nodes' marks, in memory order: the first two bytes of their addresses. */
 export function markOf(plan: MeshPlan): { readonly mask: Buffer; readonly value: Buffer } {
   const [first = 0, second = 0] = plan.self.address.v4.split(".").map(Number);
   return { mask: Buffer.from([255, 255, 0, 0]), value: Buffer.from([first, second, 0, 0]) };
 }
 
-/** Adds the addresses of tasks to this node's; those that are there already stay. */
+/** Adds task addresses to the local sets and keeps the existing ones. */
 export function localMessages(local: readonly LocalTask[]): readonly Message[] {
   return localSets(local).flatMap(([set, keys]) => nftablesSets.addKeys(set, keys));
 }
 
-/** What is to be in the sets of this node's tasks. */
+/** Returns the desired contents of the local task sets. */
 export function localSets(local: readonly LocalTask[]): readonly (readonly [SetName, readonly Buffer[]])[] {
   const enclosed = local.filter((each) => each.enclosed);
   return (["v4", "v6"] as const).flatMap((family) => [

@@ -1,5 +1,5 @@
-// The mesh in the kernel: the ingress namespace beside the node's own, the devices between them and to other nodes, and the rules. Each
-// call brings the kernel to what is wanted from whatever it is in; a change of the table alone is told as a difference.
+// The kernel state of the mesh: the ingress namespace, its interfaces to the host and to other nodes, and the rules.
+// Each method reaches the desired state from any starting state. Routine table changes are applied incrementally.
 
 import { existsSync } from "node:fs";
 import { join } from "node:path";
@@ -38,14 +38,14 @@ export interface MeshKernelOptions {
   readonly bridge: string;
 }
 
-/** Indexes of the devices, in the namespace that each is in. */
+/** Interface indexes, each in its own namespace. */
 export interface MeshDevices {
   readonly host: number;
   readonly ingress: number;
   readonly vxlan: number;
 }
 
-/** No address of a node begins so, and it is told from what containers have by its last byte. */
+/** Derived from link-local addresses, so they cannot collide with a node's or a container's MAC. */
 const VETH_MAC = { host: "02:42:a9:fe:07:01", ingress: "02:42:a9:fe:07:02" } as const;
 
 export class MeshKernel {
@@ -53,9 +53,9 @@ export class MeshKernel {
   readonly #space: MeshSpace;
   readonly #path: string;
   readonly #veths: MeshVeths;
-  /** What the kernel follows, and its devices; undefined: nothing. */
+  /** The applied plan and its interfaces. Undefined if the mesh is not built. */
   #built: { readonly plan: MeshPlan; readonly devices: MeshDevices } | undefined;
-  /** What the kernel was told of other nodes. */
+  /** The entries for other nodes that were written to the kernel. */
   #entries: ReadonlyMap<string, MeshEntry> = new Map();
 
   constructor(options: MeshKernelOptions) {
@@ -69,14 +69,14 @@ export class MeshKernel {
     return this.#built !== undefined;
   }
 
-  /** Where packets to other nodes' ends of the mesh can be sent from; undefined: it is not built. */
+  /** Returns the local end of the tunnel to other nodes, or undefined if the mesh is not built. */
   tunnel(): Tunnel | undefined {
     if (this.#built === undefined) return undefined;
     const { plan } = this.#built;
     return { path: this.#path, device: MESH.vxlan, address: plan.self.address.v4, mtu: this.#mtuOf(plan) };
   }
 
-  /** Settles when the kernel is as the plan says. */
+  /** Resolves once the kernel matches the plan. */
   async follow(plan: MeshPlan): Promise<void> {
     const built = this.#built;
     if (built === undefined || !sameFrame(built.plan, plan)) {
@@ -87,12 +87,12 @@ export class MeshKernel {
       await this.#change(built, plan);
     } catch (error) {
       if (!isSwarmError(error)) throw error;
-      // Somebody took away what is to be changed: all of it is made again, which throws what it is refused.
+      // Something was removed externally. Rebuild everything, which throws if the kernel rejects that too.
       await this.#build(plan);
     }
   }
 
-  /** The answer: what was not as the plan says, in words. */
+  /** Returns a description of each repair. */
   async mend(plan: MeshPlan): Promise<string[]> {
     const built = this.#built;
     if (built === undefined) {
@@ -109,7 +109,7 @@ export class MeshKernel {
 
   async plug(veth: MeshVeth & { readonly pid: number }): Promise<void> {
     const built = this.#built;
-    if (built === undefined) throw new SwarmError("Unavailable", "the mesh of this node is not there yet");
+    if (built === undefined) throw new SwarmError("Unavailable", "the routing mesh is not ready on this node");
     await this.#veths.plug(veth, this.#mtuOf(built.plan));
     await this.#tell(built.devices, this.#wanted(built.plan));
   }
@@ -120,7 +120,7 @@ export class MeshKernel {
     if (built !== undefined) await this.#tell(built.devices, this.#wanted(built.plan));
   }
 
-  /** All of it, whatever there is. */
+  /** Removes all kernel state of the mesh. */
   async remove(): Promise<void> {
     const plan = this.#built?.plan;
     this.#built = undefined;
@@ -129,7 +129,7 @@ export class MeshKernel {
     await this.#space.nft("host", dropTable(HOST_TABLE));
     if (plan !== undefined) await this.#forgetFlows({ from: plan, to: { ...plan, ports: [] } });
     await this.#space.drop("host", [rtnetlink.deleteLink(MESH.hostDevice)]);
-    // Links of a namespace that is let go end some time later; until then nobody else could have the same network identifier.
+    // A released namespace's links are destroyed asynchronously, and the VNI could not be reused until then.
     if (existsSync(this.#path) && !(await this.#space.open()))
       await this.#space.drop("ingress", [rtnetlink.deleteLink(MESH.vxlan)]);
     await this.#space.close();
@@ -162,7 +162,7 @@ export class MeshKernel {
     await this.#forgetFlows({ to: plan });
   }
 
-  /** New tasks are there before anybody is led to them, and nobody is led to one that goes. */
+  /** Adds routes before traffic goes to new tasks, and stops traffic to old tasks before removing their routes. */
   async #change(built: { readonly plan: MeshPlan; readonly devices: MeshDevices }, plan: MeshPlan): Promise<void> {
     const wanted = this.#wanted(plan);
     await this.#tell(built.devices, new Map([...this.#entries, ...wanted]));
@@ -193,14 +193,16 @@ export class MeshKernel {
     });
   }
 
-  /** Entries for other nodes and their tasks, but not for those that this node has itself. */
+  /**
+   * Returns the entries for other nodes and their tasks. A local task keeps its address until a remote one serves it.
+   */
   #wanted(plan: MeshPlan): ReadonlyMap<string, MeshEntry> {
     const here = new Set(this.#veths.addresses.map(({ v4 }) => v4));
     const remotes = plan.remotes.filter(({ address, serving }) => serving || !here.has(address.v4));
     return entriesOf({ ...plan, remotes });
   }
 
-  /** A task that took the address over from one of this node, which is about to end. */
+  /** Whether a remote task has taken over the address of a local task that is about to stop. */
   #isElsewhere(plan: MeshPlan, address: Pair): boolean {
     return plan.remotes.some((each) => each.serving && each.address.v4 === address.v4);
   }
@@ -209,7 +211,7 @@ export class MeshKernel {
     const { gone, added } = entryChanges(this.#entries, wanted);
     const known = new Map(this.#entries);
     for (const entry of gone) known.delete(entryText(entry));
-    // From here on until it is done nobody knows what the kernel has; what is left is added again, which is no harm.
+    // The kernel's state is unknown until this finishes. After a failure entries are added again, which is harmless.
     this.#entries = known;
     await this.#space.drop(
       "ingress",
@@ -263,7 +265,7 @@ export class MeshKernel {
     return new Map(links.map((link) => [link.name, link]));
   }
 
-  /** Another device of the host that has the ingress network's addresses is not cut off silently. */
+  /** Fails rather than silently taking the ingress subnet away from another host interface. */
   async #refuseForeignRoutes(constants: MeshConstants, devices: MeshDevices): Promise<void> {
     for (const { to } of constants.host.routes) {
       const family = to.includes(":") ? rtnetlink.AF.INET6 : rtnetlink.AF.INET;
@@ -274,7 +276,7 @@ export class MeshKernel {
       if (foreign === undefined) continue;
       throw new SwarmError(
         "FailedPrecondition",
-        `${to} is the subnet of the ingress network, but a route of this host leads it elsewhere; remove that route, or choose another subnet for the ingress network`,
+        `ingress network subnet ${to} conflicts with a route on this host; remove that route, or choose another subnet for the ingress network`,
       );
     }
   }
@@ -298,7 +300,7 @@ export function sameVxlan(
   return a.vni === b.vni && a.mac === b.mac && a.local === b.local && a.port === b.port;
 }
 
-/** Whether only tasks, ports and other nodes differ. */
+/** Whether the plans differ only in tasks, ports and other nodes. */
 function sameFrame(a: MeshPlan, b: MeshPlan): boolean {
   const frame = ({ self, subnets, mtu, vni }: MeshPlan): string => JSON.stringify([self, subnets, mtu, vni]);
   return frame(a) === frame(b);
@@ -350,5 +352,5 @@ function cidr(address: string): string {
 }
 
 function missing(name: string): never {
-  throw new SwarmError("Unavailable", `somebody took the network device ${name} away while it was made; trying again`);
+  throw new SwarmError("Unavailable", `network interface ${name} was deleted while it was being created; retrying`);
 }

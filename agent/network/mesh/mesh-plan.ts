@@ -1,5 +1,5 @@
-// What the mesh of published ports is to be on this node, worked out from the leader's table: who the other nodes are, where the
-// tasks on the ingress network are, and which of them answer for which port. Pure; knows nothing of the kernel.
+// Computes this node's desired routing mesh from the network table: the other nodes, the location of each task on the
+// ingress network, and the backends of each published port. Pure.
 
 import { ipBytes, ipText, parseAddress, printAddress, toIpRange } from "../../../proto/base/ip.ts";
 import { type EndpointEntry, type NetworkEntry, type NodeEntry } from "../../../proto/gen/networks.ts";
@@ -8,25 +8,25 @@ import { type ProtocolName, protocolName } from "../../../proto/model/port.ts";
 import type { NetworkTable } from "../part.ts";
 import { parseSubnet } from "../bridge/subnet.ts";
 
-/** Bare addresses. The IPv6 one is absent where the ingress network has none. */
+/** Addresses without prefix lengths. `v6` is absent if the network has no IPv6. */
 export interface Pair {
   readonly v4: string;
   readonly v6?: string;
 }
 
-/** Another node with its place in the ingress network. */
+/** Another node on the ingress network. */
 export interface MeshPeer {
   readonly id: string;
-  /** In the ingress network. */
+  /** Its address on the ingress network. */
   readonly address: string;
-  /** The link-local address that IPv6 routes name it by. */
+  /** The link-local address that IPv6 routes use as the next hop. */
   readonly linkLocal: string;
   readonly mac: string;
-  /** Where packets for it are sent to, encapsulated. */
+  /** The destination address of its encapsulated packets. */
   readonly underlay: string;
 }
 
-/** A task of another node. */
+/** A task on another node. */
 export interface MeshRemote {
   readonly address: Pair;
   readonly peer: MeshPeer;
@@ -36,33 +36,33 @@ export interface MeshRemote {
 export interface MeshPort {
   readonly protocol: ProtocolName;
   readonly port: number;
-  /** Who answers, in the order of turns; empty: nobody does, and clients are told so at once. */
+  /** The backends in round-robin order. If there are none, clients are rejected immediately. */
   readonly backends: readonly { readonly address: Pair; readonly port: number }[];
-  /** Addresses of this node on which a program has the port; absent: none. */
+  /** Local addresses on which a host process has bound the port. */
   readonly kept?: readonly string[];
 }
 
 export interface MeshPlan {
   readonly self: { readonly address: Pair; readonly mac: string };
-  /** CIDR form. */
+  /** In CIDR notation. */
   readonly subnets: Pair;
-  /** Bytes. */
+  /** In bytes. */
   readonly mtu: number;
   readonly vni: number;
   readonly peers: readonly MeshPeer[];
   readonly remotes: readonly MeshRemote[];
-  /** Of all tasks of the network, on whichever node. */
+  /** Addresses of all tasks on the network, on any node. */
   readonly addresses: readonly Pair[];
-  /** By protocol and port. */
+  /** Sorted by port, then protocol. */
   readonly ports: readonly MeshPort[];
-  /** VXLAN network identifiers of all networks of this cluster that the node knows. */
+  /** The VNIs of all cluster networks that this node knows. */
   readonly vnis: readonly number[];
 }
 
-/** The last two bytes of a node's address tell its connections from those of others, so the network has no more. */
+/** The last two bytes of a node's address are its conntrack zone, so the network can be no larger than a /16. */
 const PREFIX_MIN = 16;
 
-/** Undefined: this node has no part in a mesh, because there is no ingress network, or it has no address in it yet. */
+/** Returns undefined if there is no ingress network or this node has no address on it yet. */
 export function planMesh(table: NetworkTable, nodeId: string): MeshPlan | undefined {
   const network = [...table.networks.values()].find((each) => each.ingress);
   const own = table.nodes.get(nodeId);
@@ -99,7 +99,7 @@ export function planMesh(table: NetworkTable, nodeId: string): MeshPlan | undefi
   };
 }
 
-/** The same for a kernel without IPv6. */
+/** Strips IPv6 from a plan, for kernels that lack it. */
 export function withoutV6(plan: MeshPlan): MeshPlan {
   const bareV4 = ({ v4 }: Pair): Pair => ({ v4 });
   return {
@@ -115,7 +115,7 @@ export function withoutV6(plan: MeshPlan): MeshPlan {
   };
 }
 
-/** The addresses of all tasks, of both families, as the kernel lists them. */
+/** Returns all task addresses of both families, formatted as the kernel lists them. */
 export function addressTexts(plan: MeshPlan): readonly string[] {
   return plan.addresses.flatMap(({ v4, v6 }) => (v6 === undefined ? [v4] : [v4, v6]));
 }
@@ -128,9 +128,9 @@ interface Placed {
 type Backend = MeshPort["backends"][number];
 
 /**
- * Each task gets the ports that it has itself, so a port stays published while a task of an earlier version serves it. A port leads to
- * one service only: the one that publishes it, if any. `turn`: where this node's first client goes, so that the first ones of all nodes
- * do not meet.
+ * Each task is a backend for its own ports, so a port stays published while a task of an earlier spec serves it. A port
+ * routes to only one service, preferring the one that currently publishes it. `turn` offsets the round-robin order, so
+ * that the nodes do not all send their first client to the same task.
  */
 function portsOf(from: {
   readonly services: NetworkTable["services"];
@@ -138,7 +138,7 @@ function portsOf(from: {
   readonly turn: number;
 }): readonly MeshPort[] {
   const ports = new Map<string, MeshPort & { readonly serviceId: string; readonly backends: Backend[] }>();
-  /** Undefined: the port is another service's. */
+  /** Returns undefined if the port belongs to another service. */
   const backendsOf = (config: PortConfig, serviceId: string): Backend[] | undefined => {
     const port = { protocol: protocolName(config.protocol), port: config.publishedPort };
     const known = ports.get(portKey(port)) ?? { ...port, serviceId, backends: [] };
@@ -158,7 +158,7 @@ function portsOf(from: {
     .sort((a, b) => compareNumbers(a.port, b.port) || (a.protocol < b.protocol ? -1 : 1));
 }
 
-/** "tcp_8080" */
+/** Returns a key such as "tcp_8080". */
 export function portKey(port: Pick<MeshPort, "protocol" | "port">): string {
   return `${port.protocol}_${port.port}`;
 }
@@ -167,14 +167,14 @@ export function isMeshPort(port: PortConfig): boolean {
   return port.publishMode === PortConfig_PublishMode.INGRESS && port.publishedPort !== 0;
 }
 
-/** The IPv4 address is the first, and there is one; CIDR forms stay as they are. */
+/** Picks one address per family, keeping any prefix length. Returns undefined if there is no IPv4 address. */
 export function pairOf(texts: readonly string[]): Pair | undefined {
   const [v4, v6] = [texts.find((text) => !text.includes(":")), texts.find((text) => text.includes(":"))];
   if (v4 === undefined) return undefined;
   return v6 === undefined ? { v4 } : { v4, v6: normal(v6) };
 }
 
-/** As the kernel lists it: the shortest form. */
+/** Returns the shortest form, as the kernel lists it. */
 function normal(cidr: string): string {
   const [address = "", ...prefix] = cidr.split("/");
   return [ipText(ipBytes(address)), ...prefix].join("/");
@@ -184,7 +184,7 @@ function addressOf(node: NodeEntry): Pair | undefined {
   return pairOf(node.ingressAddresses.map(bare));
 }
 
-/** Bare ones. */
+/** Returns the addresses without prefix lengths. */
 export function addressesOn(entry: Pick<EndpointEntry, "addresses">, network: NetworkEntry): readonly string[] {
   return entry.addresses.filter((each) => each.networkId === network.id).map((each) => bare(each.address));
 }
@@ -206,12 +206,12 @@ function peerOf(node: NodeEntry): MeshPeer | undefined {
   };
 }
 
-/** Docker's convention: 02:42 and the four bytes of the address. An exit node reads the way back out of it. */
+/** Follows Docker's convention of 02:42 plus the four address bytes. The mesh derives the return path from it. */
 export function macOf(address: string): string {
   return ["02", "42", ...[...ipBytes(address)].map((byte) => byte.toString(16).padStart(2, "0"))].join(":");
 }
 
-/** fe80:: with the four bytes of the address at its end. */
+/** Returns fe80:: with the four address bytes at the end. */
 export function linkLocalOf(address: string): string {
   const value = toNumber(address);
   return `fe80::${(value >>> 16).toString(16)}:${(value & 0xffff).toString(16)}`;
@@ -221,7 +221,7 @@ function toNumber(ipv4Address: string): number {
   return Number(toIpRange(ipv4Address).address);
 }
 
-/** From the element at `by` on, and round. */
+/** Rotates the list to start at index `by`. */
 export function rotated<T>(items: readonly T[], by: number): readonly T[] {
   const first = items.length === 0 ? 0 : by % items.length;
   return [...items.slice(first), ...items.slice(0, first)];

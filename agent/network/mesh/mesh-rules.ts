@@ -1,5 +1,6 @@
-// The rules of the mesh in the node's own namespace, as messages: published ports lead to tasks, only sources that mean nothing elsewhere
-// are translated, and encapsulated packets are taken from the cluster's nodes alone. One chain a published port; all else is constant. Pure.
+// Builds the mesh's nftables rules for the host namespace. They DNAT published ports to tasks, SNAT only sources that
+// are not routable from other nodes, and accept VXLAN packets only from cluster nodes. Each published port has its own
+// chain, and everything else is static. Pure.
 
 import { createHash } from "node:crypto";
 import { expressions, interfaceName, nftables, nftablesSets, statements, u16be } from "../../../native/index.ts";
@@ -45,9 +46,9 @@ const PEERS: Readonly<Record<keyof Pair, SetName>> = {
   v6: { ...HOST_TABLE, set: "peers6" },
 };
 const VNIS: SetName = { ...HOST_TABLE, set: "vnis" };
-/** Numbers of maps without a name; those with one are all number 1. */
+/** Where the IDs of anonymous maps start. Named maps all use ID 1. */
 const FIRST_MAP_ID = 1_000;
-/** The fields of a VXLAN packet, counted from its UDP header: the destination port, the network identifier and a reserved byte. */
+/** VXLAN packet fields, as offsets from the UDP header: the destination port, and the VNI plus a reserved byte. */
 const UDP_PORT = { base: 2, offset: 2, length: 2 } as const;
 const VXLAN_VNI = { base: 2, offset: 12, length: 4 } as const;
 const NOBODY = "nobody";
@@ -62,15 +63,15 @@ const CHAINS: Readonly<Record<string, BaseChain>> = {
 
 export interface HostOptions {
   readonly plan: MeshPlan;
-  /** Index of the device that leads to tasks: comparing a number costs every packet less than comparing a name. */
+  /** Index of the interface to the ingress namespace. An index is cheaper to compare per packet than a name. */
   readonly device: number;
-  /** UDP port of encapsulated packets. */
+  /** The VXLAN UDP port. */
   readonly dataPathPort: number;
-  /** The bridge that containers have their way out by: their addresses there mean nothing on another node. */
+  /** The default bridge, whose container addresses are not routable from other nodes. */
   readonly bridge: string;
 }
 
-/** The rules of the host's table but for those of published ports. */
+/** Returns the host table's rules, except the per-port ones. */
 export function hostRules({ plan, device, dataPathPort, bridge }: HostOptions): readonly TableRule[] {
   const toMesh = [meta(META.OIF, R.A), compare(R.A, hostU32(device))];
   const notToMesh = [meta(META.OIF, R.A), compare(R.A, hostU32(device), COMPARE.NEQ)];
@@ -94,7 +95,7 @@ export function hostRules({ plan, device, dataPathPort, bridge }: HostOptions): 
       verdict(VERDICT.DROP),
     ],
   });
-  // With its node's address they would be taken for traffic of the networks there.
+  // Once masqueraded to the node's address, such packets would be accepted as overlay traffic.
   const fromWithin = (family: keyof Pair): TableRule => ({
     chain: "forward",
     comment: `no container speaks to the data path of nodes, ${family}`,
@@ -142,7 +143,7 @@ export function hostRules({ plan, device, dataPathPort, bridge }: HostOptions): 
         ...fromMesh,
         ...ofFamily("v4"),
         ...within("127.0.0.0/8", DESTINATION),
-        // An answer to 127.0.0.1 as a client has that address again by now.
+        // Exempts replies to a client on 127.0.0.1, whose address has been restored by now.
         ...[conntrack(CT.DIRECTION, R.A), compare(R.A, Buffer.from([statements.DIRECTION.ORIGINAL]))],
         verdict(VERDICT.DROP),
       ],
@@ -184,7 +185,7 @@ export function hostRules({ plan, device, dataPathPort, bridge }: HostOptions): 
   ];
 }
 
-/** The whole table of the host, made anew whatever there was; for one transaction. */
+/** Returns one transaction that recreates the host table. */
 export function hostMessages(options: HostOptions): readonly Message[] {
   const { plan } = options;
   return [
@@ -202,7 +203,7 @@ export function hostMessages(options: HostOptions): readonly Message[] {
   ];
 }
 
-/** The elements of the host's sets by the set's name. */
+/** Returns the elements of the host table's sets, by set name. */
 export function hostSets(plan: MeshPlan): ReadonlyMap<string, readonly Buffer[]> {
   const underlays = [...new Set(plan.peers.map(({ underlay }) => underlay))];
   return new Map([
@@ -212,7 +213,7 @@ export function hostSets(plan: MeshPlan): ReadonlyMap<string, readonly Buffer[]>
   ]);
 }
 
-/** What turns the chains of one list of ports into those of another, for one transaction. */
+/** Returns one transaction that updates the port chains from one list of ports to another. */
 export function portMessages(change: {
   readonly from: readonly MeshPort[];
   readonly to: readonly MeshPort[];
@@ -248,12 +249,12 @@ export function portMessages(change: {
 }
 
 interface PortRule {
-  /** The map of turns to tasks. */
+  /** Maps the round-robin counter to a backend. */
   readonly map?: Omit<Parameters<typeof nftablesSets.addAnonymousMap>[1], "id">;
   readonly rule: (mapId: number) => TableRule;
 }
 
-/** One rule a family, with as many turns as there are tasks: each gets exactly its share. */
+/** Returns one round-robin rule per family, which gives each task an equal share. */
 export function portRules(port: MeshPort): readonly PortRule[] {
   const chain = portKey(port);
   const rules = (["v4", "v6"] as const).flatMap((family): readonly PortRule[] => {
@@ -289,7 +290,7 @@ export function portRules(port: MeshPort): readonly PortRule[] {
   return [...keptRules(port), ...rules, { rule: () => rest }];
 }
 
-/** A program of this node had the port on these addresses first. */
+/** Exempts the addresses on which a host process bound the port first. */
 function keptRules(port: MeshPort): readonly PortRule[] {
   return (port.kept ?? []).map((address) => {
     const family = address.includes(":") ? "v6" : "v4";
@@ -307,12 +308,12 @@ function keptRules(port: MeshPort): readonly PortRule[] {
   });
 }
 
-/** Rules of published ports as they are told apart: by chain and comment. */
+/** Returns the identity (chain and comment) of each published port rule. */
 export function portRuleTexts(ports: readonly MeshPort[]): readonly string[] {
   return ports.flatMap((port) => portRules(port).map(({ rule }) => ruleText(rule(0))));
 }
 
-/** Keys of the map of published ports with their chains, as verdictsOf tells them. */
+/** Returns the port map's keys and chains, in the form that verdictsOf returns. */
 export function portElements(ports: readonly MeshPort[]): readonly { readonly key: Buffer; readonly chain: string }[] {
   return ports.map((port) => ({ key: elementKey(port), chain: portKey(port) }));
 }

@@ -1,5 +1,5 @@
-// The two network namespaces of the mesh as a place to send messages to: the node's own, and the ingress namespace pinned beside it.
-// What is wanted to be there may be there already, and what is to go may be gone.
+// Sends netlink messages to the host namespace, a pinned namespace or a container's namespace, with variants that
+// tolerate existing or missing objects.
 
 import { type NetworkWorker, nftables } from "../../../native/index.ts";
 import { isSwarmError } from "../../../proto/base/errors.ts";
@@ -8,10 +8,10 @@ import type { Message } from "../rule-parts.ts";
 type Answer = Awaited<ReturnType<NetworkWorker["run"]>>[number];
 type Settings = readonly (readonly [name: string, value: string])[];
 
-/** A namespace: the node's, the ingress namespace, that of a process, or one that is pinned. */
+/** Selects a namespace: the host's, this client's pinned one ("ingress"), that of a process, or another pinned one. */
 export type Where = "host" | "ingress" | { readonly pid: number } | { readonly path: string };
 
-/** Messages of one request, so that an answer of the kernel for each has room. */
+/** Messages per request, so that all of the kernel's replies fit in the socket buffer. */
 const MESSAGES_MAX = 1_000;
 const THERE = new Set(["EEXIST"]);
 const GONE = new Set(["ENOENT", "ESRCH", "ENODEV", "EADDRNOTAVAIL"]);
@@ -31,7 +31,7 @@ export class MeshSpace {
     this.#path = options.path;
   }
 
-  /** Whether it was made just now. */
+  /** Pins the namespace. Returns true if it had to be created. */
   async open(): Promise<boolean> {
     return (await this.#worker.act({ kind: "pin", path: this.#path })).length > 0;
   }
@@ -40,12 +40,12 @@ export class MeshSpace {
     await this.#worker.act({ kind: "unpin", path: this.#path });
   }
 
-  /** The names of those that were other. */
+  /** Writes sysctls and returns the names of those that changed. */
   set(where: Where, settings: Settings): Promise<readonly string[]> {
     return this.#worker.act({ kind: "set", ...this.#place(where), settings });
   }
 
-  /** Makes links in the node's namespace that come up in the ingress namespace. */
+  /** Creates a link from the host namespace and places it in the pinned namespace. */
   async makeInside(message: Message): Promise<void> {
     await this.#worker.run([{ protocol: "route", into: this.#path, messages: [message] }]);
   }
@@ -57,17 +57,17 @@ export class MeshSpace {
     }
   }
 
-  /** Each for itself: what is there already is no error. */
+  /** Sends each message separately and ignores "already exists" errors. */
   async ensure(where: Where, messages: readonly Message[]): Promise<void> {
     for (const message of messages) await allowing(THERE, this.route(where, [message]));
   }
 
-  /** Each for itself: what is gone already is no error. */
+  /** Sends each message separately and ignores "not found" errors. */
   async drop(where: Where, messages: readonly Message[]): Promise<void> {
     for (const message of messages) await allowing(GONE, this.route(where, [message]));
   }
 
-  /** All or nothing. */
+  /** Sends the messages as one transaction. */
   async nft(where: Where, messages: readonly Message[]): Promise<void> {
     if (messages.length === 0) return;
     await this.#worker.run([{ protocol: "nftables", ...this.#place(where), messages: nftables.batch(messages) }]);
@@ -82,7 +82,7 @@ export class MeshSpace {
     return answer;
   }
 
-  /** Empty where what is asked for is not there. */
+  /** Returns an empty list if the table, chain or set does not exist. */
   async nftList(where: Where, dump: Message): Promise<Answer> {
     const job = { protocol: "nftables", ...this.#place(where), messages: [dump] } as const;
     const [answer = []] = (await allowing(GONE, this.#worker.run([job]))) ?? [];

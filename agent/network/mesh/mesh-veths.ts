@@ -1,5 +1,6 @@
-// The veths from the ingress namespace to the tasks of this node. A task has its addresses, one neighbour and one default route a
-// family, and no rule; the node has a route and a neighbour for each address, and the address in a set.
+// Manages the veths from the ingress namespace to local tasks. A task gets its addresses plus one neighbour and one
+// default route per family, and no nftables rules. The node gets a route, a neighbour and a set element for each
+// address.
 
 import {
   nftables,
@@ -21,18 +22,18 @@ import { hasEnded } from "../part.ts";
 const LOOPBACK_INDEX = 1;
 const TYPE_UNICAST = 1;
 const MAIN = rtnetlinkRouting.MAIN_TABLE;
-/** With the destination of the default route. */
+/** Each family with its default route destination. */
 const FAMILIES = [
   [rtnetlink.AF.INET, "0.0.0.0/0"],
   [rtnetlink.AF.INET6, "::/0"],
 ] as const;
-/** In a task: the routing table of its other device, and the priority of the rule that leads to it. */
+/** Inside a task, the routing table number and rule priority for its other interface. */
 const OTHER_TABLE = 101;
 
 export interface MeshVeth extends LocalTask {
-  /** Of the node's end. */
+  /** The name of the node's end. */
   readonly name: string;
-  /** A process in the task's namespace; undefined: an earlier daemon knew it. */
+  /** A process in the task's namespace. Undefined for a veth adopted from a previous daemon. */
   readonly pid: number | undefined;
 }
 
@@ -52,7 +53,7 @@ export class MeshVeths {
     return this.all.map(({ address }) => address);
   }
 
-  /** Takes up what an earlier daemon has left: a veth with a route to its task. */
+  /** Adopts the previous daemon's veths, identifying each by the route to its task. */
   async adopt(): Promise<void> {
     const links = rtnetlink.linksOf(await this.#space.list("ingress", rtnetlink.dumpLinks()));
     const routes = await this.#routes();
@@ -70,10 +71,10 @@ export class MeshVeths {
     }
   }
 
-  /** Plugs the task in, or mends what it has of it. */
+  /** Connects the task, or repairs its connection. */
   async plug(veth: MeshVeth & { readonly pid: number }, mtu: number): Promise<void> {
     const { name, pid, address } = veth;
-    // Before it has a way.
+    // Add the task to the sets before it has connectivity.
     await this.#space.nft("ingress", localMessages([veth]));
     if (!(await this.#isWhole(name, pid))) {
       await this.#space.drop("ingress", [rtnetlink.deleteLink(name)]);
@@ -95,7 +96,7 @@ export class MeshVeths {
     this.#veths.set(name, veth);
   }
 
-  /** The addresses that nobody of this node has any more. What is not there is no error. */
+  /** Deletes the veth if it exists, and removes the set elements that no other local task uses. */
   async unplug(name: string): Promise<void> {
     const veth = this.#veths.get(name);
     this.#veths.delete(name);
@@ -109,9 +110,9 @@ export class MeshVeths {
   }
 
   /**
-   * Mends the node's side of every veth, plugs those in again that are gone while their task is there, and takes those of an earlier
-   * daemon away that no task of the network has (`isKnown`). `isLocal`: whether the address is to lead to the veth. The answer: what was
-   * not so, in words.
+   * Repairs the node's side of every veth, recreates missing veths of live tasks, and deletes adopted veths whose
+   * address belongs to no task (`isKnown`). `isLocal` says whether an address should be routed to its veth. Returns a
+   * description of each repair.
    */
   async mend(options: {
     readonly mtu: number;
@@ -125,12 +126,12 @@ export class MeshVeths {
       const { name, address, pid } = veth;
       const link = links.find((each) => each.name === name);
       if (pid === undefined && !options.isKnown(address)) {
-        if (link !== undefined) found.push(`the veth to ${address.v4}, which is no more`);
+        if (link !== undefined) found.push(`the veth to ${address.v4} (stale)`);
         await this.unplug(name);
         continue;
       }
       if (link === undefined) {
-        // Where its task is gone too, that is told soon.
+        // If the task has exited too, it will be detached soon.
         if (pid === undefined || hasEnded(pid)) continue;
         found.push(`the veth to ${address.v4}`);
         await this.plug({ ...veth, pid }, options.mtu);
@@ -142,7 +143,7 @@ export class MeshVeths {
         (!options.isLocal(address) ||
           (has(`${address.v4}/32`) && (address.v6 === undefined || has(`${address.v6}/128`))));
       if (isWhole) continue;
-      found.push(`the way to ${address.v4}`);
+      found.push(`the route to ${address.v4}`);
       await this.#space.route("ingress", [rtnetlink.setUp(link.index), ...nodeEntries(address, link.index)]);
     }
     return found;
@@ -152,7 +153,7 @@ export class MeshVeths {
     this.#veths.clear();
   }
 
-  /** What comes in by another device with a default route, the node's bridge, is answered by it still: by a table of its own. */
+  /** Adds a routing table so that traffic that arrives on the default bridge is still answered through it. */
   async #keepOtherWays(pid: number, inside: number): Promise<void> {
     for (const [family, everywhere] of FAMILIES) {
       const routes = rtnetlinkRouting.routesOf(await this.#space.list({ pid }, rtnetlinkRouting.dumpRoutes(family)));
@@ -176,7 +177,7 @@ export class MeshVeths {
     }
   }
 
-  /** Both ends are there: they come and go together. */
+  /** Whether both ends of the veth exist. */
   async #isWhole(name: string, pid: number): Promise<boolean> {
     const outside = rtnetlink.linksOf(await this.#space.list("ingress", rtnetlink.dumpLinks()));
     if (!outside.some((link) => link.name === name)) return false;
@@ -188,7 +189,7 @@ export class MeshVeths {
     const links = rtnetlink.linksOf(await this.#space.list(where, rtnetlink.dumpLinks()));
     return defined(
       links.find((link) => link.name === name),
-      "the device just made",
+      "the new interface",
     ).index;
   }
 
@@ -211,7 +212,7 @@ function taskAddresses(address: Pair, index: number): readonly Message[] {
   );
 }
 
-/** The default routes take the place of those of the node's bridge: answers to clients must not leave by it. */
+/** These default routes replace the default bridge's, because replies to mesh clients must not leave through it. */
 function taskRoutes(address: Pair, index: number): readonly Message[] {
   return families(address).flatMap(([family, source]) => {
     const via = MESH.gateway[family];

@@ -1,5 +1,6 @@
-// The mesh: a port that a service publishes answers on every node, whichever nodes its tasks are on, and tasks see their clients' own
-// addresses. This part follows the table; what it comes to in the kernel is mesh-kernel.ts's, what it is to be mesh-plan.ts's.
+// The routing mesh. A service's published port accepts connections on every node, wherever its tasks run, and tasks see
+// the real client address. mesh-plan.ts computes the desired state from the network table and mesh-kernel.ts applies
+// it.
 
 import { existsSync } from "node:fs";
 import { isDeepStrictEqual } from "node:util";
@@ -30,18 +31,18 @@ import { NO_SCTP, leadsSctp } from "../bridge/sctp.ts";
 
 export interface MeshOptions {
   readonly worker: NetworkWorker;
-  /** Where the ingress namespace is pinned; of this daemon alone, and gone with a restart of the machine. */
+  /** Where the ingress namespace is pinned. Private to this daemon and cleared by a reboot. */
   readonly dir: string;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly nodeId: string;
-  /** Where encapsulated packets come in: bare address, UDP port, and the largest packet that the path carries. */
+  /** The local VXLAN address and UDP port, and the path MTU. */
   readonly dataPath: { readonly addr: string; readonly port: number; readonly mtu: number };
-  /** What the cluster needs of this node's ports. */
+  /** Ports reserved for the cluster on this node. */
   readonly ownPorts: readonly Pick<OwnPort, "port" | "protocol" | "yields">[];
-  /** Absent: ports are not counted. */
+  /** If absent, traffic is not counted. */
   readonly counters?: PortCounters;
-  /** The node's own bridge; absent: tsswarm0. */
+  /** The default bridge. Defaults to tsswarm0. */
   readonly bridge?: string;
 }
 
@@ -50,9 +51,9 @@ const PROTOCOLS = {
   udp: PortConfig_Protocol.UDP,
   sctp: PortConfig_Protocol.SCTP,
 } as const;
-/** Who holds the sockets of published ports. */
+/** The owner name under which published ports are claimed. */
 const OWNER = "the mesh";
-/** How our rules in the host's chains are known again. */
+/** The comment that identifies our rules in the host's chains. */
 const MARK = "tsswarm: published ports";
 
 export class Mesh implements NetworkPart {
@@ -64,13 +65,13 @@ export class Mesh implements NetworkPart {
   readonly #hasV6: boolean = existsSync("/proc/sys/net/ipv6");
   readonly #claims: PortClaims;
   readonly #claimed: Map<string, PortConfig> = new Map();
-  /** Claimed ports that another program has, and what of them stays its own. */
+  /** Claimed ports that a host process has bound. */
   readonly #taken: Map<string, MeshPort> = new Map();
   #programs: ProgramPorts = new Map();
-  /** The task of each container that was attached. */
+  /** The task ID of each attached container. */
   readonly #tasks: Map<string, string> = new Map();
   readonly #concern = new MeshConcern();
-  /** What the last change came to could not all be made. */
+  /** Set while the last change has not been fully applied. */
   #isBehind = true;
   #toldOfSctp = false;
 
@@ -83,7 +84,7 @@ export class Mesh implements NetworkPart {
     this.#claims = new PortClaims({ worker });
   }
 
-  /** Tasks that an earlier daemon attached stay so. */
+  /** Tasks that a previous daemon attached stay attached. */
   async start(table: NetworkTable, signal: AbortSignal): Promise<void> {
     signal.throwIfAborted();
     const plan = this.#plan(table);
@@ -99,7 +100,7 @@ export class Mesh implements NetworkPart {
     if (plan === undefined)
       throw new SwarmError(
         "Unavailable",
-        "this node has no address in the ingress network yet; the task is tried again",
+        "this node has no address on the ingress network yet; the task will be retried",
       );
     if (!this.#kernel.isBuilt) await this.#follow(plan, table);
     const address = pairOf(ingress.addresses.map(bare));
@@ -141,7 +142,7 @@ export class Mesh implements NetworkPart {
     if (!isDeepStrictEqual(before, this.#programs)) await this.#kernel.follow(led);
     const found = await this.#kernel.mend(led);
     if (found.length > 0) await this.#options.counters?.mend();
-    if ((await this.#firewall.pass()) > 0) found.push("the way through the host's firewall");
+    if ((await this.#firewall.pass()) > 0) found.push("the accept rules in the host's firewall");
     await this.#relay.serve(led.ports);
     return found;
   }
@@ -156,7 +157,7 @@ export class Mesh implements NetworkPart {
       .map(({ port, protocol }) => `${port}/${protocol}`);
   }
 
-  /** Ports on [::1] are not served while no daemon runs; all else is. */
+  /** Without `remove`, published ports keep working while the daemon is down, except on [::1]. */
   async stop({ remove }: { readonly remove: boolean }, _signal: AbortSignal): Promise<void> {
     await this.#relay.close();
     await this.#claims.releaseAll();
@@ -174,12 +175,12 @@ export class Mesh implements NetworkPart {
     return plan === undefined ? undefined : this.#possible(this.#hasV6 ? plan : withoutV6(plan));
   }
 
-  /** Without what programs of this node have. */
+  /** Excludes the ports that host processes have bound. */
   #led(plan: MeshPlan): MeshPlan {
     return { ...plan, ports: withoutProgramPorts(plan.ports, this.#programs) };
   }
 
-  /** What this kernel can lead to tasks; that it cannot do the rest is told once. Never what the cluster itself cannot do without. */
+  /** Excludes ports that the cluster needs for itself, and ports that this kernel cannot DNAT (logged once). */
   #possible(whole: MeshPlan): MeshPlan {
     const own = new Set(this.#options.ownPorts.filter(({ yields }) => yields !== true).map(portKey));
     const plan = { ...whole, ports: whole.ports.filter((port) => !own.has(portKey(port))) };
@@ -214,7 +215,9 @@ export class Mesh implements NetworkPart {
     await this.#relay.serve(led.ports);
   }
 
-  /** Another program that wants a published port is told at once; one that has it already keeps it, which is told once. */
+  /**
+   * Binds the ports so that other processes fail to. A process that already has a port keeps it, which is logged once.
+   */
   async #claim(ports: readonly MeshPort[]): Promise<void> {
     const wanted = new Map(ports.map((port) => [portKey(port), port]));
     for (const [key, port] of this.#claimed) {
@@ -232,7 +235,7 @@ export class Mesh implements NetworkPart {
       if (reason === undefined) continue;
       this.#taken.set(key, wish);
       this.#options.logger.warn(
-        "a program of this node has a published port: its clients keep it, tasks get none here",
+        "published port is already in use by a process on this node, so its traffic is not routed to tasks",
         {
           port: `${port}/${protocol}`,
           reason,
@@ -242,7 +245,7 @@ export class Mesh implements NetworkPart {
     await this.#readPrograms();
   }
 
-  /** Takes what programs have given back. */
+  /** Claims the ports that host processes have released. */
   async #claimAgain(): Promise<void> {
     for (const key of [...this.#taken.keys()]) {
       const config = this.#claimed.get(key);
@@ -259,7 +262,7 @@ export class Mesh implements NetworkPart {
   }
 }
 
-/** Interface names have at most 15 letters; ids of tasks are random. */
+/** Interface names are limited to 15 characters. Task IDs are random, so a prefix is unique enough. */
 function vethName(taskId: string): string {
   return `${MESH.veth}${taskId}`.slice(0, 15);
 }

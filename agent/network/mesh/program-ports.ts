@@ -1,5 +1,6 @@
-// Published ports that a program of this node had first. Its clients keep it: a port that it listens on everywhere is not led to tasks here,
-// one that it has on single addresses (127.0.0.53:53) is led to them from all others.
+// Finds published ports that a host process bound first. The process keeps its clients. If it listens on all addresses,
+// the port is not routed to tasks on this node. If it listens on specific ones (127.0.0.53:53), all other addresses are
+// routed.
 
 import { type Listener, type NetworkWorker, dumpListeners, listenersOf } from "../../../native/index.ts";
 import { PROTOCOL_NUMBER } from "../../../proto/model/port.ts";
@@ -7,16 +8,16 @@ import { type MeshPort, portKey } from "./mesh-plan.ts";
 
 const EVERYWHERE = ["0.0.0.0", "::"];
 
-/** By port: the addresses that stay the program's; "all": the port is its own. */
+/** For each port, the addresses that the host process keeps, or "all". */
 export type ProgramPorts = ReadonlyMap<string, readonly string[] | "all">;
 
-/** Of ports that this daemon could not take. */
+/** `taken` holds the ports that this daemon failed to bind. */
 export async function programPorts(worker: NetworkWorker, taken: readonly MeshPort[]): Promise<ProgramPorts> {
   const found = new Map<string, readonly string[] | "all">();
   for (const protocol of ["tcp", "udp"] as const) {
     const asked = taken.filter((port) => port.protocol === protocol);
     if (asked.length === 0) continue;
-    // One list at a time: the kernel begins no other on a socket while it sends one.
+    // One dump per job, because the kernel runs only one dump at a time on a socket.
     const jobs = dumpListeners(PROTOCOL_NUMBER[protocol]).map((message) => ({
       protocol: "sockets" as const,
       messages: [message],
@@ -36,12 +37,12 @@ function addressesOf(listeners: readonly Listener[], port: number): readonly str
   return EVERYWHERE.some((address) => addresses.has(address)) ? "all" : [...addresses].sort();
 }
 
-/** Is something of the port kept from clients elsewhere? What listens on loopback blocks nobody else. */
+/** Whether the conflict affects remote clients. A listener on loopback does not. */
 export function isMissed(kept: readonly string[] | "all" | undefined): boolean {
   return kept === "all" || (kept ?? []).some((address) => !/^(127\.|::1$)/.test(address));
 }
 
-/** The ports without those of programs. */
+/** Removes or restricts the ports that host processes have bound. */
 export function withoutProgramPorts(ports: readonly MeshPort[], programs: ProgramPorts): readonly MeshPort[] {
   if (programs.size === 0) return ports;
   return ports.flatMap((port) => {

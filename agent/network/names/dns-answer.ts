@@ -1,4 +1,4 @@
-// What is answered to a DNS query of a container: from the names of its networks, or not from here. Pure.
+// Answers a container's DNS query from the names on its networks, or leaves it to be forwarded. Pure.
 
 import { isIPv4, isIPv6 } from "node:net";
 import {
@@ -17,25 +17,28 @@ import type { NameRecord } from "./network-names.ts";
 
 export const RCODE = { NO_ERROR: 0, FORMAT: 1, SERVER_FAILURE: 2, NO_NAME: 3, NOT_IMPLEMENTED: 4, REFUSED: 5 } as const;
 
-/** Where the header's flags say what is asked for; 0: a query. */
+/** The position of the opcode in the header flags. Opcode 0 is a standard query. */
 const OPCODE_SHIFT = 11;
 const OPCODE_MASK = 15;
-/** Seconds. A task's address may be another's soon, so nobody is to remember it. */
+/** In seconds. A task's address may be reassigned soon, so it must not be cached. */
 const TASK_TTL = 0;
 const VIRTUAL_TTL = 5;
-/** Answers to one question; more would not fit any packet worth sending. */
+/** Records per response. More would not fit in a packet of reasonable size. */
 const ANSWERS_MAX = 200;
 const PLAIN_UDP_BYTES = 512;
-/** What a query may ask for at most: above this UDP is cut into fragments. */
+/** The largest UDP payload that a query may request. Larger ones would be fragmented. */
 const UDP_BYTES_MAX = 1_232;
 
 export interface Names {
   find(name: string): NameRecord | undefined;
-  /** The name of a bare address, with its network's name. */
+  /** Returns the name for an address, qualified with its network's name. */
   reverse(address: string): string | undefined;
 }
 
-/** The answer; undefined: the name is none of the networks'. `turn`: how often the question was asked, which says what comes first. */
+/**
+ * Returns undefined if the name is not on the container's networks. `turn` counts repeats of the question and rotates
+ * the records.
+ */
 export function answer(query: DecodedPacket, names: Names, turn: number): Packet | undefined {
   const [question] = query.questions ?? [];
   if ((((query.flags ?? 0) >> OPCODE_SHIFT) & OPCODE_MASK) !== 0) return response(query, RCODE.NOT_IMPLEMENTED);
@@ -62,7 +65,8 @@ export function answer(query: DecodedPacket, names: Names, turn: number): Packet
 }
 
 /**
- * Each is first once a round, and each round begins one further on: who always asks several times before a call still meets all of them.
+ * Each record comes first once per round, and each round starts one further on. A client that always makes several
+ * queries per connection therefore still reaches every address.
  */
 function firstOf(count: number, turn: number): number {
   return count === 0 ? 0 : (turn + Math.floor(turn / count)) % count;
@@ -77,8 +81,8 @@ export function response(query: DecodedPacket, rcode: number, answers: Answer[] 
 }
 
 /**
- * The bytes of an answer. Over UDP one that is too long for the asker has what fits and says that there is more: many ask again over TCP,
- * some take what they have.
+ * Encodes a response. One that exceeds the client's UDP size is cut to fit and marked as truncated. Many clients then
+ * retry over TCP, and some use the records they got.
  */
 export function encoded(packet: Packet, over: { readonly query: DecodedPacket; readonly udp: boolean }): Buffer {
   const bytes = encode(packet);
@@ -90,14 +94,17 @@ export function encoded(packet: Packet, over: { readonly query: DecodedPacket; r
   return encode(cut);
 }
 
-/** Bytes that the asker takes over UDP. */
+/** Returns the client's maximum UDP payload size in bytes. */
 export function roomOf(query: DecodedPacket): number {
   for (const extra of query.additionals ?? [])
     if (extra.type === "OPT") return Math.min(UDP_BYTES_MAX, Math.max(PLAIN_UDP_BYTES, extra.udpPayloadSize));
   return PLAIN_UDP_BYTES;
 }
 
-/** "4.3.2.1.in-addr.arpa" -> "1.2.3.4"; the like for IPv6, shortened as the table writes it. Undefined: no reverse name. */
+/**
+ * Converts "4.3.2.1.in-addr.arpa" to "1.2.3.4", and an ip6.arpa name to the shortest IPv6 form. Returns undefined for
+ * other names.
+ */
 export function addressOf(name: string): string | undefined {
   const labels = name.toLowerCase().replace(/\.$/, "").split(".");
   if (labels.length === 6 && labels.slice(4).join(".") === "in-addr.arpa") {

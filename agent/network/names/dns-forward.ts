@@ -1,5 +1,5 @@
-// Asks other servers for names that no network has, from this node or from where a container is: one socket a query, a bound on those
-// under way, a small cache. Queries for the same name share one.
+// Forwards queries for external names to upstream servers, from the host or from a container's namespace. It uses one
+// socket per query, limits concurrency, merges identical queries and keeps a small cache.
 
 import { createSocket } from "node:dgram";
 import { closeSync } from "node:fs";
@@ -11,7 +11,7 @@ import { RCODE } from "./dns-answer.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import type { Random } from "../../../proto/base/random.ts";
 
-/** Longest one server is waited for; the asker gives up after five seconds. */
+/** Timeout per server. Clients give up after five seconds. */
 const SERVER_MS_MAX = 2_000;
 const SERVERS_MAX = 3;
 const UNDER_WAY_MAX = 512;
@@ -21,30 +21,30 @@ const MISS_CACHE_MS = 2_000;
 const DNS_PORT = 53;
 const RCODE_MASK = 15;
 const TCP_BYTES_MAX = 65_535;
-/** Where they stand in a message: flags with the code at their end, and the number of answers. */
+/** Byte offsets of the flags (which end with the response code) and the answer count. */
 const [FLAGS_AT, ANSWERS_AT] = [2, 6];
-/** Codes of a server that has no answer, where another may have one. */
+/** Response codes after which the next server is tried. */
 const PASSING: ReadonlySet<number> = new Set([RCODE.SERVER_FAILURE, RCODE.NOT_IMPLEMENTED, RCODE.REFUSED]);
 
 export interface ForwarderOptions {
   readonly clock: Clock;
   readonly random: Random;
-  /** Absent: 53. */
+  /** Defaults to 53. */
   readonly port?: number;
 }
 
-/** A place in a network of its own that servers are asked from. */
+/** A network namespace to send queries from. */
 export interface AskedFrom {
-  /** Tells it from others: the same address is another server there. */
+  /** Identifies the namespace, since the same address can be a different server in each. */
   readonly key: string;
-  /** A file descriptor, which is closed with the query. */
+  /** Opens a socket and returns its file descriptor, which is closed when the query ends. */
   readonly open: (socket: { readonly protocol: "udp" | "tcp"; readonly family: "v4" | "v6" }) => Promise<number>;
 }
 
 export interface AskedServers {
   readonly servers: readonly string[];
   readonly udp: boolean;
-  /** Absent: this node. */
+  /** Defaults to the host namespace. */
   readonly from?: AskedFrom;
 }
 
@@ -60,7 +60,7 @@ interface Asked {
 
 export class Forwarder {
   readonly #options: ForwarderOptions;
-  /** In the order of their last use, the oldest first. */
+  /** Least recently used first. */
   readonly #cache = new Map<string, Cached>();
   readonly #underWay = new Map<string, Promise<Buffer>>();
 
@@ -69,8 +69,9 @@ export class Forwarder {
   }
 
   /**
-   * The answer of the first of the servers that has one, with the query's id; where all that answer refuse or fail, what the last of them
-   * said. Rejects with "Unavailable" when none answers, with "ResourceExhausted" when too many are asked at once.
+   * Returns the first usable response, with the query's ID. If every server that responds refuses or fails, returns the
+   * last such response. Rejects with Unavailable if none responds, and with ResourceExhausted if too many queries are
+   * in flight.
    */
   async ask(query: Buffer, to: AskedServers): Promise<Buffer> {
     const key = `${to.from?.key ?? ""} ${to.udp ? "udp" : "tcp"} ${to.servers.join()} ${query.subarray(2).toString("latin1").toLowerCase()}`;
@@ -79,7 +80,7 @@ export class Forwarder {
     let running = this.#underWay.get(key);
     if (running === undefined) {
       if (this.#underWay.size >= UNDER_WAY_MAX)
-        throw new SwarmError("ResourceExhausted", `${UNDER_WAY_MAX} names are being asked for already`);
+        throw new SwarmError("ResourceExhausted", `too many concurrent DNS queries (limit ${UNDER_WAY_MAX})`);
       running = this.#askAll(query, to).finally(() => this.#underWay.delete(key));
       this.#underWay.set(key, running);
       running.then(
@@ -123,7 +124,7 @@ export class Forwarder {
       signal.addEventListener("abort", () => reject(signal.reason as Error), { once: true });
       socket.on("error", reject);
       socket.on("message", (bytes) => {
-        // Another answer than that to this very question is somebody's guess.
+        // A response that does not match the query may be spoofed.
         if (isAnswerTo(bytes, query)) resolve(bytes);
       });
       socket.connect(this.#options.port ?? DNS_PORT, server, () => socket.send(query));
@@ -138,16 +139,16 @@ export class Forwarder {
       let received = Buffer.alloc(0);
       signal.addEventListener("abort", () => reject(signal.reason as Error), { once: true });
       socket.on("error", reject);
-      socket.on("end", () => reject(new SwarmError("Unavailable", `the DNS server ${server} hung up`)));
+      socket.on("end", () => reject(new SwarmError("Unavailable", `DNS server ${server} closed the connection`)));
       socket.on("data", (bytes) => {
         received = Buffer.concat([received, bytes]);
         if (received.length < 2 || received.length < 2 + received.readUInt16BE(0)) {
-          if (received.length > TCP_BYTES_MAX + 2) reject(new SwarmError("Internal", "a DNS answer is too long"));
+          if (received.length > TCP_BYTES_MAX + 2) reject(new SwarmError("Internal", "DNS response is too long"));
           return;
         }
         const message = received.subarray(2, 2 + received.readUInt16BE(0));
         if (isAnswerTo(message, query)) resolve(message);
-        else reject(new SwarmError("Internal", `the DNS server ${server} answered another question`));
+        else reject(new SwarmError("Internal", `response from DNS server ${server} does not match the query`));
       });
       socket.write(framed(query));
     }).finally(() => socket.destroy());
@@ -173,7 +174,7 @@ export class Forwarder {
   }
 }
 
-/** Closes a socket that comes when the query's time is over: nobody would. */
+/** Closes a socket that opens after the query has timed out, which would otherwise leak. */
 async function openFrom(
   from: AskedFrom,
   { protocol, server }: { readonly protocol: "udp" | "tcp"; readonly server: string },
@@ -185,14 +186,14 @@ async function openFrom(
   return fd;
 }
 
-/** Behind its length, as TCP carries it. */
+/** Adds the length prefix that DNS over TCP uses. */
 export function framed(message: Buffer): Buffer {
   const length = Buffer.alloc(2);
   length.writeUInt16BE(message.length);
   return Buffer.concat([length, message]);
 }
 
-/** Whether no other server need be asked: this one neither failed nor refused, nor sends elsewhere without an answer of its own. */
+/** Whether the response is final, meaning not a failure, a refusal or a referral without an answer. */
 function isFinal(bytes: Buffer): boolean {
   const flags = bytes.readUInt16BE(FLAGS_AT);
   if (PASSING.has(flags & RCODE_MASK)) return false;
@@ -200,7 +201,7 @@ function isFinal(bytes: Buffer): boolean {
   return knows || (flags & RCODE_MASK) !== RCODE.NO_ERROR || bytes.readUInt16BE(ANSWERS_AT) > 0;
 }
 
-/** How long an answer may be given again: as its records say, within bounds. */
+/** Returns how long a response may be cached: its lowest TTL, up to a limit. */
 function keepMsOf(bytes: Buffer): number {
   let packet: DecodedPacket;
   try {
@@ -224,7 +225,7 @@ function isAnswerTo(bytes: Buffer, query: Buffer): boolean {
   return bytes.subarray(HEADER, end).toString("latin1").toLowerCase() === asked;
 }
 
-/** Where the one question of a query ends. */
+/** Returns the offset at which the query's single question ends. */
 function questionEnd(query: Buffer): number {
   let at = 12;
   while (at < query.length && query[at] !== 0) at += (query[at] ?? 0) + 1;

@@ -1,5 +1,5 @@
-// Who may have a name, kept up to date as the table changes: what is answered is worked out for the one name that is asked for, from those
-// few entries, instead of for all names after each change. Pure.
+// Indexes network table entries by name and address. Each answer is computed on demand from the few matching entries,
+// instead of recomputing all names after every change. Pure.
 
 import type { EndpointEntry, ServiceEntry } from "../../../proto/gen/networks.ts";
 import { bare, fixedNames, namesOf, slotName } from "./dns-names.ts";
@@ -7,7 +7,7 @@ import { type NameRecord, type NetworkNames, findName } from "./network-names.ts
 import type { NetworkTable, TableChanges } from "../part.ts";
 import { Seen } from "../table/seen.ts";
 
-/** Names and addresses that were asked for since the last change. */
+/** The limit on cached lookups. Every change clears the cache. */
 const ANSWERS_MAX = 10_000;
 
 interface NamedNetwork {
@@ -18,14 +18,14 @@ interface NamedNetwork {
 export class NameIndex {
   readonly #nodeId: string;
   readonly #seen = { services: new Seen("services"), endpoints: new Seen("endpoints") };
-  /** Ids by name in lower case, or by bare address. */
+  /** IDs by lower-case name or by address. */
   readonly #services = new Groups();
   readonly #tasks = new Groups();
   readonly #tasksOf = new Groups();
   readonly #answers = new Map<string, ReadonlyMap<string, NetworkNames>>();
   #table: NetworkTable | undefined;
 
-  /** `nodeId`: of the node that it is asked on. */
+  /** `nodeId` is the local node. */
   constructor(nodeId: string) {
     this.#nodeId = nodeId;
   }
@@ -42,7 +42,9 @@ export class NameIndex {
     if (services.length + endpoints.length + changes.networks.size > 0) this.#answers.clear();
   }
 
-  /** Of the networks in their order; "NAME.NETWORK" names one of a certain network. `own`: the bare addresses of the container that asks. */
+  /**
+   * Searches the networks in order. "NAME.NETWORK" selects one network. `own` holds the querying container's addresses.
+   */
   find(name: string, networks: readonly NamedNetwork[], own: readonly string[] = []): NameRecord | undefined {
     const wanted = name.toLowerCase().replace(/\.$/, "");
     const spellings = networks.flatMap((network) => {
@@ -57,7 +59,7 @@ export class NameIndex {
     );
   }
 
-  /** The name of a bare address, with its network's name. */
+  /** Returns the name for an address, qualified with its network's name. */
   reverse(address: string, networks: readonly NamedNetwork[]): string | undefined {
     const names = this.#namesAt([address]);
     for (const { id, name } of networks) {
@@ -67,7 +69,7 @@ export class NameIndex {
     return undefined;
   }
 
-  /** What there is under these names and addresses, and beside it whatever the same entries have. */
+  /** Returns all names of the entries that match these names or addresses. */
   #namesAt(keys: readonly string[]): ReadonlyMap<string, NetworkNames> {
     const question = JSON.stringify(keys);
     const cached = this.#answers.get(question);
@@ -88,7 +90,7 @@ export class NameIndex {
   }
 }
 
-/** Ids in groups; one may be in several. */
+/** A multimap from keys to IDs. */
 class Groups {
   readonly #ids = new Map<string, Set<string>>();
 

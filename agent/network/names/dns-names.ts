@@ -1,4 +1,5 @@
-// The names of a network, from the table: services, their tasks, host names, containers, aliases, and back from addresses. Pure.
+// Builds each network's DNS records from the network table: services, tasks, hostnames, containers, aliases and reverse
+// lookups. Pure.
 
 import { containerIdOf } from "../../../proto/base/container-id.ts";
 import type { EndpointEntry } from "../../../proto/gen/networks.ts";
@@ -8,7 +9,7 @@ import type { NetworkTable } from "../part.ts";
 import { NetworkNames } from "./network-names.ts";
 import { addService } from "./service-names.ts";
 
-/** The names of every network of the table, by network id, as containers of a node find them. */
+/** Returns each network's names as seen from this node, by network ID. */
 export function namesOf(whole: NetworkTable, nodeId: string): ReadonlyMap<string, NetworkNames> {
   const table = { ...whole, endpoints: reachedFrom(whole, nodeId) };
   const [tasks, everywhere] = [endpointsByService(table), endpointsByService(whole)];
@@ -24,7 +25,7 @@ export function namesOf(whole: NetworkTable, nodeId: string): ReadonlyMap<string
   return names;
 }
 
-/** The endpoints with those of their addresses that containers of the node can reach. */
+/** Returns the endpoints with only the addresses that this node's containers can reach. */
 function reachedFrom(table: NetworkTable, nodeId: string): ReadonlyMap<string, EndpointEntry> {
   const isHere = (endpoint: EndpointEntry, networkId: string): boolean => {
     const network = table.networks.get(networkId);
@@ -55,12 +56,15 @@ function addEndpoint(names: ReadonlyMap<string, NetworkNames>, endpoint: Endpoin
   }
 }
 
-/** The names that mean the endpoint in any state: a task's name and short container ID, or a container's name and aliases. */
+/**
+ * The names that resolve to the endpoint in any state: a task's name and short container ID, or a container's name and
+ * aliases.
+ */
 export function fixedNames({ aliases, name, serviceId, taskId }: EndpointEntry): readonly string[] {
   return serviceId === "" ? [name, ...aliases] : [name, containerIdOf(taskId).slice(0, 12)];
 }
 
-/** "web.2", whichever task is in the slot: the task's name without its id. */
+/** Returns the task's name without its ID, such as "web.2". */
 export function slotName({ name, taskId }: EndpointEntry): string {
   return name.endsWith(`.${taskId}`) ? name.slice(0, -taskId.length - 1) : name;
 }

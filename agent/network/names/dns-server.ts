@@ -1,5 +1,5 @@
-// The DNS server of one container, over two sockets that were opened in its network namespace. What it answers is handed in; it
-// frames, bounds and hangs up.
+// One container's DNS server, on a UDP and a TCP socket opened in its network namespace. It handles framing, limits and
+// timeouts, and the caller supplies the answers.
 
 import { type Socket as UdpSocket, createSocket } from "node:dgram";
 import { type Server, type Socket, createServer } from "node:net";
@@ -10,15 +10,15 @@ import { framed } from "./dns-forward.ts";
 
 const CONNECTIONS_MAX = 32;
 const UNDER_WAY_MAX = 256;
-/** A connection that asks nothing for so long is ended. */
+/** The idle timeout of TCP connections. */
 const IDLE_MS_MAX = 10_000;
 const QUERY_BYTES_MAX = 4_096;
 
-/** The bytes to answer with; undefined: nothing. Never rejects. */
+/** Returns the response, or undefined to send none. Never rejects. */
 export type AnswerQuery = (query: Buffer, over: { readonly udp: boolean }) => Promise<Buffer | undefined>;
 
 export interface DnsServerOptions {
-  /** Bound; they are closed with the server. */
+  /** Bound sockets, which are closed with the server. */
   readonly udpFd: number;
   readonly tcpFd: number;
   readonly answer: AnswerQuery;
@@ -31,13 +31,13 @@ export class DnsServer {
   readonly #udp: UdpSocket = createSocket("udp4");
   readonly #tcp: Server = createServer();
   readonly #connections = new Set<Socket>();
-  /** UDP queries that are being answered; more are not heard: who asked asks again. */
+  /** UDP queries in flight. Those over the limit are dropped, and the client retries. */
   #underWay = 0;
 
   constructor(options: DnsServerOptions) {
     this.#options = options;
     const failed = (error: Error): void =>
-      options.logger.warn("the DNS server of a container has failed", { error: errorText(error) });
+      options.logger.warn("container DNS server failed", { error: errorText(error) });
     this.#udp.on("error", failed);
     this.#tcp.on("error", failed);
     this.#udp.on("message", (query, from) => void this.#hear(query, from));
@@ -88,7 +88,7 @@ export class DnsServer {
       while (received.length >= 2 && received.length >= 2 + received.readUInt16BE(0)) {
         const query = received.subarray(2, 2 + received.readUInt16BE(0));
         received = received.subarray(2 + query.length);
-        // In the order of the queries, one at a time.
+        // Answer one query at a time, in order.
         turn = turn.then(async () => {
           const answered = await this.#options.answer(query, { udp: false });
           if (answered === undefined) socket.destroy();

@@ -1,22 +1,22 @@
-// Whose turn it is in the answers to one container: counted for each question apart, since a program that wants one address asks for both
-// families, and for other names in between. Pure but for where each count begins.
+// Round-robin counters for one container's DNS answers. Each question has its own counter, because a process that wants
+// one address queries both families, and other names in between. Pure except for the random starting values.
 
 import type { Random } from "../../../proto/base/random.ts";
 
-/** Questions that are remembered; of more the one that was asked longest ago begins anew. */
+/** How many questions are tracked. The least recently used is evicted. */
 const QUESTIONS_MAX = 1_000;
 const FIRST_MAX = 1_000_000;
 
 export class Turns {
   readonly #random: Random;
-  /** In the order of their last use, the oldest first. */
+  /** Least recently used first. */
   readonly #counts = new Map<string, number>();
 
   constructor(random: Random) {
     this.#random = random;
   }
 
-  /** One more than at the last time; at first anywhere, so that the first clients of all containers do not meet. */
+  /** Returns the next count. It starts at a random value, so that containers do not all pick the same task first. */
   next({ name, type }: { readonly name: string; readonly type: string }): number {
     const key = `${type} ${name.toLowerCase()}`;
     const count = this.#counts.get(key) ?? this.#random.int(0, FIRST_MAX);

@@ -1,5 +1,5 @@
-// The rules in a container's own namespace that lead its DNS queries to the server's sockets, and have it ask again where nobody listens
-// at them for a moment. Pure.
+// Builds the nftables rules in a container's namespace that redirect its DNS queries to the server's sockets, and that
+// make clients retry while the daemon is down. Pure.
 
 import { expressions, nftables, statements, u16be } from "../../../native/index.ts";
 import { ipBytes } from "../../../proto/base/ip.ts";
@@ -10,10 +10,10 @@ export const NAMES_TABLE: Parameters<typeof nftables.addTable>[0] = {
   family: nftables.FAMILY.IPV4,
   table: "tsswarm-names",
 };
-/** Where containers find their DNS server, as with Docker. */
+/** The address of the embedded DNS server, as in Docker. */
 export const DNS_ADDRESS = "127.0.0.11";
 
-/** Of the sockets; what comes to port 53 is led there, so that a container may have a server of its own on it. */
+/** The ports of the server's sockets. Port 53 is redirected to them, so that a container can still bind it itself. */
 export interface DnsPorts {
   readonly udp: number;
   readonly tcp: number;
@@ -23,7 +23,7 @@ type Chain = "output" | "errors";
 const R = { A: 8, B: 9 } as const;
 const DNS_PORT = 53;
 const ICMP = { PROTOCOL: 1, UNREACHABLE: 3 } as const;
-/** In an ICMP error: after its own head, the quoted IP head and the source port. */
+/** The destination port quoted in an ICMP error, after the ICMP header, the quoted IP header and the source port. */
 const QUOTED_PORT = { base: 2, offset: 8 + 20 + 2, length: 2 } as const;
 const DROP = 0;
 const UDP_COMMENT = /^udp names by port (\d+)$/;
@@ -49,10 +49,12 @@ export function nameRules(ports: DnsPorts): readonly TableRule<Chain>[] {
   const isError = [
     ...[meta(META.L4PROTO, R.A), compare(R.A, Buffer.from([ICMP.PROTOCOL]))],
     ...[payload({ base: 2, offset: 0, length: 1 }, R.A), compare(R.A, Buffer.from([ICMP.UNREACHABLE]))],
-    // Connection tracking leads some queries to an earlier port for two minutes. There nobody will ever listen.
+    // Conntrack can send queries to a previous port for two minutes. Nothing will listen there again, so let those
+    // fail.
     ...[payload(QUOTED_PORT, R.A), compare(R.A, u16be(ports.udp))],
   ];
-  // A program that is told that nobody listens gives up at once; one that hears nothing asks again, and a daemon that starts anew answers.
+  // A client gives up at once on "port unreachable". If the error is dropped, it retries and the restarted daemon
+  // answers.
   const comment = "names are asked for again while no daemon runs";
   return [
     ...redirects,
@@ -60,13 +62,16 @@ export function nameRules(ports: DnsPorts): readonly TableRule<Chain>[] {
   ];
 }
 
-/** Where queries over UDP were led by the rules with these comments. */
+/** Extracts the UDP redirect port from the rules' comments. */
 export function udpPortOf(comments: readonly (string | undefined)[]): number | undefined {
   const ports = comments.flatMap((comment) => UDP_COMMENT.exec(comment ?? "")?.[1] ?? []);
   return ports[0] === undefined ? undefined : Number(ports[0]);
 }
 
-/** The whole table, for one transaction. `isNew`: there are no rules to take away, for which the kernel would make the caller wait. */
+/**
+ * Returns one transaction that writes the whole table. `isNew` skips deleting the old table, which blocks in the
+ * kernel.
+ */
 export function nameMessages(ports: DnsPorts, isNew: boolean): readonly Message[] {
   const chain = (name: Chain): Parameters<typeof nftables.addRule>[0] => ({ ...NAMES_TABLE, chain: name });
   const { OUTPUT } = nftables.HOOK;

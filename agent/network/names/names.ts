@@ -1,4 +1,4 @@
-// The names of the cluster's networks: a container's DNS server answers for its networks from the table as it is at that moment.
+// Service discovery on cluster networks. Each container's DNS server answers from the current network table.
 
 import {
   type NetworkPart,
@@ -15,7 +15,10 @@ import { Resolvers, type ResolversOptions } from "./resolvers.ts";
 
 export interface NamesOptions extends ResolversOptions {
   readonly nodeId: string;
-  /** Has a container's packets to virtual addresses led to their services. Absent: they are led whatever it asks for. */
+  /**
+   * Installs a container's load-balancing rules for these virtual IPs. If absent, the rules do not depend on DNS
+   * queries.
+   */
   readonly lead?: (containerId: string, addresses: readonly string[]) => Promise<void>;
 }
 

@@ -1,15 +1,15 @@
-// The names of one network, and which meaning wins when a name has several. It knows nothing of the table. Pure.
+// The DNS names of one network, and the precedence rules for a name with several meanings. Pure.
 
 export interface NameRecord {
-  /** Bare, of both families. Empty: the name exists and nothing serves it. */
+  /** Addresses of both families, without prefix lengths. Empty if the name exists but nothing serves it. */
   readonly addresses: readonly string[];
-  /** A virtual address, which stays while tasks come and go. */
+  /** True for a virtual IP, which is stable while tasks come and go. */
   readonly lasting: boolean;
-  /** Which tasks the name leads to on this network. Absent: as "most". */
+  /** Which tasks the name resolves to on this network. Defaults to "most". */
   readonly served?: Served;
 }
 
-/** In order of precedence: the task that asks, most or few of the serving tasks, tasks that are starting, none of these. */
+/** In order of precedence: the querying task, most or few of the serving tasks, starting tasks, none. */
 const SERVED = ["asker", "most", "few", "starting", "none"] as const;
 export type Served = (typeof SERVED)[number];
 
@@ -24,17 +24,17 @@ interface Host {
 
 interface Entry {
   readonly records: NameRecord[];
-  /** Tasks with this host name. They count only while no record has an address. */
+  /** Tasks with this hostname. They are used only while no record has an address. */
   readonly hosts: Host[];
 }
 
 export class NetworkNames {
-  /** Name by bare address. */
+  /** Names by address. */
   readonly reverse: Map<string, string> = new Map();
-  /** By kind and name in lower case. */
+  /** Keyed by kind and lower-case name. */
   readonly #entries = new Map<string, Entry>();
 
-  /** The name exists, whatever is added to it. */
+  /** Creates the name even if the record has no addresses. */
   add(kind: NameKind, name: string, record: NameRecord): void {
     this.#entry(kind, name).records.push(record);
   }
@@ -47,7 +47,7 @@ export class NetworkNames {
     this.reverse.set(address, name);
   }
 
-  /** `name` is in lower case. `own`: the addresses of the container that asks. */
+  /** `name` must be lower case. `own` holds the querying container's addresses. */
   get(kind: NameKind, name: string, own: readonly string[]): NameRecord | undefined {
     const entry = this.#entries.get(`${kind} ${name}`);
     if (entry === undefined) return undefined;
@@ -67,7 +67,10 @@ export class NetworkNames {
   }
 }
 
-/** A service without a serving task gets no share of an alias that another one serves. Who shares it may change, so it is not cached. */
+/**
+ * Merges the records of a shared alias, skipping services without a serving task if another has one. The result is not
+ * cacheable, because the set of services can change.
+ */
 function merged(records: readonly NameRecord[]): NameRecord {
   const serving = records.filter(({ served }) => served !== "none");
   const chosen = serving.length > 0 ? serving : records;
@@ -78,14 +81,15 @@ function merged(records: readonly NameRecord[]): NameRecord {
   };
 }
 
-/** The first of those that are served best. */
+/** Returns the first record with the highest `served` precedence. */
 function bestOf<T extends Pick<NameRecord, "served">>(records: readonly T[]): T | undefined {
   return SERVED.flatMap((wanted) => records.find(({ served = "most" }) => served === wanted) ?? [])[0];
 }
 
 /**
- * The kind of name decides first, then where tasks serve, then the order of the networks; "NAME.NETWORK" names one of a certain network. `own`: the bare addresses
- * of the container that asks, which is the only one that its own host name means. Undefined: there is no such name.
+ * Resolves a name by its kind first, then by where tasks are serving, then by network order. "NAME.NETWORK" selects one
+ * network. `own` holds the querying container's addresses, so that its own hostname resolves only to itself. Returns
+ * undefined if the name does not exist.
  */
 export function findName(
   name: string,

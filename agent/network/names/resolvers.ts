@@ -1,5 +1,5 @@
-// A DNS server at 127.0.0.11 in each container that has names to ask for. What its networks do not know is asked of this machine's
-// servers, or of the container's own.
+// Runs an embedded DNS server at 127.0.0.11 in each container that needs one. Unknown names are forwarded to the
+// container's configured servers, or else to the host's.
 
 import { type DecodedPacket, decode, encode } from "dns-packet";
 import { type Resolver, hasEnded } from "../part.ts";
@@ -20,11 +20,11 @@ export interface ResolversOptions {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
-  /** Servers that this machine asks, as they are now. */
+  /** Returns the host's current DNS servers. */
   readonly machineServers: () => Promise<readonly string[]>;
 }
 
-/** A query of a container. */
+/** The context of one query. */
 interface Asker {
   readonly resolver: Resolver;
   readonly turns: Turns;
@@ -52,7 +52,7 @@ export class Resolvers {
     return this.#served.has(containerId);
   }
 
-  /** Again: the server that it has goes by this from now on. */
+  /** Starts the container's server, or updates the resolver of a running one. */
   async serve(resolver: Resolver): Promise<void> {
     const { containerId, pid } = resolver;
     const known = this.#served.get(containerId);
@@ -60,7 +60,7 @@ export class Resolvers {
       known.resolver = resolver;
       return;
     }
-    // What was asked while no daemon ran is asked again, and the kernel leads it to where it did before.
+    // Reuse the previous port, because conntrack sends retries of queries made while the daemon was down to it.
     const comments = await this.#comments(pid);
     const udpPort = udpPortOf(comments);
     const opened = await this.#options.worker.openSockets({ pid, address: DNS_ADDRESS, udpPort });
@@ -82,11 +82,11 @@ export class Resolvers {
     this.#served.delete(containerId);
   }
 
-  /** The answer: what was mended, in words. */
+  /** Returns a description of each repair. */
   async repair(): Promise<readonly string[]> {
     const found: string[] = [];
     for (const served of this.#checked.next()) {
-      if (await this.#mend(served)) found.push(`the way to the DNS server of ${served.resolver.title}`);
+      if (await this.#mend(served)) found.push(`the DNS redirect rules of ${served.resolver.title}`);
     }
     return found;
   }
@@ -115,14 +115,14 @@ export class Resolvers {
       if (record?.lasting === true) await names.lead(record.addresses);
       return encoded(own, { query, udp: from.udp });
     } catch (error) {
-      this.#options.logger.debug("a DNS query of a container is not answered", { error: errorText(error) });
+      this.#options.logger.debug("failed to answer a container's DNS query", { error: errorText(error) });
       return encode(response(query, RCODE.SERVER_FAILURE));
     }
   }
 
   /**
-   * A container's own servers are asked from where it is: they may be on one of its networks alone. This machine's are asked from here, and
-   * not for a container that has no way out.
+   * A container's own servers are queried from its namespace, since they may be reachable only on its networks. The
+   * host's servers are queried from the host, and never for a container without external access.
    */
   async #forward(bytes: Buffer, { query, udp, resolver }: Asker & { readonly query: DecodedPacket }): Promise<Buffer> {
     const { containerId, dnsServers, isEnclosed, pid } = resolver;
@@ -136,7 +136,7 @@ export class Resolvers {
     return this.#forwarder.ask(bytes, { servers, udp });
   }
 
-  /** Whether there was something to mend. */
+  /** Returns whether anything was repaired. */
   async #mend(served: Served): Promise<boolean> {
     try {
       if (await this.#isRedirected(served)) return false;
@@ -158,7 +158,7 @@ export class Resolvers {
     return nameRules(ports).every(({ comment }) => comments.includes(comment));
   }
 
-  /** Of the rules that are there; none where the table is gone. */
+  /** Returns the comments of the existing rules, or none if the table is missing. */
   async #comments(pid: number): Promise<readonly (string | undefined)[]> {
     const messages = [nftables.dumpRules(NAMES_TABLE)];
     try {

@@ -1,5 +1,5 @@
-// The names of one service on each of its networks: its own and its aliases, each with its `tasks.` form, and how well each is served.
-// During an update the tasks of a service differ in their networks and aliases. Pure.
+// Builds a service's DNS names on each of its networks: its name and aliases, their `tasks.` forms, and how well each
+// is served. During an update, the tasks of a service can differ in their networks and aliases. Pure.
 
 import type { EndpointEntry, ServiceEntry } from "../../../proto/gen/networks.ts";
 import { EndpointSpec_Mode } from "../../../proto/gen/specs.ts";
@@ -8,7 +8,7 @@ import type { NetworkNames, Served } from "./network-names.ts";
 
 export interface ServiceTasks {
   readonly service: ServiceEntry;
-  /** With the addresses that this node can reach. */
+  /** Its endpoints, with only the addresses that this node can reach. */
   readonly endpoints: readonly EndpointEntry[];
   /** The same, with all their addresses. */
   readonly everywhere: readonly EndpointEntry[];
@@ -36,7 +36,7 @@ function addOnNetwork(collector: NetworkNames, id: string, { service, endpoints,
   const virtual = service.virtualAddresses.filter(onNetwork).map(({ address }) => bare(address));
   const isVirtual = service.mode === EndpointSpec_Mode.VIP && virtual.length > 0;
   const isLeaving = service.leavingNetworkIds.includes(id);
-  // Clients that are on both networks change over when half of the tasks have, well before the last one here stops.
+  // Clients on both networks switch once half of the tasks have moved, well before the last task here stops.
   const all = everywhere.filter(({ serving }) => serving);
   const lead = 2 * all.filter(({ addresses }) => addresses.some(onNetwork)).length - all.length;
   const share: Served = lead > 0 || (lead === 0 && !isLeaving) ? "most" : "few";
@@ -47,7 +47,8 @@ function addOnNetwork(collector: NetworkNames, id: string, { service, endpoints,
     const addresses = isVirtual ? virtual : serving;
     collector.add("service", name, { addresses, lasting: isVirtual && !isLeaving, served });
     collector.add("service", `tasks.${name}`, { addresses: serving, lasting: false, served });
-    // Without a virtual address, members that are named after their services must find each other before any of them is healthy.
+    // Without a virtual IP, tasks whose hostname is the service name must find each other before any of them is
+    // healthy.
     for (const endpoint of addresses.length === 0 ? endpoints : [])
       if (endpoint.starting && endpoint.hostname.toLowerCase() === name)
         for (const address of addressesOf(endpoint))

@@ -1,5 +1,6 @@
-// One overlay network in the kernel of this node: a pinned namespace with the VXLAN device, on which the containers' devices stand.
-// Each call brings the kernel to what is wanted from whatever it is in; a change of the table is told as a difference.
+// The kernel state of one overlay network: a pinned namespace with the VXLAN device, which is the parent of the
+// containers' interfaces. Each method reaches the desired state from any starting state. Table changes are applied
+// incrementally.
 
 import { existsSync } from "node:fs";
 import { type NetworkWorker, rtnetlink, rtnetlinkLinks, rtnetlinkNeighbours } from "../../../native/index.ts";
@@ -17,7 +18,7 @@ export interface OverlayKernelOptions {
   readonly worker: NetworkWorker;
   /** Where the network's namespace is pinned. */
   readonly path: string;
-  /** Absent: it is found out. */
+  /** Detected if absent. */
   readonly hasMacvlan?: boolean;
   readonly dataPath: { readonly addr: string; readonly port: number; readonly mtu: number };
 }
@@ -25,22 +26,22 @@ export interface OverlayKernelOptions {
 type Message = ReturnType<typeof rtnetlink.setUp>;
 
 const VXLAN = "vx0";
-/** Where the kernel makes no macvlan devices. */
+/** The fallback for kernels without macvlan. */
 const BRIDGE = "br0";
 const BRIDGE_MAC = "02:42:00:00:00:02";
-/** Nobody sends to the device itself: containers have devices of their own on it. */
+/** Nothing is addressed to the VXLAN device itself, since containers have their own interfaces on it. */
 const VXLAN_MAC = "02:42:00:00:00:01";
 
 export class OverlayKernel {
   readonly #options: OverlayKernelOptions;
   readonly #space: MeshSpace;
   readonly #left: LeftDevices;
-  /** The device's index; undefined: nothing is known of it. */
+  /** The VXLAN device's index. Undefined until it is set up. */
   #index: number | undefined;
   #entries: Map<string, OverlayEntry> = new Map();
-  /** The kernel may lack something that was to be told to it. */
+  /** Set while an update may be incomplete. */
   #isBehind = false;
-  /** Containers have veths into a bridge, since this kernel makes no macvlan devices. */
+  /** Set if containers use veths and a bridge because the kernel lacks macvlan. */
   #isBridged: boolean;
 
   constructor(options: OverlayKernelOptions) {
@@ -50,7 +51,7 @@ export class OverlayKernel {
     this.#left = new LeftDevices(this.#space, "ingress");
   }
 
-  /** Settles when the kernel is as the plan says. The answer: what was not, in words; empty for what is made for the first time. */
+  /** Brings the kernel in line with the plan. Returns a description of each repair, or none on first setup. */
   async follow(plan: OverlayPlan): Promise<readonly string[]> {
     const isNew = this.#index === undefined;
     const made = await this.#ensureDevice(plan);
@@ -58,16 +59,16 @@ export class OverlayKernel {
     const known = await this.#known(index);
     const isWanted = (text: string): boolean => wantedEntry(plan, text) !== undefined;
     const found = [
-      ...(made ? [`the device of network ${plan.name}`] : []),
+      ...(made ? [`the VXLAN device of network ${plan.name}`] : []),
       ...(made ? [] : [...plan.entries.keys()].filter((text) => isWanted(text) && !known.has(text))),
-      ...[...known.keys()].filter((text) => !isWanted(text)).map((text) => `${text}, which is no more`),
+      ...[...known.keys()].filter((text) => !isWanted(text)).map((text) => `${text} (stale)`),
     ];
     this.#entries = known;
     await this.change(plan);
     return isNew ? [] : found;
   }
 
-  /** Tells what differs from what was told before. `texts`: of the entries that can; absent: any. */
+  /** Applies only the differences since the last update. `texts` limits which entries are compared. */
   async change(plan: OverlayPlan, texts?: ReadonlySet<string>): Promise<void> {
     const index = this.#index;
     if (index === undefined) {
@@ -83,7 +84,7 @@ export class OverlayKernel {
       if (known === undefined && wanted !== undefined) added.push(wanted);
     }
     if (gone.length + added.length === 0) return;
-    // Until it is done nobody knows what the kernel has; what is left is added again, which is no harm.
+    // The kernel's state is unknown until this finishes. After a failure entries are added again, which is harmless.
     this.#isBehind = true;
     for (const entry of gone) this.#entries.delete(overlayText(entry));
     await this.#space.drop(
@@ -98,7 +99,7 @@ export class OverlayKernel {
     this.#isBehind = false;
   }
 
-  /** The container's device, with its addresses. The answer: what was not as it should be, in words. */
+  /** Creates or repairs the container's interface and addresses. Returns a description of each repair. */
   async plug(
     device: OverlayDevice,
     to: { readonly pid: number; readonly plan: OverlayPlan },
@@ -121,24 +122,24 @@ export class OverlayKernel {
     return plugDevice(this.#space, { ...request, under: { ...under, kind: "bridge", index } });
   }
 
-  /** Remembers where the device of a running container is, for `unplug`. */
+  /** Records the namespace of a running container's interface, for `unplug`. */
   async note({ mac }: OverlayDevice, pid: number): Promise<void> {
     if (!this.#isBridged) await this.#left.note(mac, pid);
   }
 
-  /** The device of a container that has ended, whatever still holds its namespace. What is gone already is no error. */
+  /** Deletes an exited container's interface if it exists, even if something still holds its namespace. */
   async unplug({ mac }: OverlayDevice): Promise<void> {
     if (!existsSync(this.#options.path)) return;
     if (this.#isBridged) await unplugFromBridge(this.#space, { where: "ingress", mac });
     else await this.#left.remove(mac);
   }
 
-  /** All of it, whatever there is; the devices of containers go with it. */
+  /** Removes all kernel state of the network, including the containers' interfaces. */
   async remove(): Promise<void> {
     this.#index = undefined;
     this.#entries = new Map();
     if (!existsSync(this.#options.path)) return;
-    // Links of a namespace that is let go end some time later; until then nobody else could have the same network identifier.
+    // A released namespace's links are destroyed asynchronously, and the VNI could not be reused until then.
     if (!(await this.#space.open())) await this.#space.drop("ingress", [rtnetlink.deleteLink(VXLAN)]);
     await this.#space.close();
   }
@@ -173,7 +174,7 @@ export class OverlayKernel {
     return made || !up;
   }
 
-  /** The bridge that the device and all veths are ports of. The answer: its index. */
+  /** Sets up the bridge that joins the VXLAN device and the veths. Returns its index. */
   async #ensureBridge(plan: OverlayPlan): Promise<number> {
     const links = async (): Promise<readonly rtnetlink.Link[]> =>
       rtnetlink.linksOf(await this.#space.list("ingress", rtnetlink.dumpLinks()));
@@ -213,7 +214,7 @@ export class OverlayKernel {
   }
 }
 
-/** Undefined: it is not to be there, or of a family that this kernel does not have. */
+/** Returns undefined if the entry is not in the plan or the kernel lacks its address family. */
 function wantedEntry({ entries }: OverlayPlan, text: string): OverlayEntry | undefined {
   const entry = entries.get(text);
   return entry?.kind === "neighbour" && !speaks(entry.address) ? undefined : entry;
@@ -234,6 +235,6 @@ function removing(entry: OverlayEntry, index: number): Message {
 function missingDevice(name: string): never {
   throw new SwarmError(
     "Unavailable",
-    `somebody took the device of network ${name} away while it was made; trying again`,
+    `an interface of network ${name} was deleted while it was being created; retrying`,
   );
 }

@@ -1,5 +1,5 @@
-// What an overlay network is to be on this node, worked out from the leader's table: its VXLAN device, and what that device knows of
-// containers on other nodes. Pure; knows nothing of the kernel.
+// Computes an overlay network's desired state on this node from the network table: its VXLAN device, and that device's
+// entries for remote containers. Pure.
 
 import { parseAddress, printAddress } from "../../../proto/base/ip.ts";
 import type { EndpointEntry, NetworkEntry } from "../../../proto/gen/networks.ts";
@@ -7,7 +7,7 @@ import { BRIDGE_DRIVER, OVERLAY_DRIVER, isDirect } from "../../../proto/model/ne
 import { type Pair, addressesOn, bare, macOf, pairOf } from "../mesh/mesh-plan.ts";
 import type { NetworkTable, WiredNetwork } from "../part.ts";
 
-/** What the device of a network knows of a container elsewhere: where packets for its MAC go, and the MAC of its addresses. */
+/** A VXLAN device's entry for a remote container: an FDB entry (MAC to node) or a neighbour entry (address to MAC). */
 export type OverlayEntry =
   | { readonly kind: "forward"; readonly mac: string; readonly underlay: string }
   | { readonly kind: "neighbour"; readonly address: string; readonly mac: string };
@@ -15,21 +15,21 @@ export type OverlayEntry =
 export interface OverlayPlan {
   readonly name: string;
   readonly vni: number;
-  /** Bytes; 0: what the path to other nodes allows. */
+  /** In bytes. 0 derives it from the path MTU. */
   readonly mtu: number;
-  /** By text. */
+  /** Keyed by `overlayText`. */
   readonly entries: ReadonlyMap<string, OverlayEntry>;
 }
 
-/** What a container has of a network. */
+/** A container's interface on a network. */
 export interface OverlayDevice {
   readonly mac: string;
   readonly addresses: readonly { readonly address: string; readonly prefix: number }[];
 }
 
 /**
- * Whether containers are on it by a device of an overlay. The ingress network is the mesh's, and one without encapsulation has a part of its
- * own. One of driver bridge is an overlay that leads to no other node.
+ * Whether the overlay component handles this network. The ingress network and direct networks have their own
+ * components. A bridge network is treated as an overlay with no remote nodes.
  */
 export function isOverlay(network: NetworkEntry): boolean {
   return (
@@ -37,7 +37,7 @@ export function isOverlay(network: NetworkEntry): boolean {
   );
 }
 
-/** Whether a container of this node can reach that one on the network. */
+/** Whether containers on this node can reach the endpoint on the network. */
 export function isReached(
   network: NetworkEntry,
   of: { readonly endpoint: EndpointEntry; readonly nodeId: string },
@@ -45,7 +45,7 @@ export function isReached(
   return network.driver !== BRIDGE_DRIVER || of.endpoint.nodeId === of.nodeId;
 }
 
-/** What the network's device is to know of a task, by text; nothing of those on this node. */
+/** Returns the VXLAN device's entries for a task, keyed by text. Local tasks have none. */
 export function entriesOf(
   endpoint: EndpointEntry,
   on: { readonly network: NetworkEntry; readonly table: NetworkTable; readonly nodeId: string },
@@ -62,7 +62,7 @@ export function entriesOf(
   return new Map([forward, ...neighbours].map((entry) => [overlayText(entry), entry]));
 }
 
-/** Undefined: it has no IPv4 address, which its MAC would be made of. */
+/** Returns undefined if there is no IPv4 address to derive the MAC from. */
 export function deviceOf({ network, addresses }: WiredNetwork): OverlayDevice | undefined {
   const pair = pairOf(addresses.map(bare));
   if (pair === undefined) return undefined;

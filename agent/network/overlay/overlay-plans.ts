@@ -1,5 +1,5 @@
-// What the overlay networks are to be on this node, kept up to date as the leader's table changes, so that one more task costs the same
-// however many there are. Pure; knows nothing of the kernel.
+// Updates the overlay plans incrementally as the network table changes, so that adding a task has a constant cost.
+// Pure.
 
 import type { EndpointEntry, NetworkEntry } from "../../../proto/gen/networks.ts";
 import { type OverlayEntry, type OverlayPlan, entriesOf, isOverlay } from "./overlay-plan.ts";
@@ -9,10 +9,10 @@ import { NO_CHANGES, Seen } from "../table/seen.ts";
 interface Planned {
   readonly network: NetworkEntry;
   readonly entries: Map<string, OverlayEntry>;
-  /** Tasks that an entry is there for: a successor may come before its predecessor has gone. */
+  /** The tasks that need each entry. A replacement can appear before its predecessor is removed. */
   readonly owners: Map<string, Set<string>>;
   readonly ofTask: Map<string, readonly string[]>;
-  /** Texts of entries that came or went since they were taken; undefined: they never were. */
+  /** Keys of the entries added or removed since `takeChanged`. Undefined before its first call. */
   changed: Set<string> | undefined;
 }
 
@@ -20,7 +20,7 @@ export class OverlayPlans {
   readonly #nodeId: string;
   readonly #seen = { endpoints: new Seen("endpoints"), networks: new Seen("networks"), nodes: new Seen("nodes") };
   readonly #planned = new Map<string, Planned>();
-  /** Networks of the tasks of this node. */
+  /** The network IDs of each local task. */
   readonly #own = new Map<string, readonly string[]>();
 
   constructor(nodeId: string) {
@@ -53,17 +53,17 @@ export class OverlayPlans {
     }
   }
 
-  /** Ids of the networks that tasks of this node are on, as the table says. */
+  /** Returns the IDs of the networks that local tasks are attached to, according to the table. */
   used(): ReadonlySet<string> {
     return new Set([...this.#own.values()].flat());
   }
 
-  /** As it is from now on too: its entries change with the table. */
+  /** Returns a live view whose entries change with the table. */
   plan({ id, name, vni, mtu }: NetworkEntry): OverlayPlan {
     return { name, vni, mtu, entries: this.#planned.get(id)?.entries ?? new Map() };
   }
 
-  /** Texts of the entries that may have come or gone since the last call; undefined: any. */
+  /** Returns the keys of the entries that may have changed since the last call. Undefined means all of them. */
   takeChanged(networkId: string): ReadonlySet<string> | undefined {
     const planned = this.#planned.get(networkId);
     if (planned === undefined) return new Set();

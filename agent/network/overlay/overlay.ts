@@ -1,5 +1,5 @@
-// Overlay networks on this node: containers on one network reach each other on whichever nodes they are. A network is in the kernel
-// as long as containers of this node are on it. What it comes to there is overlay-kernel.ts's, what it is to be overlay-plan.ts's.
+// Overlay networks, which connect containers across nodes. A network exists in the kernel while a local container is
+// attached to it. overlay-plan.ts computes the desired state and overlay-kernel.ts applies it.
 
 import { existsSync } from "node:fs";
 import { readdir } from "node:fs/promises";
@@ -21,24 +21,24 @@ import {
 
 export interface OverlayOptions {
   readonly worker: NetworkWorker;
-  /** Where namespaces are pinned; of this daemon alone, and gone with a restart of the machine. */
+  /** Where namespaces are pinned. Private to this daemon and cleared by a reboot. */
   readonly dir: string;
   readonly nodeId: string;
-  /** Whether the kernel makes macvlan devices; absent: it is found out. */
+  /** Whether the kernel supports macvlan. Detected if absent. */
   readonly hasMacvlan?: boolean;
-  /** Where encapsulated packets come in: bare address, UDP port, and the largest packet that the path carries. */
+  /** The local VXLAN address and UDP port, and the path MTU. */
   readonly dataPath: { readonly addr: string; readonly port: number; readonly mtu: number };
 }
 
-/** Names of pinned namespaces begin so; the network's id follows. */
+/** Name prefix of pinned namespaces. The network ID follows. */
 const PIN = "overlay-";
-/** Of a namespace whose process has ended: its container is soon detached. */
+/** Errnos for a namespace whose process has exited. Its container will be detached soon. */
 const ENDED = new Set(["ENOENT", "ESRCH"]);
 
 export class Overlay implements NetworkPart {
   readonly name = "overlay";
   readonly #options: OverlayOptions;
-  /** By network id. */
+  /** Keyed by network ID. */
   readonly #kernels: Map<string, OverlayKernel> = new Map();
   readonly #wired: Map<string, Wiring> = new Map();
   readonly #checked = new InTurn(this.#wired);
@@ -49,7 +49,7 @@ export class Overlay implements NetworkPart {
     this.#plans = new OverlayPlans(options.nodeId);
   }
 
-  /** Networks of tasks that an earlier daemon attached stay. */
+  /** Keeps the networks of tasks that a previous daemon attached. */
   async start(table: NetworkTable, signal: AbortSignal): Promise<void> {
     const { dir } = this.#options;
     const pins = existsSync(dir) ? await readdir(dir) : [];
@@ -71,7 +71,7 @@ export class Overlay implements NetworkPart {
     }
   }
 
-  /** A container's devices end with it; a network that was the last one's goes too. */
+  /** Deletes the container's interfaces, and any network that it was the last to use. */
   async detach(containerId: string, signal: AbortSignal): Promise<void> {
     const wiring = this.#wired.get(containerId);
     if (!this.#wired.delete(containerId) || wiring === undefined) return;
@@ -112,7 +112,7 @@ export class Overlay implements NetworkPart {
     this.#wired.clear();
   }
 
-  /** Networks that nobody here is on any more go; one that a container is on stays, though the table may have lost it. */
+  /** Removes unused networks. A network with an attached container is kept even if it has left the table. */
   async #follow(table: NetworkTable, signal: AbortSignal): Promise<void> {
     const used = new Set([...this.#used(), ...this.#plans.used()]);
     for (const [id, kernel] of this.#kernels) {
@@ -127,7 +127,7 @@ export class Overlay implements NetworkPart {
     const { network } = attachment;
     const device = deviceOf(attachment);
     if (device === undefined)
-      throw new SwarmError("FailedPrecondition", `a task on network ${network.name} has no IPv4 address there`);
+      throw new SwarmError("FailedPrecondition", `task has no IPv4 address on network ${network.name}`);
     const plan = this.#plans.plan(network);
     const kernel = this.#kernelOf(network.id);
     await kernel.change(plan, this.#plans.takeChanged(network.id));

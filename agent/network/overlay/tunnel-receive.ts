@@ -1,26 +1,25 @@
-// How the VXLAN device of a network takes packets in, by the kind of device that they come to this machine on.
+// Configures generic receive offload (GRO) on a VXLAN device, depending on the type of the host's uplink.
 
 import { type NetworkWorker, ethtool, rtnetlink } from "../../../native/index.ts";
 import { isSwarmError } from "../../../proto/base/errors.ts";
 
-/** As `ethtool -k` calls it: packets of one connection are put together as they come in. */
+/** The feature's name in `ethtool -k`. */
 const GRO = "rx-gro";
 const VETH = "veth";
 
 export interface TunnelDevice {
   readonly worker: NetworkWorker;
-  /** Where the namespace of the device is pinned. */
+  /** Where the device's namespace is pinned. */
   readonly path: string;
   readonly index: number;
-  /** Of this node, bare: where its encapsulated packets come in. */
+  /** This node's data path address. */
   readonly addr: string;
 }
 
 /**
- * Switches GRO of the device off where the node's uplink is a veth to another namespace of its machine. There the sender's packets come
- * whole, with nothing to put together; and since the kernel takes those of one segment past GRO and the others through it, they would come
- * out of order, which TCP takes for losses. Any other uplink brings packets that all go one way, and may profit. Where the kernel has no
- * such switch it stays.
+ * Disables GRO if the uplink is a veth. Packets from a veth arrive unsegmented, so there is nothing to merge. Worse,
+ * single-segment packets bypass GRO while larger ones go through it, and TCP treats the reordering as loss. On other
+ * uplinks all packets take the same path and may benefit. Does nothing if the kernel cannot change the feature.
  */
 export async function keepOrder({ worker, path, index, addr }: TunnelDevice): Promise<void> {
   const [links = [], addresses = []] = await worker.run([

@@ -1,5 +1,5 @@
-// Making the VXLAN device of a network. The kernel has one for each number and port, in all namespaces of the node together; who has it
-// already is found and named.
+// Creates a network's VXLAN device. The kernel allows one device per VNI and port across all namespaces, so on a
+// conflict the error names the existing device.
 
 import { readdir } from "node:fs/promises";
 import { join } from "node:path";
@@ -8,11 +8,11 @@ import { rtnetlink, rtnetlinkLinks } from "../../../native/index.ts";
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import type { MeshSpace, Where } from "../mesh/mesh-space.ts";
 
-/** Where Docker pins the namespaces of its networks, each named after its network. */
+/** Where Docker pins its network namespaces, each named after its network. */
 const DOCKER = "/run/docker/netns";
 const NAMESPACES_MAX = 1_000;
 
-/** Comes up in the space's own namespace. Throws AlreadyExists naming the device that has the number. */
+/** Creates the device in the pinned namespace. Throws AlreadyExists naming the device that has the VNI. */
 export async function makeVxlanDevice(
   space: MeshSpace,
   { network, ...device }: rtnetlinkLinks.VxlanOptions & { readonly network: string },
@@ -21,15 +21,15 @@ export async function makeVxlanDevice(
     await space.makeInside(rtnetlinkLinks.makeVxlan(device));
   } catch (error) {
     if (!isSwarmError(error) || error.details["errno"] !== "EEXIST") throw error;
-    // The ingress network is as old as the cluster.
+    // The ingress network is created with the cluster.
     const way =
       network === "ingress"
-        ? "begin the other cluster with another --data-path-port"
-        : `make network ${network} anew, which gives it another number`;
+        ? "initialize the other cluster with a different --data-path-port"
+        : `recreate network ${network} to get a different VXLAN ID`;
     const holder = (await holderOf(space, device)) ?? "a device in another network namespace";
     throw new SwarmError(
       "AlreadyExists",
-      `network ${network} cannot be made on this node: ${holder} has its VXLAN number ${device.vni} on port ${device.port}; remove that one, or ${way}`,
+      `cannot create network ${network} on this node: ${holder} already uses VXLAN ID ${device.vni} on port ${device.port}; remove that device, or ${way}`,
       { cause: error, details: error.details },
     );
   }
@@ -45,13 +45,13 @@ async function holderOf(
     return rtnetlink.linksOf(list).find(({ index }) => index === known?.index)?.name;
   };
   const onHost = await find("host");
-  if (onHost !== undefined) return `the device ${onHost}`;
+  if (onHost !== undefined) return `device ${onHost}`;
   const withoutDocker = (): readonly string[] => [];
   for (const name of (await readdir(DOCKER).catch(withoutDocker)).slice(0, NAMESPACES_MAX)) {
     const path = join(DOCKER, name);
-    // A network of Docker's may end meanwhile.
+    // The Docker network may have been removed since the listing.
     const found = await find({ path }).catch(() => undefined);
-    if (found !== undefined) return `the device ${found} of Docker, in ${path},`;
+    if (found !== undefined) return `Docker's device ${found} in ${path}`;
   }
   return undefined;
 }

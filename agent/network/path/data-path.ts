@@ -1,4 +1,4 @@
-// What this machine says of the path that encapsulated packets take to it.
+// Describes this host's data path, which carries encapsulated traffic between nodes.
 
 import { readFile } from "node:fs/promises";
 import { type NetworkWorker, ethtool, rtnetlink, rtnetlinkRouting } from "../../../native/index.ts";
@@ -10,31 +10,31 @@ import { PATH_MTU_MIN } from "./path-search.ts";
 import { routesOf } from "../bridge/subnet.ts";
 
 const { INET, INET6 } = rtnetlink.AF;
-/** The host's end of the veth into the ingress namespace: what it leads to are the cluster's own networks. */
+/** The host end of the veth to the ingress namespace. Its routes are the cluster's own networks. */
 const OWN_DEVICE = "tsm0";
 
-/** Nodes whose path is asked for. */
+/** The maximum number of peers whose path MTU is checked. */
 const PEERS_MAX = 100;
-/** As `ethtool -k` calls it: the device cuts VXLAN packets of many segments itself. */
+/** The `ethtool -k` name for VXLAN segmentation offload. */
 const TUNNEL_SEGMENTATION = "tx-udp_tnl-segmentation";
 
-/** Bare addresses of a node. */
+/** A node's addresses, without prefix lengths. */
 export interface NodeAddress {
-  /** That the other nodes know it by. */
+  /** The address that other nodes know it by. */
   readonly advertised: string;
-  /** That encapsulated packets are to take; empty: no other. */
+  /** The address for encapsulated traffic. If empty, the advertised address is used. */
   readonly dataPathAddr: string;
 }
 
 export interface DataPathQuestion extends NodeAddress {
-  /** Bare addresses that other nodes take encapsulated packets at. */
+  /** The data path addresses of the other nodes. */
   readonly peers: readonly string[];
 }
 
 export class DataPaths {
   readonly #worker: NetworkWorker;
   readonly #meter: PathMeter;
-  /** MTUs; the kernel forgets what it learnt of a path after some minutes, and the path is as narrow as it was. */
+  /** The lowest MTUs seen. They are kept because the kernel expires a learned path MTU after a few minutes. */
   #narrowest: { readonly device: number; readonly path: number } = { device: 0, path: 0 };
 
   constructor(options: PathMeterOptions) {
@@ -42,14 +42,14 @@ export class DataPaths {
     this.#meter = new PathMeter(options);
   }
 
-  /** Measures no more. */
+  /** Stops measuring. */
   stop(): void {
     this.#meter.stop();
   }
 
   /**
-   * The MTU is that of the device that has the address, or less where a route to another node says so or its path was found to be narrower,
-   * by the kernel or by measuring, which goes on in the background. It is 0 where no device has the address: it is translated on the way.
+   * The reported MTU is that of the interface with the data path address, lowered by any route MTU, learned path MTU or
+   * background measurement. It is 0 if no interface has the address, as behind NAT.
    */
   async describe(of: DataPathQuestion): Promise<DataPath> {
     const addr = of.dataPathAddr === "" ? of.advertised : of.dataPathAddr;
@@ -77,7 +77,7 @@ export class DataPaths {
   }
 }
 
-/** What the kernel knows of the paths to other nodes. */
+/** Returns the MTUs that the kernel knows for the paths to other nodes. */
 async function pathMtus(worker: NetworkWorker, peers: readonly string[]): Promise<readonly number[]> {
   const found: number[] = [];
   for (const peer of peers) {
@@ -85,14 +85,14 @@ async function pathMtus(worker: NetworkWorker, peers: readonly string[]): Promis
       const [answer = []] = await worker.run([{ protocol: "route", messages: [rtnetlinkRouting.lookUpRoute(peer)] }]);
       found.push(...rtnetlinkRouting.mtusOf(answer).filter((mtu) => mtu >= PATH_MTU_MIN));
     } catch (error) {
-      // There is no way to that node now.
+      // The node is currently unreachable.
       if (!isSwarmError(error)) throw error;
     }
   }
   return found;
 }
 
-/** Undefined: this kernel does not say. */
+/** Returns undefined if the kernel does not report it. */
 async function segmentsTunnels(worker: NetworkWorker, index: number): Promise<boolean | undefined> {
   try {
     const [known = []] = await worker.run([{ protocol: "generic", messages: [ethtool.getFamily()] }]);

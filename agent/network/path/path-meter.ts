@@ -1,5 +1,6 @@
-// How large packets to the other nodes may be, measured as they become known and now and then again. A packet goes to a port that nobody
-// has, so that the other end's kernel says that it came: it takes no part of ours there, and nothing of what the kernel believes.
+// Measures the path MTU to each other node when it appears, and periodically afterwards. Probes go to a closed UDP
+// port, so the peer's kernel confirms them with an ICMP error. This needs no daemon on the peer and ignores the
+// kernel's cached path MTU.
 
 import { createSocket } from "node:dgram";
 import type { NetworkWorker } from "../../../native/index.ts";
@@ -19,42 +20,42 @@ export interface PathMeterOptions {
 }
 
 export interface PathEnds {
-  /** Bare address of this node on the data path. */
+  /** This node's data path address. */
   readonly from: string;
-  /** Of the device that has it, in bytes. */
+  /** The MTU of the interface with that address, in bytes. */
   readonly mtu: number;
-  /** Bare addresses of other nodes. */
+  /** The data path addresses of the other nodes. */
   readonly peers: readonly string[];
 }
 
 interface Path {
   readonly from: string;
   readonly to: string;
-  /** Bytes of the largest packet that the device takes. */
+  /** The interface MTU in bytes. */
   readonly full: number;
   readonly signal: AbortSignal;
 }
 
 interface Measured {
-  /** Undefined: it could not be told. */
+  /** Undefined if the measurement was inconclusive. */
   readonly bytes: number | undefined;
   readonly dueMs: number;
 }
 
 const ANSWER_MS_MAX = 1_000;
-/** Once it is known how long an answer takes: so many times that, but not less. */
+/** Once the round-trip time is known, the timeout is this multiple of it, and at least ANSWER_MS_MIN. */
 const PATIENCE = 4;
 const ANSWER_MS_MIN = 250;
-/** A kernel says once a second, and a few times more at first, that nobody has a port. */
+/** Kernels limit "port unreachable" errors to one per second after an initial burst. */
 const PAUSE_MS = 1_100;
 const TOGETHER_MAX = 4;
 const AGAIN_MS = 3_600_000;
-/** Where nothing could be told. */
+/** The retry interval after an inconclusive measurement. */
 const AGAIN_SOON_MS = 300_000;
 
 export class PathMeter {
   readonly #options: PathMeterOptions;
-  /** By peer, all from one address by one device. */
+  /** Results by peer, all for the same source address and interface MTU. */
   readonly #measured = new Map<string, Measured>();
   readonly #lanes = new Slots(TOGETHER_MAX);
   readonly #going = new Set<string>();
@@ -65,7 +66,9 @@ export class PathMeter {
     this.#options = options;
   }
 
-  /** Measures what is due, in the background. The answer: the narrowest of what is known, in bytes; `mtu` where nothing is. */
+  /**
+   * Starts any due measurements in the background. Returns the lowest known MTU in bytes, or `mtu` if none is known.
+   */
   follow(ends: PathEnds): number {
     const basis = `${ends.from} ${ends.mtu}`;
     if (this.#basis !== basis) this.stop();
@@ -77,9 +80,9 @@ export class PathMeter {
     return Math.min(ends.mtu, ...[...this.#measured.values()].map(({ bytes }) => bytes ?? ends.mtu));
   }
 
-  /** Forgets everything. */
+  /** Cancels measurements and discards all results. */
   stop(): void {
-    this.#over.abort(new SwarmError("Cancelled", "paths are measured no more"));
+    this.#over.abort(new SwarmError("Cancelled", "path MTU measurement was stopped"));
     this.#over = new AbortController();
     this.#measured.clear();
     this.#going.clear();
@@ -103,7 +106,7 @@ export class PathMeter {
 
   #fail(to: string, { error, signal }: { readonly error: unknown; readonly signal: AbortSignal }): undefined {
     if (signal.aborted) return;
-    this.#options.logger.warn("the path to a node cannot be measured", { to, error: errorText(error) });
+    this.#options.logger.warn("failed to measure the path MTU to a node", { to, error: errorText(error) });
   }
 
   async #measure({ full, ...path }: Path): Promise<number | undefined> {
@@ -119,14 +122,14 @@ export class PathMeter {
       return answered;
     }, full);
     if (bytes !== undefined && bytes < full)
-      logger.warn("larger packets get lost on the path to a node; the networks become as narrow", {
+      logger.warn("path MTU to a node is below the interface MTU; lowering every network's MTU to match", {
         to: path.to,
         bytes,
       });
     return bytes;
   }
 
-  /** From a port of its own each time: no answer is taken for that of another packet. */
+  /** Uses a new source port for each probe, so that replies cannot be confused. */
   async #crosses(
     { from, to, signal }: Omit<Path, "full">,
     { bytes, waitMs }: { readonly bytes: number; readonly waitMs: number },

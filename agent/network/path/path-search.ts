@@ -1,17 +1,17 @@
-// How large packets on one path may be, found by trying: where a path loses large ones and says nothing, the kernel never learns of it,
-// and connections hang as soon as they carry much. Knows sizes and tries, and neither sockets nor addresses.
+// Finds a path's MTU by binary search. If a path silently drops large packets, the kernel never learns its MTU and
+// connections hang under load. The caller supplies the probe.
 
-/** Sends one packet of so many bytes, its headers among them: did it get there? Rejects only when nothing is wanted any more. */
+/** Sends one packet of this size, including headers, and returns whether it arrived. Rejects only on cancellation. */
 export type TryPacket = (bytes: number) => Promise<boolean>;
 
-/** No path that carries IPv6 is narrower; what claims to be is somebody's mistake, or an attack. */
+/** The minimum MTU of IPv6. A smaller reported value is a misconfiguration or an attack. */
 export const PATH_MTU_MIN = 1_280;
-/** A size that is lost so often in a row is too large: a packet may be lost for other reasons. */
+/** Consecutive losses before a size counts as too large, since packets are also lost for other reasons. */
 const TRIES = 3;
 
 /**
- * The largest packet that gets there, up to `full` bytes. Undefined: it cannot be told, for packets of the smallest path are lost too, or
- * for the path changed meanwhile.
+ * Returns the largest size that arrives, up to `full` bytes. Returns undefined if minimum-size packets are lost too, or
+ * if the path changed during the search.
  */
 export async function searchPath(tryPacket: TryPacket, full: number): Promise<number | undefined> {
   const crosses = async (bytes: number): Promise<boolean> => {
@@ -26,6 +26,6 @@ export async function searchPath(tryPacket: TryPacket, full: number): Promise<nu
     if (await crosses(middle)) passed = middle;
     else lost = middle;
   }
-  // A cable that was pulled and plugged in again must not count as a narrow path.
+  // Verify the result, so that a brief outage is not mistaken for a low MTU.
   return (await crosses(passed)) && !(await crosses(lost)) ? passed : undefined;
 }

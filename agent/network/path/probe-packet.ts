@@ -1,14 +1,14 @@
-// Packets of `network doctor`: a question or its answer, marked with the run that they belong to, and which sizes to try next when a
-// large one does not get through. Pure.
+// Encodes the probe packets of `network doctor`, which are requests or replies tagged with their run's token, and picks
+// the sizes to try after a large probe is lost. Pure.
 
 export interface ProbePacket {
   readonly kind: "question" | "answer";
-  /** Of the node that sent it. */
+  /** The sending node's number. */
   readonly number: number;
   readonly sequence: number;
 }
 
-/** IP and UDP headers before what a packet carries. */
+/** The combined size of the IP and UDP headers. */
 const HEADERS = { v4: 28, v6: 48 } as const;
 const MAGIC = Buffer.from("tsnd");
 const KINDS = ["question", "answer"] as const;
@@ -16,12 +16,12 @@ const TOKEN_AT = 16;
 export const TOKEN_BYTES = 16;
 const CONTENT_BYTES_MIN = TOKEN_AT + TOKEN_BYTES;
 
-/** The smallest packet on the way to an address, with its headers. */
+/** Returns the size of the smallest probe to an address, including headers. */
 export function bytesMin(address: string): number {
   return headerBytes(address) + CONTENT_BYTES_MIN;
 }
 
-/** What a packet of so many bytes, its headers among them, carries to an address; never less than what is to be said. */
+/** Returns the payload of a probe of `bytes` bytes including headers, or of the smallest probe if that is larger. */
 export function encodeProbe(
   packet: ProbePacket,
   to: { readonly token: Uint8Array; readonly address: string; readonly bytes: number },
@@ -35,7 +35,7 @@ export function encodeProbe(
   return content;
 }
 
-/** Undefined: no packet of this run. */
+/** Returns undefined if the packet does not belong to this run. */
 export function decodeProbe(content: Buffer, token: Uint8Array): ProbePacket | undefined {
   if (content.length < CONTENT_BYTES_MIN || !content.subarray(0, MAGIC.length).equals(MAGIC)) return undefined;
   if (!content.subarray(TOKEN_AT, CONTENT_BYTES_MIN).equals(token)) return undefined;
@@ -44,7 +44,7 @@ export function decodeProbe(content: Buffer, token: Uint8Array): ProbePacket | u
   return { kind, number: content.readUInt16BE(6), sequence: content.readUInt32BE(8) };
 }
 
-/** At most `count` sizes between one that got through and one that did not, evenly; none when they are neighbours. */
+/** Returns up to `count` evenly spaced sizes strictly between one that passed and one that failed. */
 export function sizesBetween(known: { readonly passed: number; readonly failed: number }, count: number): number[] {
   const { failed, passed } = known;
   const between = failed - passed - 1;
@@ -52,7 +52,7 @@ export function sizesBetween(known: { readonly passed: number; readonly failed: 
   return Array.from({ length: taken }, (_, at) => passed + Math.round(((at + 1) * (between + 1)) / (taken + 1)));
 }
 
-/** Of IP and UDP, on the way to an address. */
+/** Returns the size of the IP and UDP headers for an address. */
 export function headerBytes(address: string): number {
   return address.includes(":") ? HEADERS.v6 : HEADERS.v4;
 }

@@ -1,5 +1,5 @@
-// Tries one way to another node: whether small packets get there, bare and through the tunnel, and how large ones may be. Every wait has
-// a bound; together they are some three seconds where nothing answers.
+// Probes the path to another node: reachability, both directly and through the tunnel, and the MTU. Every wait has a
+// timeout, and they add up to about three seconds if nothing responds.
 
 import { type Socket, connect } from "node:net";
 import { abortable } from "../../../proto/base/abort.ts";
@@ -12,26 +12,26 @@ export interface Asking {
   ask(question: ProbeQuestion): Promise<ProbeAnswer>;
 }
 
-/** How long to wait for each try of a small packet. */
+/** The timeout for each attempt with a small packet. */
 const TRIES_MS = [400, 600, 1_000] as const;
-/** For more packets, once it is known how long an answer takes: so many times that, but not less. */
+/** Once the round-trip time is known, the timeout is this multiple of it, within the limits below. */
 const PATIENCE = 4;
 const LARGE_MS_MIN = 100;
 const LARGE_MS_MAX = 600;
 const LARGE_TRIES = 2;
-/** More small packets, of which the quickest tells how far the other end is. */
+/** Extra small probes. The fastest one gives the latency. */
 const LATENCY_TRIES = 3;
-/** Sizes tried at the same time, and how often the gap between them is narrowed: enough for 65,535. */
+/** Sizes probed in parallel, and rounds of narrowing. Together they cover 65,535 bytes. */
 const SIZES_AT_ONCE = 16;
 const NARROWED_MAX = 5;
 const CONNECT_MS_MAX = 3_000;
 
-/** By errno. */
+/** Error messages by errno. */
 const WORDS: Readonly<Record<string, string>> = {
-  ECONNREFUSED: "the connection was refused",
-  EHOSTUNREACH: "there is no route to the host",
-  ENETUNREACH: "there is no route to the network",
-  ETIMEDOUT: "no answer",
+  ECONNREFUSED: "connection refused",
+  EHOSTUNREACH: "no route to host",
+  ENETUNREACH: "network is unreachable",
+  ETIMEDOUT: "timed out",
 };
 
 type Where = Pick<ProbeQuestion, "address" | "port">;
@@ -85,7 +85,7 @@ async function askSmall(asking: Asking, where: Where): Promise<ProbeAnswer> {
     if (answer.kind === "answered") break;
   }
   if (answer.kind !== "answered") return answer;
-  // The first one finds both ends cold.
+  // The first probe is slow because both ends are cold.
   let { ms } = answer;
   for (let again = 0; again < LATENCY_TRIES; again += 1) {
     const other = await asking.ask({ ...where, bytes, timeoutMs: patience(ms) });
@@ -94,7 +94,7 @@ async function askSmall(asking: Asking, where: Where): Promise<ProbeAnswer> {
   return { kind: "answered", ms };
 }
 
-/** The largest packet that is answered, up to `bytes`. */
+/** Returns the largest packet size that gets a reply, up to `bytes`. */
 export async function largest(
   asking: Asking,
   where: Where,
@@ -135,7 +135,7 @@ export async function probeHost(addr: string, clock: Clock, signal: AbortSignal)
   const socket: Socket = connect({ host, port: Number(addr.slice(at + 1)) });
   let cancel = (): void => undefined;
   const settled = new Promise<HostProbe>((resolve) => {
-    const silence = `no answer within ${CONNECT_MS_MAX / 1000} s`;
+    const silence = `no response within ${CONNECT_MS_MAX / 1000} s`;
     cancel = clock.after(CONNECT_MS_MAX, () => resolve({ addr, error: silence, answered: false }));
     socket.once("connect", () => resolve({ addr, error: "", answered: true }));
     socket.once("error", ({ code = "", message }: NodeJS.ErrnoException) =>
@@ -152,7 +152,7 @@ export async function probeHost(addr: string, clock: Clock, signal: AbortSignal)
 
 function refusal(code: string): string {
   const words =
-    code === "EPERM" ? "the sender's own firewall refuses it" : (WORDS[code] ?? "its kernel refuses to send");
+    code === "EPERM" ? "blocked by the sender's firewall" : (WORDS[code] ?? "rejected by the sender's kernel");
   return `${words}: ${code}`;
 }
 

@@ -1,17 +1,17 @@
-// One end of a way that `network doctor` tries: a UDP socket, opened wherever its packets are to leave, that asks other nodes and waits
-// for their answers, or answers their questions and remembers who asked.
+// A UDP socket for `network doctor`, opened in the namespace under test. It sends probes and waits for replies, or
+// replies to probes and records their senders.
 
 import { type Socket, createSocket } from "node:dgram";
 import type { Clock } from "../../../proto/base/clock.ts";
 import { bytesMin, decodeProbe, encodeProbe } from "./probe-packet.ts";
 
 export interface ProbeSocketOptions {
-  /** Bound; it is closed with this. */
+  /** A bound socket, which is closed with this object. */
   readonly fd: number;
-  /** Bare; its family is the socket's. */
+  /** Determines the socket's address family. */
   readonly address: string;
   readonly token: Uint8Array;
-  /** What this node is called in packets. */
+  /** This node's number in probe packets. */
   readonly number: number;
   readonly clock: Clock;
 }
@@ -19,13 +19,13 @@ export interface ProbeSocketOptions {
 export type ProbeAnswer =
   | { readonly kind: "answered"; readonly ms: number }
   | { readonly kind: "silent" }
-  /** The kernel did not send it. */
+  /** The kernel failed to send it. */
   | { readonly kind: "refused"; readonly code: string };
 
 export interface ProbeQuestion {
   readonly address: string;
   readonly port: number;
-  /** Of the whole packet, with its headers. */
+  /** The packet size, including headers. */
   readonly bytes: number;
   readonly timeoutMs: number;
 }
@@ -34,20 +34,20 @@ export class ProbeSocket {
   readonly #options: ProbeSocketOptions;
   readonly #socket: Socket;
   readonly #heard = new Set<number>();
-  /** By sequence. */
+  /** Keyed by sequence number. */
   readonly #waiting = new Map<number, (answer: ProbeAnswer) => void>();
   #sequence = 0;
 
   constructor(options: ProbeSocketOptions) {
     this.#options = options;
     this.#socket = createSocket(options.address.includes(":") ? "udp6" : "udp4");
-    // What is sent to nobody may come back as an error; who waits for an answer hears of it by silence.
+    // Ignore ICMP errors. The probe's timeout reports the failure.
     this.#socket.on("error", () => undefined);
     this.#socket.on("message", (content, from) => this.#hear(content, from));
     this.#socket.bind({ fd: options.fd });
   }
 
-  /** Numbers of the nodes whose questions came in. */
+  /** The numbers of the nodes whose probes arrived. */
   get heard(): ReadonlySet<number> {
     return this.#heard;
   }
@@ -77,7 +77,7 @@ export class ProbeSocket {
     for (const settle of this.#waiting.values()) settle({ kind: "silent" });
   }
 
-  /** A question is answered by a small packet, whatever its size: the way back is another one's to try. */
+  /** Replies are always small, because the other node tests the reverse path itself. */
   #hear(content: Buffer, from: { readonly port: number; readonly address: string }): void {
     const { number, token } = this.#options;
     const packet = decodeProbe(content, token);

@@ -1,5 +1,5 @@
-// This node's part in a run of `network doctor`: opens sockets on the data path and at the end of the tunnel, answers other nodes there,
-// tries the ways that the manager names, and says what it found and whom it heard.
+// This node's side of a `network doctor` run. It opens sockets on the data path and in the tunnel, replies to other
+// nodes, probes the targets that the manager names, and reports the results and whose probes it received.
 
 import type { NetworkWorker } from "../../../native/index.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
@@ -14,7 +14,7 @@ import { ProbeSocket } from "./probe-socket.ts";
 export interface ProberOptions {
   readonly worker: NetworkWorker;
   readonly clock: Clock;
-  /** What this node is in the cluster's networks, at the moment; `tunnel` is undefined while there is none. */
+  /** Returns this node's current network state. `tunnel` is undefined while there is none. */
   readonly facts: () => Promise<ProbeFacts>;
 }
 
@@ -23,18 +23,18 @@ export interface ProbeFacts {
   readonly tunnel: Tunnel | undefined;
 }
 
-/** Runs at the same time; more are refused. */
+/** Concurrent runs. Further ones are rejected. */
 const RUNS_MAX = 4;
-/** Ways tried at the same time. */
+/** Targets probed concurrently. */
 const TOGETHER_MAX = 8;
-/** Of one run: what a manager that has gone wrong can ask for. */
+/** The limit per run, in case a manager misbehaves. */
 const TARGETS_MAX = 1_000;
 const RESULTS_MAX = 64;
 
 interface Ends {
   readonly answering: ProbeSocket;
   readonly asking: ProbeSocket;
-  /** Where it answers. */
+  /** The port of the answering socket. */
   readonly port: number;
 }
 
@@ -52,16 +52,19 @@ export class Prober {
     this.#options = options;
   }
 
-  /** Until the manager finishes the run or goes away. */
+  /** Runs until the manager finishes or disconnects. */
   async *run(
     open: ProbeOpen,
     input: AsyncIterable<StreamFrame>,
     signal: AbortSignal,
   ): AsyncGenerator<StreamFrame, void, undefined> {
     if (open.token.length !== TOKEN_BYTES)
-      throw new SwarmError("InvalidArgument", `the token of a probe has ${TOKEN_BYTES} bytes`);
+      throw new SwarmError("InvalidArgument", `a probe token must be ${TOKEN_BYTES} bytes`);
     if (this.#runs >= RUNS_MAX)
-      throw new SwarmError("ResourceExhausted", `${RUNS_MAX} probes run on this node already; try again in a minute`);
+      throw new SwarmError(
+        "ResourceExhausted",
+        `${RUNS_MAX} probes are already running on this node; try again in a minute`,
+      );
     this.#runs += 1;
     const opened: ProbeSocket[] = [];
     try {
@@ -142,7 +145,9 @@ export class Prober {
     }
   }
 
-  /** What is asked goes out by another socket than answers: firewalls that know connections would take one for the other. */
+  /**
+   * Probes and replies use separate sockets, because a stateful firewall would mistake an incoming probe for a reply.
+   */
   async #ends(
     open: ProbeOpen,
     at: { readonly address: string; readonly device?: string; readonly path?: string },

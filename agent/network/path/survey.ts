@@ -1,4 +1,4 @@
-// What a node says of its networks: to managers the paths to other nodes, and to `network doctor` also what had to be mended.
+// Reports a node's network diagnostics: its data path to the managers, and also its repairs to `network doctor`.
 
 import { SwarmError, errorText } from "../../../proto/base/errors.ts";
 import type { NodeEntry } from "../../../proto/gen/networks.ts";
@@ -9,16 +9,16 @@ import { DataPaths, type NodeAddress } from "./data-path.ts";
 import type { PathMeterOptions } from "./path-meter.ts";
 import { type ProbeFacts, Prober } from "./prober.ts";
 
-/** From when nodes became known until the paths to them are measured: many come together. */
+/** The delay between learning of nodes and measuring their paths, so that new nodes are batched. */
 const MEASURE_MS = 1_000;
-/** Of what was mended last, for people. */
+/** How many recent repairs are kept for display. */
 const LAST_REPAIRS_MAX = 5;
 
 export interface SurveyedNode {
-  /** Undefined: it belongs to no cluster. */
+  /** Undefined outside a cluster. */
   readonly id: string | undefined;
   readonly address: NodeAddress;
-  /** Undefined: it has not heard of itself yet. */
+  /** Undefined until this node appears in the table. */
   readonly self: NodeEntry | undefined;
   readonly table: NetworkTable;
   readonly parts: readonly NetworkPart[];
@@ -32,10 +32,9 @@ export class Survey {
   readonly prober: Prober;
   readonly #options: SurveyOptions;
   readonly #paths: DataPaths;
-  /** Undefined: nothing is about to be measured. */
+  /** Undefined if no measurement is scheduled. */
   #stopMeasuring: (() => void) | undefined;
   #repairs = 0;
-  /** In words. */
   readonly #lastRepairs: string[] = [];
 
   constructor(options: SurveyOptions) {
@@ -67,7 +66,7 @@ export class Survey {
     this.#stopMeasuring ??= this.#options.clock.after(MEASURE_MS, () => {
       this.#stopMeasuring = undefined;
       this.dataPath().catch((error: unknown) => {
-        this.#options.logger.warn("the paths to other nodes cannot be measured", { error: errorText(error) });
+        this.#options.logger.warn("failed to measure the paths to other nodes", { error: errorText(error) });
       });
     });
   }
@@ -76,10 +75,7 @@ export class Survey {
     const { parts, self, table } = this.#options.node();
     const path = await this.dataPath();
     if (self === undefined || path === undefined)
-      throw new SwarmError(
-        "Unavailable",
-        "this node has not heard of the cluster's networks yet; try again in a moment",
-      );
+      throw new SwarmError("Unavailable", "this node has not received the network table yet; try again in a moment");
     const tunnel = parts.map((part) => part.tunnel?.()).find((each) => each !== undefined);
     const overlays = [...table.networks.values()].filter((each) => each.vni > 0 && !isDirect(each));
     const ready = {

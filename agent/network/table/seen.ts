@@ -1,5 +1,5 @@
-// What a part of the networks saw of one kind of entry when it followed the table last: tells for each entry that changed what it was and
-// what it is, so that a change costs what it touches and not the whole table. Pure.
+// Remembers the entries of one kind that a component last saw, and reports each change with its old and new value. An
+// update then costs time proportional to the change instead of the table. Pure.
 
 import type { NetworkTable, TableChanges } from "../part.ts";
 
@@ -15,16 +15,16 @@ export const NO_CHANGES: TableChanges = {
 
 export interface Difference<Entry> {
   readonly id: string;
-  /** Undefined: it is new. */
+  /** Undefined if the entry was added. */
   readonly before: Entry | undefined;
-  /** Undefined: it is gone. */
+  /** Undefined if the entry was removed. */
   readonly after: Entry | undefined;
 }
 
 export class Seen<Kind extends keyof NetworkTable> {
   readonly #kind: Kind;
   readonly #entries = new Map<string, Value<Kind>>();
-  /** As they were followed last. */
+  /** The map seen in the last call. */
   #rows: ReadonlyMap<string, Value<Kind>> | undefined;
 
   constructor(kind: Kind) {
@@ -32,8 +32,8 @@ export class Seen<Kind extends keyof NetworkTable> {
   }
 
   /**
-   * `changes` are those since the last call for the same rows. Others are compared whole: when a session ends in the middle of a change, not
-   * everybody has heard of it, and the next session begins with all rows anew.
+   * `changes` are those since the last call with the same map. A different map is compared in full, because a session
+   * that ends in the middle of a change leaves some components behind, and the next session starts with new maps.
    */
   follow(table: NetworkTable, changes: TableChanges): readonly Difference<Value<Kind>>[] {
     const now = table[this.#kind] as ReadonlyMap<string, Value<Kind>>;

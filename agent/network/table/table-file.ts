@@ -1,5 +1,5 @@
-// The network table on disk, so that a daemon that starts while no manager answers goes on with what it knew. Written at most every
-// two seconds; an older table is better than none, and the next session brings the newest.
+// Saves the network table to disk, so that a daemon that starts while no manager is reachable can use it. It is written
+// at most every two seconds. A stale table is better than none, and the next session replaces it.
 
 import { existsSync } from "node:fs";
 import { mkdir, readFile, rm } from "node:fs/promises";
@@ -30,13 +30,13 @@ export class TableFile {
     this.#options = options;
   }
 
-  /** Undefined where there is none, or a damaged one, which is told. */
+  /** Returns undefined if the file is missing or corrupt. Corruption is logged. */
   async read(): Promise<NetworkTableMessage | undefined> {
     try {
       return NetworkTableMessage.decode(await readFile(join(this.#options.dir, FILE)));
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code !== "ENOENT")
-        this.#options.logger.warn("the network table on disk cannot be read; managers will send it again", {
+        this.#options.logger.warn("failed to read the saved network table; a manager will send it again", {
           error: errorText(error),
         });
       return undefined;
@@ -52,7 +52,7 @@ export class TableFile {
     await rm(join(this.#options.dir, FILE), { force: true });
   }
 
-  /** Has the table written soon, as it is then. */
+  /** Schedules a write. The table is encoded when the write happens. */
   note(encode: () => Uint8Array): void {
     this.#encode = encode;
     this.#cancel ??= this.#options.clock.after(WRITE_EVERY_MS, () => {
@@ -61,7 +61,7 @@ export class TableFile {
     });
   }
 
-  /** Settles when what was noted is written. */
+  /** Writes any pending table now. */
   async flush(): Promise<void> {
     this.#cancel?.();
     this.#cancel = undefined;
@@ -79,7 +79,7 @@ export class TableFile {
       await mkdir(dir, { recursive: true, mode: 0o700 });
       await writeAtomic(path, encode(), { sync: false, mode: 0o666 });
     } catch (error) {
-      logger.warn("the network table cannot be written down", { error: errorText(error) });
+      logger.warn("failed to save the network table", { error: errorText(error) });
     }
   }
 }

@@ -1,4 +1,5 @@
-// This node's copy of the network table: takes the leader's messages, checks their order, and tells what each of them changed. Pure.
+// This node's copy of the network table. It applies the leader's messages, checks their order and reports what each
+// changed. Pure.
 
 import { SwarmError } from "../../../proto/base/errors.ts";
 import {
@@ -22,7 +23,7 @@ const TABLES: Readonly<Record<Item["$case"], keyof NetworkTable>> = {
   service: "services",
   endpoint: "endpoints",
 };
-/** Rows of a table that does not fit one message; no leader sends as many. */
+/** The row limit for a table that spans several messages. No leader sends this many. */
 const PENDING_MAX = 1_000_000;
 
 export class NetworkTableCopy implements NetworkTable {
@@ -31,18 +32,18 @@ export class NetworkTableCopy implements NetworkTable {
   services: ReadonlyMap<string, ServiceEntry> = new Map();
   endpoints: ReadonlyMap<string, EndpointEntry> = new Map();
   #rows: Rows = emptyRows();
-  /** Of the messages that belong together and are not all there. */
+  /** The changes received so far of a table that spans several messages. */
   #pending: readonly NetworkTableChange[] = [];
   #sequence = 0;
 
-  /** Of the table as it is; 0: from a file, or nothing yet. */
+  /** The current sequence number. 0 if the table is empty or was loaded from disk. */
   get sequence(): number {
     return this.#sequence;
   }
 
   /**
-   * Takes one message. The answer: what is different from before; undefined: more belongs to it. A complete table counts as changed in
-   * all that it has or had. Throws "OutOfSequence" when a message was missed.
+   * Applies one message and returns what changed, or undefined if more messages must follow. For a complete table,
+   * every old and new entry counts as changed. Throws OutOfSequence if a message was missed.
    */
   take(message: NetworkTableMessage): TableChanges | undefined {
     if (!message.complete && message.appliesTo !== this.#sequence) {
@@ -75,7 +76,7 @@ export class NetworkTableCopy implements NetworkTable {
     return changed;
   }
 
-  /** The whole table as one message, for a file. */
+  /** Encodes the whole table as one message, for saving to disk. */
   encode(): Uint8Array {
     const changes = Object.entries(this.#rows).flatMap(([kind, rows]) =>
       [...rows.values()].map((value) => ({

@@ -1,5 +1,5 @@
-// The rules in a container's own namespace by which its first packet to an address of a network waits until somebody has said what the
-// address is, and by which it is noted who calls the container. Pure.
+// Builds the nftables rules in a container's namespace that queue its first packet to an unknown address until the
+// daemon has looked it up, and that report who connects to the container. Pure.
 
 import { expressions, statements } from "../../../native/index.ts";
 import {
@@ -16,7 +16,7 @@ import {
 
 export type QueueKind = (typeof statements.QUEUE_KINDS)[number];
 
-/** In each container's namespace. */
+/** The queue number, which is the same in every container's namespace. */
 export const ASK_QUEUE = 4_711;
 const { COMPARE, compare, conntrack, mask, payload } = expressions;
 const STATE_NEW = hostU32(8);
@@ -28,9 +28,9 @@ const IS_NEW: readonly Expression[] = [
 
 export interface AskRules {
   readonly queue: QueueKind;
-  /** CIDR form. */
+  /** In CIDR notation. */
   readonly subnets: readonly string[];
-  /** Names of the sets of addresses that are known. */
+  /** Names of the sets of known addresses. */
   readonly gone: { readonly v4: string; readonly v6: string };
   readonly near: { readonly v4: string; readonly v6: string };
 }

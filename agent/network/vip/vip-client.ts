@@ -1,5 +1,5 @@
-// One container's rules for the addresses that it has to do with: it is given those that it asks for, and follows their changes from then on.
-// Of the thousands of others on its networks its namespace knows nothing.
+// Maintains one container's rules for the addresses that it uses. Rules are added on demand and then kept up to date,
+// so its namespace holds nothing for the thousands of other addresses on its networks.
 
 import { ipText } from "../../../proto/base/ip.ts";
 import { Slots } from "../../../proto/base/slots.ts";
@@ -18,31 +18,31 @@ import {
 } from "./vip-rules.ts";
 import type { VipSpace } from "./vip-space.ts";
 
-/** Tasks that a container has met: of more it is not told when they are gone. */
+/** The limit on tracked task addresses per container. The removal of further tasks is not propagated to it. */
 const TASKS_MAX = 20_000;
 const NEVER = new AbortController().signal;
 
 export interface VipClientOptions {
   readonly space: VipSpace;
-  /** Where this container's first connection to a service goes. */
+  /** The round-robin offset of this container's first connection to a service. */
   readonly turn: number;
-  /** What an address of its networks stands for now. */
+  /** Returns the current target of an address on its networks. */
   readonly meaningOf: (address: string) => Meaning | undefined;
-  /** Called when it begins to have to do with an address, and when it ends. */
+  /** Called when the container starts or stops tracking an address. */
   readonly onKnown: (address: string, knows: boolean) => void;
 }
 
 export class VipClient {
   readonly #options: VipClientOptions;
-  /** What the namespace was told. */
+  /** The targets that were written to the namespace. */
   readonly #known = new Map<string, Meaning>();
-  /** Whose meaning may be another by now. */
+  /** Addresses whose target may have changed. */
   readonly #stale = new Set<string>();
-  /** Tasks that packets are to go to without being asked about. */
+  /** Task addresses whose packets should no longer be queued. */
   readonly #met = new Set<string>();
-  /** One change at a time. */
+  /** Serializes changes. */
   readonly #turn = new Slots(1);
-  /** What counts as told is on its way to the kernel. */
+  /** Set while changes already recorded in `#known` are being written to the kernel. */
   #isTelling = false;
   /** The container has sent to an unassigned address. Such a flow stays untranslated when a service gets the address. */
   #hasSentToUnassigned = false;
@@ -60,7 +60,7 @@ export class VipClient {
     return this.#options.meaningOf(address)?.kind === "task";
   }
 
-  /** Makes all rules anew, whatever there was, for what is known and these. The answer: whether the kernel has such rules. */
+  /** Recreates all rules for the known addresses plus these. Returns false if the kernel does not support the rules. */
   begin(frame: VipFrame, addresses: Iterable<string>): Promise<boolean> {
     return this.#turn.run(async () => {
       this.#frame = frame;
@@ -70,7 +70,7 @@ export class VipClient {
     }, NEVER);
   }
 
-  /** Settles when packets to these addresses go where they are to go. */
+  /** Resolves once packets to these addresses are routed correctly. */
   learn(addresses: Iterable<string>): Promise<void> {
     for (const address of addresses) {
       const meaning = this.#options.meaningOf(address);
@@ -81,19 +81,19 @@ export class VipClient {
     return this.#follow();
   }
 
-  /** A task called, which the kernel has noted already. */
+  /** Records an incoming connection from a task. The kernel has already added it to its set. */
   heard(address: string): void {
     const meaning = this.#options.meaningOf(address);
     if (meaning?.kind === "task" && !this.#known.has(address)) this.#note(address, meaning);
   }
 
-  /** Settles when the namespace knows what these addresses mean now. */
+  /** Resolves once the namespace has the current targets of these addresses. */
   change(addresses: Iterable<string>): Promise<void> {
     for (const address of addresses) this.#stale.add(address);
     return this.#follow();
   }
 
-  /** Whether there was something to mend. */
+  /** Returns whether anything was repaired. */
   mend(): Promise<boolean> {
     return this.#turn.run(async () => ((await this.#isRight()) ? false : this.#write()), NEVER);
   }
@@ -109,7 +109,7 @@ export class VipClient {
     this.#isTelling = true;
     try {
       const messages = leadMessages(changes, this.#options.turn);
-      // Where the kernel does not have what is to be changed, all of it is made anew.
+      // If something to be changed is missing from the kernel, recreate everything.
       if (messages.length > 0 && !(await this.#options.space.send(messages))) await this.#write();
       if (changes.some((change) => losesTasks(change) || this.#mayFollowFlows(change))) await this.#forget(changes);
       const gone = changes.filter(({ after, before }) => after?.kind === "gone" && before?.kind !== "gone");
@@ -119,7 +119,7 @@ export class VipClient {
     }
   }
 
-  /** What the namespace is to be told; it counts as told from here on. */
+  /** Returns the pending changes and records them as written. */
   #changes(): readonly LeadChange[] {
     const changes: LeadChange[] = [];
     const change = (address: string): void => {
@@ -127,7 +127,7 @@ export class VipClient {
       if (before === after && !this.#met.has(address)) return;
       changes.push({ address, before, after });
       this.#note(address, after);
-      // Connections to a task that serves no more go on, and end when it is gone.
+      // Connections to a task that stops serving stay open, so track it to reset them when it is removed.
       const still = after?.kind === "service" ? new Set(after.backends) : undefined;
       for (const task of before?.kind === "service" ? before.backends : [])
         if (still?.has(task) !== true && !this.#known.has(task)) change(task);
@@ -150,7 +150,10 @@ export class VipClient {
     this.#known.set(address, meaning);
   }
 
-  /** After any deletion the kernel holds the Worker for some 10 ms, and every other container with it: a new one is spared that. */
+  /**
+   * Skips the deletion in a new namespace. Any deletion blocks the Worker, and so every other container, for about 10
+   * ms.
+   */
   async #write(): Promise<boolean> {
     const { space, turn } = this.#options;
     const isBare = await space.isBare();
@@ -160,7 +163,7 @@ export class VipClient {
     return isTaken;
   }
 
-  /** Whether the rules, and the sets that they look addresses up in, are as they should be, or the container has ended. */
+  /** Whether the rules and their sets are correct. Also true if the container has exited. */
   async #isRight(): Promise<boolean> {
     const { space } = this.#options;
     const leads = this.#leads();
@@ -190,7 +193,10 @@ export class VipClient {
     for (const connection of staleFlows(known, this.#known, removed)) await space.forget(connection);
   }
 
-  /** What is sent to these is reset from now on; who has sent all and listens is told by the kernel, where it can. */
+  /**
+   * Closes the TCP sockets connected to these addresses, if the kernel supports it. A socket that only reads would
+   * never get a reset.
+   */
   async #breakOff(gone: ReadonlySet<string>): Promise<void> {
     const { space } = this.#options;
     const known = await space.connections(PROTOCOL_NUMBER.tcp);
@@ -198,11 +204,13 @@ export class VipClient {
   }
 }
 
-/** The addresses that a container has to do with, as an earlier daemon left them: those it asked for, and the ends of its connections. */
+/**
+ * Recovers the addresses that a container used under the previous daemon, from its sets and its tracked connections.
+ */
 export async function metBefore(space: VipSpace): Promise<readonly string[]> {
   const rules = await space.rules(VIP_TABLE);
   if (rules.size === 0) return [];
-  // Rules without any that ask are of a version that told every container of everything.
+  // Without queue rules, the table is from a version that gave every container all addresses.
   const asks = [...rules].some((text) => text.startsWith("ask: "));
   const sets = asks ? vipKeys(new Map()).map(([set]) => set) : [];
   const keys = (await Promise.all(sets.map((set) => space.keys(set)))).flat().map(ipText);
@@ -212,7 +220,7 @@ export async function metBefore(space: VipSpace): Promise<readonly string[]> {
   return [...new Set([...keys, ...ends])];
 }
 
-/** Whether a change can leave UDP clients behind that were led to what serves no more. */
+/** Whether a change can leave UDP flows pointing at a task that no longer serves. */
 function losesTasks({ before, after }: LeadChange): boolean {
   if (before?.kind !== "service") return false;
   const now = new Set(after?.kind === "service" ? after.backends : []);

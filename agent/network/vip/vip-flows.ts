@@ -1,4 +1,5 @@
-// Which connections of a container are to be forgotten or broken off, because they lead to a task that serves no more or is gone. Pure.
+// Finds a container's connections that must be deleted or reset because their task has stopped serving or was removed.
+// Pure.
 
 import type { conntrack } from "../../../native/index.ts";
 import { PROTOCOL_NUMBER } from "../../../proto/model/port.ts";
@@ -20,7 +21,7 @@ export function staleFlows(
   });
 }
 
-/** Those of TCP to break off: they lead to a task that is gone, and who only listens would never learn of it. */
+/** The TCP connections to reset because their task was removed. A client that only reads would never notice. */
 export function deadConnections(
   connections: readonly conntrack.Connection[],
   gone: ReadonlySet<string>,

@@ -1,5 +1,5 @@
-// The rules in a container's own namespace that lead a service's virtual address to its tasks, as messages: one chain an address, each
-// client's next connection to the next task. What leads to a task that is gone, or to a service without tasks, is refused. Pure.
+// Builds the nftables rules in a container's namespace that load-balance a service's virtual IP across its tasks, with
+// one round-robin chain per address. Traffic to a removed task, or to a service without tasks, is rejected. Pure.
 
 import { createHash } from "node:crypto";
 import { expressions, nftables, nftablesSets, statements } from "../../../native/index.ts";
@@ -23,37 +23,39 @@ export const VIP_TABLE: Parameters<typeof nftables.addTable>[0] = {
 };
 const FAMILIES = ["v4", "v6"] as const;
 type Family = (typeof FAMILIES)[number];
-/** From virtual addresses to their chains. */
+/** Maps virtual IPs to their chains. */
 const LEADS: Readonly<Record<Family, SetName>> = {
   v4: { ...VIP_TABLE, set: "leads4" },
   v6: { ...VIP_TABLE, set: "leads6" },
 };
-/** Addresses that nobody has: of tasks that are gone, and virtual ones, which are translated where there are tasks. */
+/**
+ * Addresses to reject: those of removed tasks, and virtual IPs, which are translated first if the service has tasks.
+ */
 const GONE: Readonly<Record<Family, SetName>> = {
   v4: { ...VIP_TABLE, set: "gone4" },
   v6: { ...VIP_TABLE, set: "gone6" },
 };
-/** Addresses of tasks that were met: packets go there as they are, and nobody need be asked for some time. */
+/** Addresses of recently contacted tasks. Their packets bypass the queue until the element expires. */
 const NEAR: Readonly<Record<Family, SetName>> = {
   v4: { ...VIP_TABLE, set: "near4" },
   v6: { ...VIP_TABLE, set: "near6" },
 };
 const NEAR_MS = 300_000;
 const NEAR_MAX = 65_535;
-/** Numbers of maps without a name; those with one are all number 1. */
+/** Where the IDs of anonymous maps start. Named maps all use ID 1. */
 const FIRST_MAP_ID = 1_000;
 
-/** What a container's namespace is to know of addresses; those of tasks are not here. */
+/** The services and removed tasks that a container's namespace has rules for, by address. */
 export type Leads = ReadonlyMap<string, Exclude<Meaning, { readonly kind: "task" }>>;
 
 export interface VipFrame {
-  /** CIDR form, of the networks that the container is on. */
+  /** The subnets (CIDR) of the container's networks. */
   readonly subnets: readonly string[];
-  /** How the kernel hands over packets to addresses that it does not know yet; undefined: it cannot. */
+  /** How the kernel queues packets to unknown addresses. Undefined if it cannot. */
   readonly queue: QueueKind | undefined;
 }
 
-/** The rules that are the same whatever services there are. */
+/** Returns the rules that do not depend on services. */
 function frameRules({ queue, subnets }: VipFrame): readonly TableRule[] {
   const rules = FAMILIES.flatMap((family) => {
     const to = [...ofFamily(family), payload({ base: 1, offset: DESTINATION[family], length: lengthOf(family) }, R.A)];
@@ -90,7 +92,10 @@ function setsOf(names: Readonly<Record<Family, SetName>>): Readonly<Record<Famil
   return { v4: names.v4.set, v6: names.v6.set };
 }
 
-/** The whole table, made anew whatever there was; for one transaction. `turn`: see leadMessages. `isBare`: there was none. */
+/**
+ * Returns one transaction that recreates the table. See leadMessages for `turn`. `isBare` means that no table exists
+ * yet.
+ */
 export function vipMessages(
   frame: VipFrame,
   { leads, turn, isBare = false }: { readonly leads: Leads; readonly turn: number; readonly isBare?: boolean },
@@ -106,7 +111,7 @@ export function vipMessages(
       nftablesSets.addSet(GONE[family], keys[family]),
       nftablesSets.addCache(NEAR[family], { ...keys[family], forMs: NEAR_MS, max: NEAR_MAX }),
     ]),
-    // Before the translation, so that a packet that waited meets the rules that were made for it.
+    // Runs before DNAT, so that a queued packet sees the rules that were added for it.
     nftables.addBaseChain(chain("ask"), { type: "filter", hook: HOOK.OUTPUT, priority: PRIORITY.DSTNAT - 1 }),
     nftables.addBaseChain(chain("lead"), { type: "nat", hook: HOOK.OUTPUT, priority: PRIORITY.DSTNAT }),
     nftables.addBaseChain(chain("refuse"), { type: "filter", hook: HOOK.OUTPUT, priority: PRIORITY.FILTER }),
@@ -126,8 +131,8 @@ export interface LeadChange {
 }
 
 /**
- * What the changes come to, for one transaction. `turn`: where this container's first client of a service goes, so that the first ones of all
- * containers do not meet.
+ * Returns one transaction that applies the changes. `turn` offsets the round-robin order, so that containers do not all
+ * send their first connection to the same task.
  */
 export function leadMessages(changes: readonly LeadChange[], turn: number): readonly Message[] {
   const messages: Message[] = [];
@@ -156,7 +161,7 @@ export function leadMessages(changes: readonly LeadChange[], turn: number): read
   return messages;
 }
 
-/** The sets and maps that rules look addresses up in, and what is to be in them, as hexadecimal bytes. */
+/** Returns the desired keys of each set and map, in hex. */
 export function vipKeys(leads: Leads): readonly (readonly [SetName, ReadonlySet<string>])[] {
   const hex = (addresses: readonly string[], family: Family): ReadonlySet<string> =>
     new Set(addresses.filter((each) => familyOf(each) === family).map((each) => ipBytes(each).toString("hex")));
@@ -168,7 +173,7 @@ export function vipKeys(leads: Leads): readonly (readonly [SetName, ReadonlySet<
   ]);
 }
 
-/** Rules as they are told apart: by chain and comment. */
+/** Returns the identity (chain and comment) of each rule. */
 export function vipTexts(frame: VipFrame, leads: Leads): readonly string[] {
   const texts = frameRules(frame).map(({ chain, comment }) => `${chain}: ${comment}`);
   const turns = [...leads].flatMap(([address, meaning]) =>
@@ -209,7 +214,7 @@ function turnMessages(lead: {
   return [...nftablesSets.addAnonymousMap(VIP_TABLE, map), asMessage(VIP_TABLE)(rule)];
 }
 
-/** Whether packets to the address that are not translated are refused. */
+/** Whether untranslated packets to the address are rejected. */
 function isNobody(meaning: Meaning | undefined): boolean {
   return meaning?.kind === "service" || meaning?.kind === "gone";
 }
@@ -219,7 +224,7 @@ function turnText(backends: readonly string[]): string {
   return `${backends.length} tasks by turns, ${digest}`;
 }
 
-/** Of one virtual address. */
+/** Names the chain of a virtual IP. */
 export function chainOf(address: string): string {
   return `s-${ipBytes(address).toString("hex")}`;
 }

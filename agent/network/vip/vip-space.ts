@@ -1,5 +1,5 @@
-// A container's own network namespace as the place of its rules and connections. It may end at any time, with all that is in it: what cannot
-// be done there then needs not be done.
+// Reads and writes the rules and connections in a container's network namespace. The namespace can disappear at any
+// time, and operations on it then do nothing.
 
 import {
   type NetworkJob,
@@ -16,7 +16,7 @@ import { hasEnded } from "../part.ts";
 type Messages = NetworkJob["messages"];
 type Answer = Awaited<ReturnType<NetworkWorker["run"]>>[number];
 
-/** What the kernel says of a namespace, or of things in it, that are gone, and of what it was not built for. */
+/** Errnos for a missing namespace or object, or for an unsupported kernel feature. */
 const GONE: ReadonlySet<string> = new Set(["ENOENT", "ESRCH", "EOPNOTSUPP"]);
 
 export class VipSpace {
@@ -32,7 +32,7 @@ export class VipSpace {
     return hasEnded(this.#pid);
   }
 
-  /** All or nothing. The answer: whether the kernel has it now; false: something that it builds on is not there. */
+  /** Sends one transaction. Returns false if something that it depends on is missing. */
   async send(messages: Messages): Promise<boolean> {
     try {
       await this.#worker.run([{ protocol: "nftables", pid: this.#pid, messages: nftables.batch(messages) }]);
@@ -44,18 +44,18 @@ export class VipSpace {
     }
   }
 
-  /** Whether it has no table at all. */
+  /** Whether the namespace has no tables at all. */
   async isBare(): Promise<boolean> {
     return (await this.#list(nftables.dumpTables())).length === 0;
   }
 
-  /** By chain and comment. */
+  /** Returns the identity (chain and comment) of each rule. */
   async rules(table: Parameters<typeof nftables.dumpRules>[0]): Promise<ReadonlySet<string>> {
     const list = await this.#list(nftables.dumpRules(table));
     return new Set(nftables.rulesOf(list).map(({ chain, comment }) => `${chain}: ${comment}`));
   }
 
-  /** Of a set or verdict map. */
+  /** Returns the keys of a set or verdict map. */
   async keys({ set, ...table }: Parameters<typeof nftablesSets.addSet>[0]): Promise<readonly Buffer[]> {
     const elements = await this.#list(nftables.dumpElements({ ...table, map: set }));
     return nftablesSets.verdictsOf(elements).map(({ key }) => Buffer.from(key));
@@ -71,12 +71,12 @@ export class VipSpace {
     await this.#list(conntrack.deleteConnection(connection));
   }
 
-  /** Its owner is told, where the kernel can. */
+  /** Aborts the connection's socket, if the kernel supports it. */
   async breakOff({ original }: conntrack.Connection): Promise<void> {
     await this.#list(destroySocket(original), "sockets");
   }
 
-  /** Empty where what is asked for is not there, or the kernel cannot do it. */
+  /** Returns an empty list if the object does not exist or the kernel lacks the feature. */
   async #list(message: Messages[number], protocol: NetworkJob["protocol"] = "nftables"): Promise<Answer> {
     try {
       const [answer = []] = await this.#worker.run([{ protocol, pid: this.#pid, messages: [message] }]);

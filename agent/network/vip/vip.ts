@@ -1,5 +1,6 @@
-// Virtual addresses of services: in each container that is on a network, rules lead connections to a service's address to its tasks by turns.
-// A container has the rules of those that it asks for, by name or by its first packet, so that a change costs what it touches.
+// Virtual IPs of services. Rules in each container's namespace balance connections to a service across its tasks in
+// round-robin order. A container only gets rules for the services that it looks up or sends a packet to, so a change
+// affects only the containers that use it.
 
 import { type NetworkWorker, PacketListener, type QueuedPacket, nftables, statements } from "../../../native/index.ts";
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
@@ -19,7 +20,7 @@ import { VipSpace } from "./vip-space.ts";
 export interface VirtualAddressesOptions {
   readonly worker: NetworkWorker;
   readonly nodeId: string;
-  /** Whether the kernel hands over packets to unknown addresses; absent: it is found out. */
+  /** Whether the kernel supports packet queues. Detected if absent. */
   readonly hasQueue?: boolean;
 }
 
@@ -27,13 +28,13 @@ interface Led {
   readonly wiring: Wiring;
   readonly space: VipSpace;
   readonly client: VipClient;
-  /** Ends hearing of its packets. */
+  /** Stops listening for its queued packets. */
   deafen: (() => void) | undefined;
 }
 
-/** Bytes of a container's id that say where its turns begin. */
+/** How many hex digits of the container ID determine its round-robin offset. */
 const TURN_DIGITS = 6;
-/** What netlink says where there is nobody who knows of queues. */
+/** Errnos that netlink returns if the kernel lacks nfnetlink_queue. */
 const NO_QUEUES: ReadonlySet<string> = new Set(["EINVAL", "EOPNOTSUPP", "ENOENT"]);
 const HOST: Meaning = { kind: "task" };
 
@@ -43,10 +44,13 @@ export class VirtualAddresses implements NetworkPart {
   readonly #directory: Directory;
   readonly #listener: PacketListener;
   readonly #led = new Map<string, Led>();
-  /** By address: who has to do with it. */
+  /** The containers that track each address. */
   readonly #knowing = new Map<string, Set<Led>>();
   readonly #checked = new InTurn<string, Led>(this.#led);
-  /** Those that the kernel may have, the best first; none: every container is told of every service. */
+  /**
+   * The queue mechanisms that the kernel may support, best first. If there are none, every container gets rules for
+   * every service.
+   */
   #queues: readonly QueueKind[];
 
   constructor(options: VirtualAddressesOptions) {
@@ -56,7 +60,7 @@ export class VirtualAddresses implements NetworkPart {
     this.#queues = options.hasQueue === false ? [] : statements.QUEUE_KINDS;
   }
 
-  /** Rules live with their containers; each is looked at when it is attached again. */
+  /** The rules live in the containers' namespaces and are checked when each container is attached again. */
   start(table: NetworkTable, signal: AbortSignal): Promise<void> {
     signal.throwIfAborted();
     this.#directory.follow(table, NO_CHANGES);
@@ -77,7 +81,7 @@ export class VirtualAddresses implements NetworkPart {
     await this.#begin(led, before);
   }
 
-  /** The rules end with the container's namespace. */
+  /** The rules are deleted with the container's namespace. */
   detach(containerId: string, signal: AbortSignal): Promise<void> {
     signal.throwIfAborted();
     const led = this.#led.get(containerId);
@@ -90,7 +94,7 @@ export class VirtualAddresses implements NetworkPart {
     await this.#follow(table, changes);
   }
 
-  /** Settles when the container's packets to these addresses are led to where they are to go. */
+  /** Resolves once the container's packets to these addresses are routed correctly. */
   async lead(containerId: string, addresses: readonly string[]): Promise<void> {
     await this.#led.get(containerId)?.client.learn(addresses);
   }
@@ -99,7 +103,7 @@ export class VirtualAddresses implements NetworkPart {
     const found: string[] = [];
     for (const { client, wiring } of this.#checked.next()) {
       signal.throwIfAborted();
-      if (await client.mend()) found.push(`the virtual addresses in task ${wiring.taskId}`);
+      if (await client.mend()) found.push(`the virtual IP rules of task ${wiring.taskId}`);
     }
     return found;
   }
@@ -135,7 +139,7 @@ export class VirtualAddresses implements NetworkPart {
     else if (knowing.delete(led) && knowing.size === 0) this.#knowing.delete(address);
   }
 
-  /** With the best way to ask that the kernel has, which is found out once. */
+  /** Installs the rules with the best queue mechanism that the kernel supports, which is detected once. */
   async #begin(led: Led, before: readonly string[]): Promise<void> {
     const { attachments, taskId } = led.wiring;
     const subnets = attachments.flatMap(({ network }) => network.subnets);
@@ -149,10 +153,10 @@ export class VirtualAddresses implements NetworkPart {
     }
     const all = attachments.flatMap(({ network }) => this.#directory.addressesOn(network.id));
     if (await led.client.begin({ subnets, queue: undefined }, [...before, ...all])) return;
-    throw new SwarmError("Unavailable", `the kernel takes no rules for the virtual addresses in task ${taskId}`);
+    throw new SwarmError("Unavailable", `the kernel rejected the virtual IP rules of task ${taskId}`);
   }
 
-  /** Whether the kernel has queues of packets. */
+  /** Returns whether the kernel supports packet queues. */
   async #listen(led: Led): Promise<boolean> {
     if (led.deafen !== undefined) return true;
     const { pid } = led.wiring;
@@ -166,13 +170,13 @@ export class VirtualAddresses implements NetworkPart {
     }
   }
 
-  /** A packet to a service waits for its rules; others are only noted. */
+  /** Holds a packet to a service until its rules are installed. Other packets are only recorded. */
   #hear({ client }: Led, { destination, isOwn, source }: QueuedPacket): Promise<void> | undefined {
     if (!isOwn) {
       client.heard(source);
       return undefined;
     }
-    // Rules that the kernel did not take are made when they are looked at next.
+    // If the kernel rejects the rules, the next repair installs them.
     const learnt = client.learn([destination]).catch(() => undefined);
     return client.isTask(destination) ? undefined : learnt;
   }
@@ -191,7 +195,7 @@ export class VirtualAddresses implements NetworkPart {
     for (const each of done) if (each.status === "rejected") throw each.reason;
   }
 
-  /** On a network that others than tasks are on, whoever is not known is somebody. */
+  /** A macvlan network has hosts other than tasks, so an unknown address there is treated as a live host. */
   #meaningFor(attachments: readonly WiredNetwork[], address: string): Meaning | undefined {
     for (const { network } of attachments) {
       const meaning = this.#directory.meaningOf(network.id, address);

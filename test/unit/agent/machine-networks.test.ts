@@ -40,7 +40,7 @@ test("a network that cannot be is refused by what is wrong with it", () => {
     [ipam({ Subnet, Gateway: "10.6.0.1" }), /invalid gateway/],
     [ipam({ Subnet, IPRange: "10.5.0.0/16" }), /invalid ip-range/],
     [ipam({ Subnet, AuxiliaryAddresses: { nas: "10.6.0.1" } }), /invalid auxiliary address/],
-    [ipam({ Subnet }, { Subnet: "10.6.0.0/24" }), /one subnet of IPv4/],
+    [ipam({ Subnet }, { Subnet: "10.6.0.0/24" }), /at most one IPv4 subnet/],
   ];
   for (const [body, sentence] of cases) assert.throws(() => asked(body), sentence);
 });

@@ -192,9 +192,9 @@ test("what was given out is read back, and a damaged file is told and empty", as
   });
   writeFileSync(path, readFileSync(path, "utf8").slice(0, -10));
   assert.deepEqual(await file.read(), empty);
-  assert.match(logged.join(""), /the reservations of addresses cannot be read/);
+  assert.match(logged.join(""), /failed to read address reservations/);
   const blocked = new ReservationFile({ dir: join(path, "below"), logger });
   await assert.rejects(blocked.write(empty), {
-    message: /the addresses of containers cannot be written down: ENOTDIR/,
+    message: /failed to save container address reservations: ENOTDIR/,
   });
 });

@@ -89,5 +89,5 @@ test("the bare way and the tunnel are judged apart", async () => {
 test("what the kernel refuses to send is said in words", async () => {
   const direct: Asking = { ask: () => Promise.resolve({ kind: "refused", code: "EPERM" }) };
   const { error, mtu } = await probePath(TARGET, { direct, tunnel: undefined, tunnelMtu: 0 });
-  assert.deepEqual([error, mtu], ["the sender's own firewall refuses it: EPERM", 0]);
+  assert.deepEqual([error, mtu], ["blocked by the sender's firewall: EPERM", 0]);
 });

@@ -204,8 +204,8 @@ test("clocks, host names, uplinks and repairs are told where they are off", () =
     /^note offload: the uplink of w1 cannot segment/,
   );
   assert.match(
-    one("w1", (node) => ready(node, { repairs: 2, lastRepairs: ["the rule for answers"] })),
-    /^note repairs: node w1 has made 2 repairs .* last: the rule for answers\./,
+    one("w1", (node) => ready(node, { repairs: 2, lastRepairs: ["the policy routing rule for replies"] })),
+    /^note repairs: node w1 has made 2 repairs .* last: the policy routing rule for replies\./,
   );
   assert.match(
     one("w1", (node) => ready(node, { deviceMtu: 1_400 })),

@@ -66,7 +66,7 @@ test("a refusal names what was asked in the words of its protocol", () => {
     const answers = asking({ protocol, type });
     answers.take(message(ERROR, { payload }));
     assert.throws(() => answers.all(), {
-      message: `the kernel refused ${words}: Operation not permitted (EPERM)`,
+      message: `the kernel rejected ${words}: Operation not permitted (EPERM)`,
       details: { errno: "EPERM" },
     });
   }
