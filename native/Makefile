@@ -1,4 +1,4 @@
-# Builds native/build/tsswarm-shim, tsswarm-init and tsswarm-volume, static binaries, and (with sanitize) one that checks itself.
+# Builds the static binaries tsswarm-shim, tsswarm-init and tsswarm-volume in native/build. "sanitize" adds an ASan and UBSan shim.
 CC = gcc
 CFLAGS ?= -O2
 WARN = -std=c11 -Wall -Wextra -Werror
@@ -7,7 +7,7 @@ OBJECTS = $(SOURCES:src/%.c=build/obj/%.o)
 SHIM = build/tsswarm-shim
 INIT = build/tsswarm-init
 VOLUME = build/tsswarm-volume
-# What volumes have in common with containers: an image's root, and paths in it.
+# Shim code that the volume helper reuses to mount an image and resolve paths in it.
 VOLUME_OBJECTS = $(patsubst %,build/obj/%.o,error overlay plan resolve separate util)
 
 all: $(SHIM) $(INIT) $(VOLUME) testroot

@@ -1,6 +1,5 @@
-// The one place that loads koffi. Declares functions of the C library with types, and turns a failed call into a SwarmError
-// that holds the errno's name. Knows nothing of what the calls are for. Only calls that cannot block belong on the main
-// thread; what can sleep goes to a Worker (which may import this file too), never to koffi's `.async`.
+// Loads the C library through koffi, declares typed functions, and converts errno to SwarmError. Only non-blocking
+// calls may run on the main thread. Calls that can sleep belong in a Worker, never in koffi's `.async`.
 
 import { constants } from "node:os";
 
@@ -8,12 +7,12 @@ import * as koffi from "koffi";
 
 import { type ErrorCode, SwarmError } from "../proto/base/errors.ts";
 
-/** The C library of this process; `lib.func` for the rare declaration that libc() cannot type. */
+/** The C library. Use `lib.func` directly only for declarations that libc() cannot type. */
 export const lib: koffi.LibraryHandle = koffi.load("libc.so.6");
 
 /**
- * Declares a function of the C library by its prototype, as koffi reads it: `_Out_ int *fd`, `const char *path`, `void *data`
- * for a Buffer. The caller states the types; the call is synchronous.
+ * Declares a synchronous C library function from a koffi prototype, with parameters such as `_Out_ int *fd`, `const
+ * char *path`, or `void *data` for a Buffer. The caller supplies the TypeScript type.
  */
 // eslint-disable-next-line @typescript-eslint/no-unnecessary-type-parameters -- the parameter is the declaration's type
 export function libc<Call extends (...args: never[]) => unknown>(prototype: string): Call {
@@ -21,7 +20,7 @@ export function libc<Call extends (...args: never[]) => unknown>(prototype: stri
 }
 
 const ERRNO_NAMES = new Map<number, string>(
-  // Of two names for one number the first is the one people know (EAGAIN, not EWOULDBLOCK).
+  // If a number has two names, prefer the first and better known one (EAGAIN over EWOULDBLOCK).
   Object.entries(constants.errno)
     .reverse()
     .map(([name, number]) => [number, name]),
@@ -29,12 +28,12 @@ const ERRNO_NAMES = new Map<number, string>(
 
 const strerror = libc<(errno: number) => string>("const char *strerror(int errnum)");
 
-/** errno of the last call on this thread. Read it before anything else is called. */
+/** Returns the errno of the last call on this thread. Read it before making any other call. */
 export function lastErrno(): number {
   return koffi.errno();
 }
 
-/** "ENOENT" for 2; "errno 4711" for a number without a name. */
+/** Returns a name such as "ENOENT", or "errno 4711" for an unknown number. */
 export function errnoName(errno: number): string {
   return ERRNO_NAMES.get(errno) ?? `errno ${errno}`;
 }
@@ -58,7 +57,7 @@ const CODES: Readonly<Record<string, ErrorCode>> = {
   EBUSY: "FailedPrecondition",
 };
 
-/** The error for an errno: `<what>: No such file or directory (ENOENT)`; the name is also in `details.errno`. */
+/** Builds an error such as `<what>: No such file or directory (ENOENT)` and sets `details.errno` to the name. */
 export function errnoError(errno: number, what: string): SwarmError {
   const name = errnoName(errno);
   return new SwarmError(CODES[name] ?? "Internal", `${what}: ${strerror(errno)} (${name})`, {
@@ -66,7 +65,7 @@ export function errnoError(errno: number, what: string): SwarmError {
   });
 }
 
-/** Returns `result` of the call just made, or throws what errno says when it is negative. `what` says what was tried. */
+/** Returns `result`, or throws the errno error if it is negative. `what` describes the operation. */
 export function check(result: number, what: string): number {
   if (result < 0) throw errnoError(lastErrno(), what);
   return result;

@@ -1,4 +1,4 @@
-// A lock that the kernel lets go of when its holder dies: flock(2) on a file. Nothing but the descriptor holds it.
+// An exclusive flock(2) lock, which the kernel releases when the holding process exits.
 
 import { closeSync, openSync, readFileSync, writeSync, ftruncateSync } from "node:fs";
 import { lastErrno, errnoError, errnoName, libc } from "./ffi.ts";
@@ -13,8 +13,8 @@ export interface FileLock {
 }
 
 /**
- * Takes the lock and writes this process's pid into the file. Answers the holder's pid (0 when unknown) where another process
- * has it. Throws SwarmError when the file cannot be made.
+ * Takes the lock and writes this PID to the file. If another process holds the lock, returns its PID (0 if unknown).
+ * Throws if the file cannot be created.
  */
 export function lockFile(path: string): FileLock | { readonly heldBy: number } {
   const fd = openSync(path, "a+", 0o600);

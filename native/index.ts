@@ -1,4 +1,5 @@
-// The door of the native room: containers, their logs and control groups, layers, networks. Nothing else of it is for others.
+// The public interface of native/: containers, logs, cgroups, layers and networking. Other modules import only this
+// file.
 
 export type * from "./types.ts";
 export { decompress, detectCompression, gzip, PIECE_BYTES } from "./archive/compression.ts";

@@ -1,5 +1,5 @@
-// Whether this machine can run containers: each feature is tried out, not looked up, and nothing of it stays. For commands
-// (`tsswarm doctor`, set-up); it blocks for some tens of milliseconds, which a daemon must not.
+// Checks whether this host can run containers by exercising each kernel feature and cleaning up afterwards. It blocks
+// for tens of milliseconds, so it is for commands such as `tsswarm doctor` and not for the daemon.
 
 import { spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
@@ -15,21 +15,21 @@ import { DEVICE_HOOK, FAMILY_NETDEV, addDeviceChain } from "./network/nftables-s
 import { HOOK, addTable, baseChainsOf, batch, dumpChains, dumpTables, ownedTablesOf } from "./network/nftables.ts";
 
 export interface KernelCheck {
-  /** "overlayfs" */
+  /** For example, "overlayfs". */
   readonly name: string;
   readonly ok: boolean;
-  /** What was found, or, when it is not right, a sentence with the fix. */
+  /** The finding, or on failure a message that includes the fix. */
   readonly detail: string;
-  /** Only what names it in its detail needs it. */
+  /** Only the feature named in `detail` depends on this check. */
   readonly optional?: true;
 }
 
 export interface KernelCheckOptions {
-  /** Folder whose file system must carry overlays, where containers are to live; it must exist. The machine's temporary one when absent. */
+  /** An existing directory on the file system that will store containers. Defaults to the temporary directory. */
   readonly dir?: string;
 }
 
-/** All checks, in the order in which they should be mended. Rejects only when the signal aborts. */
+/** Runs all checks, in the order in which failures should be fixed. Rejects only if the signal aborts. */
 export async function checkKernel(
   signal: AbortSignal,
   options: KernelCheckOptions = {},
@@ -49,7 +49,7 @@ function failed(name: string, detail: string): KernelCheck {
   return { name, ok: false, detail };
 }
 
-/** `probe` returns what was found, or throws a sentence with the fix. */
+/** `probe` returns its finding, or throws an error that includes the fix. */
 function tried(name: string, probe: () => string): KernelCheck {
   try {
     return { name, ok: true, detail: probe() };
@@ -68,20 +68,20 @@ function namespaces(): string {
   const absent = NAMESPACES.filter((name) => !existsSync(`/proc/self/ns/${name}`));
   if (absent.length > 0)
     throw missing(
-      `the kernel has no ${absent.join(" and ")} namespaces; boot one with CONFIG_NAMESPACES and its parts`,
+      `the kernel does not support ${absent.join(" and ")} namespaces; use one with CONFIG_NAMESPACES and its sub-options`,
     );
   const flags = ["--mount", "--uts", "--ipc", "--net", "--pid", "--cgroup", "--fork"];
-  const said = inOwnNamespaces([...flags, "true"]);
-  if (said !== "")
-    throw missing(`namespaces cannot be made (${said}); run where the kernel allows it, not in a container`);
+  const failure = inOwnNamespaces([...flags, "true"]);
+  if (failure !== "")
+    throw missing(`cannot create namespaces (${failure}); run on a host that allows them, not in a container`);
   return NAMESPACES.join(", ");
 }
 
-/** Runs a command by unshare(1); the answer is empty, or what went wrong. */
+/** Runs a command with unshare(1). Returns the error text, or "" on success. */
 function inOwnNamespaces(args: readonly string[]): string {
   const run = spawnSync("unshare", args, { encoding: "utf8", timeout: 10_000 });
-  if (run.error !== undefined) return `unshare of util-linux cannot be run: ${run.error.message}`;
-  return run.status === 0 ? "" : run.stderr.trim() || `it ended with ${run.status ?? run.signal ?? "nothing"}`;
+  if (run.error !== undefined) return `cannot run unshare (from util-linux): ${run.error.message}`;
+  return run.status === 0 ? "" : run.stderr.trim() || `exited with ${run.status ?? run.signal ?? "unknown status"}`;
 }
 
 async function cgroups(signal: AbortSignal): Promise<KernelCheck> {
@@ -113,14 +113,14 @@ function overlay(parent: string): string {
   const dir = makeFolder(parent);
   try {
     for (const part of ["lower", "upper", "work", "merged"]) mkdirSync(join(dir, part));
-    // Mounted in a namespace of its own, so that it is gone with the command.
-    const said = inOwnNamespaces(["--mount", "--propagation", "private", "sh", "-c", OVERLAY, "sh", dir]);
-    if (said === "") return `on ${parent}`;
+    // Mount in a new namespace, so that the mount disappears when the command exits.
+    const failure = inOwnNamespaces(["--mount", "--propagation", "private", "sh", "-c", OVERLAY, "sh", dir]);
+    if (failure === "") return `on ${parent}`;
     const known = readFileSync("/proc/filesystems", "utf8").includes("\toverlay\n");
     throw missing(
       known
-        ? `an overlay cannot be mounted on ${parent} (${said}); use a folder on ext4 or xfs`
-        : `the kernel has no overlayfs (${said}); load it with: modprobe overlay`,
+        ? `cannot mount overlayfs on ${parent} (${failure}); use a directory on ext4 or xfs`
+        : `the kernel has no overlayfs (${failure}); load it with: modprobe overlay`,
     );
   } finally {
     rmSync(dir, { recursive: true, force: true });
@@ -131,33 +131,33 @@ function makeFolder(parent: string): string {
   try {
     return mkdtempSync(join(parent, "tsswarm-check-"));
   } catch (error) {
-    throw missing(`nothing can be written to ${parent} (${errorText(error)}); choose a folder of a disk with room`);
+    throw missing(`cannot write to ${parent} (${errorText(error)}); use a directory on a disk with free space`);
   }
 }
 
 function link(kind: string): string {
   const errno = inFreshNetwork(() => probeLink(kind));
-  if (errno === 0) return "can be made";
-  throw missing(`the kernel makes no ${kind} devices (${errnoName(errno)}); load the module with: modprobe ${kind}`);
+  if (errno === 0) return "supported";
+  throw missing(`cannot create ${kind} devices (${errnoName(errno)}); load the module with: modprobe ${kind}`);
 }
 
 function macvlan(): string {
   const errno = inFreshNetwork(() => probeLink("macvlan"));
-  if (errno === 0) return "can be made";
+  if (errno === 0) return "supported";
   throw missing(
-    `the kernel makes no macvlan devices (${errnoName(errno)}): networks of that driver need them; load the module with: modprobe macvlan`,
+    `cannot create macvlan devices (${errnoName(errno)}), which macvlan networks need; load the module with: modprobe macvlan`,
   );
 }
 
 function tables(): string {
   const errno = inFreshNetwork(probeTables);
-  if (errno === 0) return "can translate addresses";
+  if (errno === 0) return "NAT is supported";
   throw missing(
-    `the kernel takes no nf_tables rules for address translation (${errnoName(errno)}); load them with: modprobe nf_tables nft_chain_nat`,
+    `cannot create nf_tables NAT rules (${errnoName(errno)}); load the modules with: modprobe nf_tables nft_chain_nat`,
   );
 }
 
-/** The host's own: whoever drops what is forwarded must take rules that let containers pass. */
+/** A host firewall that filters forwarded traffic must allow rules to be added for containers. */
 function firewall(): string {
   const socket = new NetlinkSocket(NETLINK_NETFILTER);
   try {
@@ -167,13 +167,13 @@ function firewall(): string {
       chains.some(({ family, table }) => family === each.family && table === each.table),
     );
     if (closed !== undefined) throw missing(closedFirewall(closed.table));
-    return "takes rules for containers";
+    return "accepts rules for containers";
   } finally {
     socket.close();
   }
 }
 
-/** Published ports on every node lead answers back by a rule on what leaves a device. */
+/** The routing mesh uses the netdev egress hook to route replies from published ports. */
 function egress(): string {
   const table = { family: FAMILY_NETDEV, table: "probe" };
   const chain = { hook: DEVICE_HOOK.EGRESS, device: "lo" };
@@ -181,10 +181,11 @@ function egress(): string {
     const socket = new NetlinkSocket(NETLINK_NETFILTER);
     try {
       socket.run(batch([addTable(table), addDeviceChain({ ...table, chain: "egress" }, chain)]));
-      return "can lead answers of published ports back";
+      return "netfilter egress hook is supported";
     } catch (error) {
       throw missing(
-        `the kernel has no rules for what leaves a device (${errorText(error)}): ports published on every node need Linux 5.16 with CONFIG_NETFILTER_EGRESS`,
+        `the kernel has no netfilter egress hook (${errorText(error)}): ` +
+          "ports published on every node need Linux 5.16 with CONFIG_NETFILTER_EGRESS",
       );
     } finally {
       socket.close();
@@ -198,7 +199,7 @@ const ACTIONS: readonly number[] = [0x80000000, 0x00050000];
 
 function seccomp(): string {
   const number = SECCOMP[process.arch];
-  if (number === undefined) throw missing(`system calls cannot be filtered on ${process.arch} machines`);
+  if (number === undefined) throw missing(`seccomp is not supported on ${process.arch}`);
   const syscall = libc<(number: number, operation: number, flags: number, data: Uint8Array) => number>(
     "long syscall(long number, long operation, long flags, void *data)",
   );
@@ -207,8 +208,8 @@ function seccomp(): string {
     data.writeUInt32LE(action);
     if (syscall(number, SECCOMP_GET_ACTION_AVAIL, 0, data) < 0)
       throw missing(
-        `the kernel filters no system calls (${errnoName(lastErrno())}); boot one with CONFIG_SECCOMP_FILTER`,
+        `the kernel does not support seccomp filters (${errnoName(lastErrno())}); use one with CONFIG_SECCOMP_FILTER`,
       );
   }
-  return "filters system calls";
+  return "system call filtering is supported";
 }

@@ -1,5 +1,5 @@
-// Whether the kernel makes the network devices and tables that containers need, found out by making them in a network
-// namespace that lives no longer than the question. Messages are rtnetlink(7) and nf_tables (linux/netfilter/nf_tables.h).
+// Probes for the network devices and tables that containers need by creating them in a temporary network namespace. The
+// messages are defined in rtnetlink(7) and linux/netfilter/nf_tables.h.
 
 import { closeSync, openSync } from "node:fs";
 import { assert } from "../proto/base/assert.ts";
@@ -12,7 +12,7 @@ const NETLINK_ROUTE = 0;
 const NETLINK_NETFILTER = 12;
 const SOL_SOCKET = 1;
 const SO_RCVTIMEO = 20;
-/** Longest wait for the kernel's answer. In seconds. */
+/** The timeout for the kernel's reply. */
 const ANSWER_SECONDS = 5;
 
 const unshare = libc<(flags: number) => number>("int unshare(int flags)");
@@ -31,17 +31,17 @@ const receive = libc<(fd: number, data: Uint8Array, length: number, flags: numbe
 );
 
 /**
- * Runs `work` on this thread in a network namespace of its own, which is gone when it returns. `work` must not wait: other
- * work of this thread would find itself in there. Throws when the kernel makes no such namespace.
+ * Runs `work` on this thread in a temporary network namespace. `work` must be synchronous, or other code on the thread
+ * would run in the namespace too. Throws if the namespace cannot be created.
  */
 export function inFreshNetwork<T>(work: () => T): T {
   const home = openSync("/proc/thread-self/ns/net", "r");
   try {
-    check(unshare(CLONE_NEWNET), "making a network namespace");
+    check(unshare(CLONE_NEWNET), "creating a network namespace");
     try {
       return work();
     } finally {
-      assert(setns(home, CLONE_NEWNET) === 0, "a thread finds back to its network namespace");
+      assert(setns(home, CLONE_NEWNET) === 0, "the thread returns to its network namespace");
     }
   } finally {
     closeSync(home);
@@ -58,10 +58,10 @@ const IFLA_INFO_DATA = 2;
 
 const PARENT_INDEX = 2;
 
-/** errno of making a device of this kind ("bridge", "veth", "vxlan", "macvlan"); 0 when it was made. In a fresh network only. */
+/** Creates a "bridge", "veth", "vxlan" or "macvlan" device and returns the errno or 0. Call it in inFreshNetwork. */
 export function probeLink(kind: string): number {
   if (kind !== "macvlan") return makeLink({ kind, name: "probe0" });
-  // It lies on another device, of whatever kind.
+  // A macvlan device needs a parent device of any type.
   const errno = makeLink({ kind: "bridge", name: "parent0", index: PARENT_INDEX });
   return errno === 0 ? makeLink({ kind, name: "probe0", parent: PARENT_INDEX }) : errno;
 }
@@ -69,7 +69,7 @@ export function probeLink(kind: string): number {
 interface Link {
   readonly kind: string;
   readonly name: string;
-  /** Absent: the kernel's choice. */
+  /** If omitted, the kernel chooses one. */
   readonly index?: number;
   readonly parent?: number;
 }
@@ -78,7 +78,7 @@ function makeLink({ kind, name, index = 0, parent }: Link): number {
   // struct ifinfomsg
   const head = Buffer.alloc(16);
   head.writeInt32LE(index, 4);
-  // A vxlan device must be told its network and its port (in network order).
+  // A vxlan device needs a VNI and a port (in network byte order).
   const vxlan = Buffer.concat([attribute(1, number32(1)), attribute(15, Buffer.from([4789 >> 8, 4789 & 0xff]))]);
   const data = kind === "vxlan" ? [attribute(IFLA_INFO_DATA, vxlan)] : [];
   const body = Buffer.concat([
@@ -98,7 +98,7 @@ const NEWCHAIN = (NFNL_SUBSYS_NFTABLES << 8) | 3;
 const NFPROTO_IPV4 = 2;
 const NF_INET_POST_ROUTING = 4;
 
-/** errno of making a table with a chain that translates addresses; 0 when it was made. In a fresh network only. */
+/** Creates a table with a NAT chain and returns the errno or 0. Call it in inFreshNetwork. */
 export function probeTables(): number {
   const batch = (type: number): Buffer =>
     message({ type, flags: 1, body: Buffer.from([0, 0, 0, NFNL_SUBSYS_NFTABLES]) });
@@ -123,13 +123,13 @@ export function probeTables(): number {
   );
 }
 
-/** Sends messages of which one wants an answer; returns the errno in the first answer that comes. */
+/** Sends messages, one of which requests an ACK, and returns the errno of the first reply. */
 function ask(protocol: number, data: Buffer): number {
   const socket = check(openSocket(AF_NETLINK, SOCK_RAW_CLOEXEC, protocol), "opening a netlink socket");
   try {
     const timeout = Buffer.alloc(16);
     timeout.writeBigInt64LE(BigInt(ANSWER_SECONDS), 0);
-    check(setOption(socket, SOL_SOCKET, SO_RCVTIMEO, timeout, timeout.length), "bounding a netlink socket");
+    check(setOption(socket, SOL_SOCKET, SO_RCVTIMEO, timeout, timeout.length), "setting a netlink socket timeout");
     check(send(socket, data, data.length, 0), "sending a netlink message");
     const answer = Buffer.alloc(8192);
     if (receive(socket, answer, answer.length, 0) < 0) return lastErrno();
@@ -148,7 +148,7 @@ function message(options: { readonly type: number; readonly flags: number; reado
   return Buffer.concat([header, options.body]);
 }
 
-/** struct nlattr with its data, filled up to a multiple of four bytes. */
+/** Encodes a struct nlattr and its data, padded to a multiple of four bytes. */
 function attribute(type: number, data: Buffer): Buffer {
   const whole = Buffer.alloc((4 + data.length + 3) & ~3);
   whole.writeUInt16LE(4 + data.length, 0);

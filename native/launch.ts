@@ -1,5 +1,5 @@
-// Starts our small programs: posix_spawn through koffi (a fork of the whole agent would stop its loop for milliseconds), with nothing
-// open but a pipe to hear from them.
+// Starts the native helper binaries with a pipe for their output. It uses posix_spawn, because forking the agent would
+// block the event loop for milliseconds.
 
 import { closeSync, openSync } from "node:fs";
 import { Socket } from "node:net";
@@ -42,27 +42,27 @@ const WNOHANG = 1;
 const O_CLOEXEC = 0o2000000;
 const SETSIGDEF = 0x04;
 const SETSIGMASK = 0x08;
-/** Larger than posix_spawnattr_t, posix_spawn_file_actions_t and sigset_t of any C library here. */
+/** Larger than posix_spawnattr_t, posix_spawn_file_actions_t and sigset_t in any supported C library. */
 const OPAQUE_BYTES = 512;
 const OUTPUT_BYTES_MAX = 4096;
 
 export interface Program {
   readonly path: string;
-  /** The first is what it is called. */
+  /** The first element is argv[0]. */
   readonly args: readonly [string, ...string[]];
-  /** "NAME=value"; root alone can read it. */
+  /** "NAME=value" pairs. Unlike arguments, they are readable only by root. */
   readonly env?: readonly string[];
 }
 
 export interface Started {
   readonly pid: number;
-  /** What it writes to its standard output comes out here; the caller's to close, or to hand to `readAll`. */
+  /** The read end of the process's stdout. The caller must close it or pass it to `readAll`. */
   readonly output: number;
 }
 
 export function startProgram(program: Program): Started {
   const fds = [0, 0];
-  check(pipe2(fds, O_CLOEXEC), `a pipe for ${program.args[0]}`);
+  check(pipe2(fds, O_CLOEXEC), `creating a pipe for ${program.args[0]}`);
   const [readEnd = -1, writeEnd = -1] = fds;
   try {
     return { pid: launch(program, writeEnd), output: readEnd };
@@ -74,12 +74,12 @@ export function startProgram(program: Program): Started {
   }
 }
 
-/** Takes note of the end of a program, which has ended or is about to. */
+/** Reaps a process that has exited or is about to. Blocks until it does. */
 export function reap(pid: number): void {
   waitpid(pid, [0], 0);
 }
 
-/** The same without waiting: false when it has not ended yet. */
+/** Like reap(), but returns false if the process is still running. */
 export function reapIfEnded(pid: number): boolean {
   return waitpid(pid, [0], WNOHANG) !== 0;
 }
@@ -107,7 +107,7 @@ function launch({ path, args, env = [] }: Program, output: number): number {
   return pid[0] ?? -1;
 }
 
-/** All that comes out of the pipe until it is closed, read by the event loop. */
+/** Reads the pipe asynchronously until it is closed. */
 export function readAll(fd: number, signal: AbortSignal): Promise<string> {
   return new Promise((resolve, reject) => {
     const socket = new Socket({ fd, readable: true, writable: false });

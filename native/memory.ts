@@ -1,5 +1,4 @@
-// What keeps bytes in memory and off the disks: a tmpfs that is not swapped, and a process that leaves no core file. None of these
-// calls waits for a device.
+// Keeps sensitive data off the disk with an unswappable tmpfs and by disabling core dumps. These calls do not block.
 
 import { check, errnoError, errnoName, lastErrno, libc } from "./ffi.ts";
 
@@ -14,20 +13,20 @@ const mount = libc<(source: string, target: string, type: string, flags: number,
 const umount2 = libc<(target: string, flags: number) => number>("int umount2(const char *target, int flags)");
 const prctl = libc<(option: number, value: number) => number>("int prctl(int option, unsigned long value)");
 
-/** A new tmpfs that only root can enter. Kernels before 6.4, and user namespaces, have no `noswap`. */
+/** Mounts a tmpfs that only root can access. `noswap` is unavailable before Linux 6.4 and in user namespaces. */
 export function mountMemory(dir: string): void {
   const attempt = (options: string): number => mount("tmpfs", dir, "tmpfs", MS_NOSUID | MS_NODEV, options);
   if (attempt("mode=700,noswap") < 0) check(attempt("mode=700"), `cannot mount a tmpfs on ${dir}`);
 }
 
-/** Its files live on for as long as they are mounted elsewhere. Nothing needs to be mounted there. */
+/** Lazily unmounts `dir` if it is mounted. Its files remain available wherever they are bind-mounted. */
 export function detachMemory(dir: string): void {
   if (umount2(dir, MNT_DETACH) === 0) return;
   const errno = lastErrno();
   if (errnoName(errno) !== "EINVAL") throw errnoError(errno, `cannot unmount ${dir}`);
 }
 
-/** Unlike a limit on their size, it holds where core files go to a program, and what this process starts does not inherit it. */
+/** Unlike RLIMIT_CORE, this also applies when core dumps are piped to a program, and children do not inherit it. */
 export function forbidCoreFiles(): void {
-  check(prctl(PR_SET_DUMPABLE, 0), "cannot switch core files off");
+  check(prctl(PR_SET_DUMPABLE, 0), "cannot disable core dumps");
 }

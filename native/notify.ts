@@ -1,5 +1,5 @@
-// Messages to the program that started this one, as sd_notify(3) sends them: one datagram to a unix socket, which Node has none of. A
-// send never waits, so the main thread may do it.
+// Sends sd_notify(3) messages to the service manager. They use a Unix datagram socket, which Node does not support.
+// Sending never blocks, so it is safe on the main thread.
 
 import { check, errnoName, errnoError, lastErrno, libc } from "./ffi.ts";
 import { SwarmError } from "../proto/base/errors.ts";
@@ -10,7 +10,7 @@ const DATAGRAM = 2;
 const FLAGS = 0o2000000 | 0o4000;
 /** MSG_NOSIGNAL */
 const NO_SIGNAL = 0x4000;
-/** Bytes of a path in sockaddr_un. */
+/** The size of sun_path in sockaddr_un. */
 const PATH_MAX = 108;
 
 const socket = libc<(family: number, type: number, protocol: number) => number>(
@@ -22,8 +22,8 @@ const sendto = libc<
 const close = libc<(fd: number) => number>("int close(int fd)");
 
 /**
- * Sends `text` to the socket that $NOTIFY_SOCKET names: a path, or "@name" for one without a file. False: its reader is so far behind that
- * the message was dropped. Throws SwarmError when nobody can be reached there.
+ * Sends `text` to a $NOTIFY_SOCKET address, which is a path or an abstract "@name". Returns false if the receiver's
+ * queue is full and the message was dropped. Throws SwarmError if the socket is unreachable.
  */
 export function sendNotice(name: string, text: string): boolean {
   const address = socketAddress(name);
@@ -39,14 +39,14 @@ export function sendNotice(name: string, text: string): boolean {
   }
 }
 
-/** sockaddr_un: the family, then the path with a zero behind it, or a zero with the name behind it. */
+/** Builds a sockaddr_un: the family, then a NUL-terminated path or a NUL-prefixed abstract name. */
 export function socketAddress(name: string): Buffer {
   const isAbstract = name.startsWith("@");
   const path = Buffer.from(isAbstract ? `\0${name.slice(1)}` : `${name}\0`);
   if (!/^[@/]./.test(name) || path.length > PATH_MAX)
     throw new SwarmError(
       "InvalidArgument",
-      `"${name}" names no unix socket: it must be an absolute path or @NAME, of at most ${PATH_MAX - 1} bytes`,
+      `invalid unix socket "${name}": must be an absolute path or @NAME of at most ${PATH_MAX - 1} bytes`,
     );
   const family = Buffer.alloc(2);
   family.writeUInt16LE(AF_UNIX);

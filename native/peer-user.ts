@@ -1,4 +1,4 @@
-// Whose process is at the other end of a unix socket, as the kernel knows it.
+// Identifies the user at the other end of a Unix socket, using SO_PEERCRED.
 
 import { readFileSync } from "node:fs";
 import type { Socket } from "node:net";
@@ -17,11 +17,11 @@ const getsockopt = libc<(fd: number, level: number, name: number, value: Uint32A
 
 export interface PeerUser {
   readonly uid: number;
-  /** Who logged in; sudo and su leave it as it is. `uid` where that is not known. */
+  /** The audit login UID, which sudo and su do not change. Falls back to `uid` if it is unknown. */
   readonly loginUid: number;
 }
 
-/** Undefined for a socket that is closed, or of another kind. */
+/** Returns undefined if the socket is closed or is not a Unix socket. */
 export function peerUser(socket: Socket): PeerUser | undefined {
   const credentials = new Uint32Array(UCRED_FIELDS);
   const result = getsockopt(
@@ -41,7 +41,7 @@ function loginUidOf(pid: number): number {
   try {
     return Number(readFileSync(`/proc/${pid}/loginuid`, "utf8"));
   } catch {
-    // The process has ended, or the kernel has no auditing.
+    // The process has exited, or the kernel has no audit support.
     return NO_UID;
   }
 }

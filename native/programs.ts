@@ -1,19 +1,19 @@
-// Where the build puts our small programs: beside the bundle, or in `build/` beside the sources.
+// Locates the native helper binaries, which are next to the bundle or in `build/` when running from source.
 
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 
-/** The program that holds a container. */
+/** The shim supervises one container. */
 export function defaultShimPath(): string {
   return builtProgram("tsswarm-shim");
 }
 
-/** The program that is process 1 of containers that ask for an init. */
+/** The init is PID 1 of containers that run with --init. */
 export function defaultInitPath(): string {
   return builtProgram("tsswarm-init");
 }
 
-/** The program that copies into volumes and mounts them. */
+/** The volume helper populates and mounts volumes. */
 export function defaultVolumePath(): string {
   return builtProgram("tsswarm-volume");
 }

@@ -1,4 +1,4 @@
-// The kernel's send queue of a Node socket: how large it may grow, and whether the peer has emptied it.
+// Sets the size of a Node socket's kernel send queue, and checks whether the peer has drained it.
 
 import { readFile } from "node:fs/promises";
 import type { Socket } from "node:net";
@@ -15,13 +15,13 @@ const ioctl = libc<(fd: number, request: number, value: Int32Array) => number>(
   "int ioctl(int fd, unsigned long request, void *value)",
 );
 
-/** -1 for a closed socket. */
+/** Returns -1 for a closed socket. */
 export function descriptorOf(socket: Socket): number {
   const handle = Reflect.get(socket, "_handle") as { readonly fd?: number } | null | undefined;
   return handle?.fd ?? -1;
 }
 
-/** Only root may. The size is a limit: memory is used only for what the peer has not read. */
+/** Requires root. The size is only a limit, and memory is used only for unread data. */
 export function setSendQueueSize(socket: Socket, sizeBytes: number): void {
   const value = Int32Array.of(sizeBytes);
   const result = setsockopt(descriptorOf(socket), SOL_SOCKET, SO_SNDBUFFORCE, value, value.byteLength);

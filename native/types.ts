@@ -1,136 +1,144 @@
-// What the native room offers, as types. The agent codes against these; the files beside this one make them true.
-// A container here is a process in namespaces under a shim of its own; it knows nothing of services, tasks or images.
+// The container runtime interface that the agent uses. At this level a container is a process in namespaces under its
+// own shim, with no notion of services, tasks or images.
 
 import type { CgroupUsage, ControlReader } from "./cgroup/cgroup-usage.ts";
 import type { RuntimeSpec, SpecResources } from "./container/runtime-spec.ts";
 
-/** Everything needed to make one container. */
 export interface ContainerOptions {
-  /** [0-9a-f]{64}; unique on the machine. */
+  /** Must match [0-9a-f]{64} and be unique on the host. */
   readonly id: string;
-  /** A folder of its own, made by the caller: plan, pid, log files, upper and work of the overlay, exit.json live here. */
+  /**
+   * The container's own directory, created by the caller. It holds the plan, logs, overlay directories and exit.json.
+   */
   readonly dir: string;
-  /** Short folder for the control socket (paths of sockets are limited to 107 bytes). */
+  /** The directory for the control socket. It must be short, because socket paths are limited to 107 bytes. */
   readonly runDir: string;
-  /** An OCI runtime-spec document (root.path is where the overlay goes and is inside the container's mount namespace only). */
+  /** The OCI runtime spec. The overlay is mounted at root.path, only in the container's mount namespace. */
   readonly spec: RuntimeSpec;
-  /** Read-only layer folders of the root, topmost first. */
+  /** The read-only layer directories, topmost first. */
   readonly layers: readonly string[];
   readonly log: LogOptions;
-  /** What its programs sync outlives a power cut. Otherwise syncs in its root do nothing: for a root that no later boot uses. */
+  /**
+   * If true, synced data in the root survives a power failure. Otherwise syncs there do nothing, which suits a root
+   * that is not reused after a reboot.
+   */
   readonly isDurable?: boolean;
 }
 
 export interface LogOptions {
-  /** Log file; rotated ones get ".1", ".2" ... (larger is older). */
+  /** The current log file. Rotated files get the suffixes ".1", ".2" and so on, from newest to oldest. */
   readonly path: string;
   readonly maxBytes: number;
   readonly maxFiles: number;
 }
 
-/** How a container ended. `exit.json` in its folder holds the same and is the durable truth. */
+/** How a container exited. It is stored durably as `exit.json` in the container's directory. */
 export interface ExitRecord {
-  /** 128 + signal when a signal ended it. */
+  /** 128 + signal if a signal killed it. */
   readonly code: number;
-  /** 0 when it ended by itself. */
+  /** 0 if it exited normally. */
   readonly signal: number;
   readonly oomKilled: boolean;
   /** Unix time. */
   readonly startedAtMs: number;
   readonly exitedAtMs: number;
-  /** What kept it from running at all; absent when it ran. */
+  /** The reason that it could not start, if any. */
   readonly failure?: string;
 }
 
-/** A made container, running or about to. All calls reject with SwarmError. */
+/** A created or running container. All methods fail with SwarmError. */
 export interface Container {
   readonly id: string;
-  /** Of its first process, in the agent's pid namespace. */
+  /** The PID of its init process, in the agent's PID namespace. */
   readonly pid: number;
-  /** Runs the program. Rejects with what exec said ("no such command", "no such user") and the container is gone. */
+  /** Runs the program. If that fails, for example on an unknown command or user, it rejects and the container exits. */
   start(signal: AbortSignal): Promise<void>;
-  /** Sends a signal to the first process; an ended one is not an error. */
+  /** Signals the init process. Succeeds if it has already exited. */
   kill(signalNumber: number, signal: AbortSignal): Promise<void>;
   pause(signal: AbortSignal): Promise<void>;
   unpause(signal: AbortSignal): Promise<void>;
-  /** As the kernel says: whoever paused it. */
+  /** Reads the freezer state from the kernel, so it also reflects pauses by other processes. */
   isPaused(): boolean;
-  /** Settles when it has ended. Rejects with "Unavailable" when shim and exit record are both gone: the container is lost. */
+  /** Resolves when the container exits. Rejects with Unavailable if it is lost, with no shim and no exit record. */
   wait(signal: AbortSignal): Promise<ExitRecord>;
   exec(options: ExecOptions, signal: AbortSignal): Promise<ExecSession>;
-  /** Live output from now on, and stdin when the spec asked for it. */
+  /** Streams output from now on, and accepts stdin if the spec enabled it. */
   attach(options: AttachOptions, signal: AbortSignal): Promise<Session>;
-  /** Of the first process's terminal, if it has one. Before `start` too. */
+  /** Resizes the init process's terminal, if any. It can be called before `start`. */
   resize(size: { readonly columns: number; readonly rows: number }): void;
-  /** Sets the limits that `resources` names and leaves the others. */
+  /** Sets the limits in `resources` and leaves the others unchanged. */
   update(resources: SpecResources): void;
   usage(read?: ControlReader): CgroupUsage;
-  /** Ids of all its processes, in the agent's pid namespace. */
+  /** Returns the PIDs of all its processes, in the agent's PID namespace. */
   processes(): readonly number[];
-  /** Kills what is left by its cgroup, ends the shim, removes cgroup and socket. The folder is the caller's. Idempotent. */
+  /**
+   * Kills any remaining processes, stops the shim, and removes the cgroup and socket. The caller removes the directory.
+   * Idempotent.
+   */
   remove(signal: AbortSignal): Promise<void>;
-  /** Lets go of the connection; the container runs on. */
+  /** Closes the connection and leaves the container running. */
   close(): void;
 }
 
 export interface ExecOptions {
   readonly args: readonly string[];
-  /** KEY=VALUE; added to the container's own. */
+  /** KEY=VALUE pairs, added to the container's environment. */
   readonly env: readonly string[];
-  /** Empty: the container's. */
+  /** If empty, the container's working directory is used. */
   readonly cwd: string;
-  /** Empty: the container's. */
+  /** If empty, the container's user is used. */
   readonly user: string;
   readonly tty: boolean;
   readonly stdin: boolean;
   readonly size: { readonly columns: number; readonly rows: number } | undefined;
-  /** With every capability. */
+  /** Grants all capabilities. */
   readonly privileged?: boolean;
-  /** It runs on when its session is closed or the agent ends: its input ends then, and its output is dropped. */
+  /** Keep running after the session closes or the agent exits. Stdin is then closed and output is discarded. */
   readonly outlivesSession?: boolean;
-  /** The session ends with the command, even if a process that it started keeps the output open. */
+  /** End the session when the command exits, even if one of its children keeps the output open. */
   readonly ignoresChildren?: boolean;
 }
 
 export interface AttachOptions {
   readonly stdin: boolean;
-  /** The container waits for this reader as at a pipe, and cuts it off only when it has taken nothing for so long. */
+  /** Makes this reader apply backpressure to the container. It is disconnected after reading nothing for this long. */
   readonly patienceMs?: number;
 }
 
 export interface ExecSession extends Session {
-  /** Of the command, in the agent's pid namespace. */
+  /** The command's PID, in the agent's PID namespace. */
   readonly pid: number;
 }
 
 /**
- * Streams of an exec or an attach. Read both. An exec's command waits for a slow reader as it would at a pipe; a container
- * only with `patienceMs`: another attach that leaves more than 1 MiB unread is cut off, its streams end and wait() rejects "Unavailable".
+ * The streams of an exec or attach. Callers must read both. A slow reader blocks an exec's command, but blocks a
+ * container only with `patienceMs`. Without it, an attach that falls more than 1 MiB behind is disconnected: its
+ * streams end and wait() rejects with Unavailable.
  */
 export interface Session {
   readonly stdout: NodeJS.ReadableStream;
   /** Empty with a tty. */
   readonly stderr: NodeJS.ReadableStream;
-  /** Resolves when the bytes were taken by the shim. */
+  /** Resolves when the shim has accepted the bytes. */
   write(data: Uint8Array): Promise<void>;
   endInput(): void;
   resize(size: { readonly columns: number; readonly rows: number }): void;
-  /** Sends a signal to the command of an exec (to the container, for an attach); an ended one is not an error. */
+  /** Signals the exec's command, or the container for an attach. Does nothing if it has already exited. */
   kill(signalNumber: number): void;
-  /** Exit code of an exec (of the container, for an attach). */
+  /** Returns the exit code of the exec, or of the container for an attach. */
   wait(): Promise<number>;
-  /** Lets go. The command of an exec that still runs gets SIGHUP, as when a terminal goes away. */
+  /** Closes the session. An exec that is still running gets SIGHUP, as on a terminal hangup. */
   close(): void;
 }
 
-/** The doors of native/index.ts that make containers. */
+/** Creates and adopts containers. */
 export interface ContainerRuntime {
   /**
-   * Made and waiting at the barrier: namespaces exist (plumb the network now), the program does not run yet. In the folder of one
-   * that was removed it has that one's writable layer, and goes on with its log.
+   * Creates a container without running its program. Its namespaces exist, so the network can be set up. Reusing the
+   * directory of a removed container keeps its writable layer and continues its log.
    */
   create(options: ContainerOptions, signal: AbortSignal): Promise<Container>;
-  /** Finds a container made earlier by its folder, after a restart of the agent. */
+  /** Reconnects to an existing container after an agent restart. */
   adopt(options: AdoptOptions, signal: AbortSignal): Promise<Adopted>;
 }
 
@@ -145,5 +153,5 @@ export type Adopted =
   | { readonly kind: "created"; readonly container: Container }
   | { readonly kind: "running"; readonly container: Container }
   | { readonly kind: "exited"; readonly exit: ExitRecord }
-  /** No shim answers and no exit record exists. */
+  /** There is no shim and no exit record. */
   | { readonly kind: "lost" };

@@ -1,5 +1,5 @@
-// What volumes need of the kernel: an image's files copied out of its layers, file systems mounted. Each job is a process of
-// its own, so that a slow disk or a silent file server holds nothing else up, and can be given up.
+// Populates volumes from images and mounts file systems for them. Each job runs in its own process, so that a slow disk
+// or an unresponsive file server blocks nothing else and the job can be cancelled.
 
 import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
@@ -11,33 +11,33 @@ import { defaultVolumePath } from "./programs.ts";
 import { removeTree } from "./archive/remove-tree.ts";
 
 export interface ImageFolder {
-  /** Read-only folders, topmost first. */
+  /** The read-only layer directories, topmost first. */
   readonly layers: readonly string[];
-  /** Absolute, as a program in the image sees it. */
+  /** An absolute path in the image. */
   readonly path: string;
 }
 
 export interface FilledFolder {
   readonly data: string;
-  /** A folder of the same file system for what is not whole yet; it may be `data` itself. */
+  /** A staging directory on the same file system. It may be `data` itself. */
   readonly beside: string;
-  /** It is to outlast a power cut. */
+  /** Sync the copy, so that it survives a power failure. */
   readonly lasting: boolean;
-  /** A path for the time of the copying, on a disk that can carry overlays. */
+  /** A temporary path on a file system that supports overlayfs. */
   readonly scratch: string;
 }
 
 export interface FileSystemMount {
-  /** "tmpfs", "nfs"; nothing for a bind mount. */
+  /** For example "tmpfs" or "nfs". Empty for a bind mount. */
   readonly type: string;
   readonly device: string;
-  /** MS_* of mount(2). */
+  /** MS_* flags for mount(2). */
   readonly flags: number;
-  /** What the file system itself reads: "size=10m,mode=700". */
+  /** File system options, such as "size=10m,mode=700". */
   readonly data: string;
 }
 
-/** Between looks whether a program that has said its last word is gone. */
+/** The polling interval for reaping a process that has closed its output. */
 const REAP_MS = 2;
 
 export class VolumeTool {
@@ -48,8 +48,8 @@ export class VolumeTool {
   }
 
   /**
-   * Gives an empty folder what the image has in one of its own, with that one's owner and mode: whole, or not at all and the next call begins
-   * anew. Without an image it ends what was begun.
+   * Populates an empty directory with the contents, owner and mode of a directory in the image. The copy is atomic, and
+   * the next call restarts an interrupted one. Without an image, it only completes or cleans up an earlier attempt.
    */
   async fill(folder: FilledFolder, image: ImageFolder | undefined, signal: AbortSignal): Promise<void> {
     const { beside, data, lasting, scratch } = folder;
@@ -62,18 +62,18 @@ export class VolumeTool {
     }
   }
 
-  /** Mounts a file system on a folder, where none is mounted yet. */
+  /** Mounts a file system on `target`, unless something is already mounted there. */
   async mount({ data, device, flags, type }: FileSystemMount, target: string, signal: AbortSignal): Promise<void> {
     await this.#run(["mount", device, target, type, String(flags)], signal, [`MOUNT_DATA=${data}`]);
   }
 
-  /** Settles when nothing is mounted on the folder any more. */
+  /** Removes all mounts from `target`. */
   async unmount(target: string, signal: AbortSignal): Promise<void> {
     await this.#run(["unmount", target], signal);
   }
 
   async #run(
-    args: readonly [verb: string, ...string[]],
+    args: readonly [command: string, ...string[]],
     signal: AbortSignal,
     env: readonly string[] = [],
   ): Promise<void> {
@@ -81,17 +81,20 @@ export class VolumeTool {
     const { output, pid } = startProgram({ path: defaultVolumePath(), args: ["tsswarm-volume", ...args], env });
     const stop = (): void => void process.kill(pid, "SIGKILL");
     signal.addEventListener("abort", stop, { once: true });
-    let said: string;
+    let reply: string;
     try {
-      // Until it is gone, killed or not: then nothing of it can write any more.
-      said = await readAll(output, new AbortController().signal);
+      // Wait for the process to exit even after an abort, so that it cannot write anything afterwards.
+      reply = await readAll(output, new AbortController().signal);
     } finally {
       signal.removeEventListener("abort", stop);
       while (!reapIfEnded(pid)) await this.#clock.sleep(REAP_MS, new AbortController().signal);
     }
     signal.throwIfAborted();
-    const word = said.trim();
-    if (word !== "ok")
-      throw new SwarmError("FailedPrecondition", word === "" ? `tsswarm-volume ${args[0]} ended early` : word);
+    const message = reply.trim();
+    if (message !== "ok")
+      throw new SwarmError(
+        "FailedPrecondition",
+        message === "" ? `tsswarm-volume ${args[0]} exited unexpectedly` : message,
+      );
   }
 }

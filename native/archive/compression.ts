@@ -1,4 +1,4 @@
-// Which compression a stream begins with, and what undoes it: gzip and zstd here, xz and bzip2 by the machine's programs.
+// Detects a stream's compression and decompresses it: gzip and zstd in process, xz and bzip2 with the host's binaries.
 
 import { pipeline, Readable } from "node:stream";
 import { createGunzip, createGzip, createZstdDecompress } from "node:zlib";
@@ -8,28 +8,27 @@ import { zstdFrames } from "./zstd-frames.ts";
 
 export type Compression = "none" | "gzip" | "zstd" | OutsideCompression;
 
-/** Bytes that must be looked at before the compression is known. */
+/** The number of bytes needed to detect the compression. */
 const HEAD_BYTES = 6;
-/** Longer pieces would be given back to the system one by one, which takes longer than what is done with them. */
+/** Larger buffers are returned to the system one at a time, which costs more than processing them. */
 export const PIECE_BYTES: number = 64 * 1024;
 
 const MAGIC: readonly (readonly [RegExp, Compression])[] = [
   [/^1f8b/, "gzip"],
-  // A frame, or one that is to be skipped.
+  // A regular or a skippable frame.
   [/^(?:28b52ffd|5.2a4d18)/, "zstd"],
   [/^425a68/, "bzip2"],
   [/^fd377a585a00/, "xz"],
 ];
 
-/** What the first bytes of a stream say. */
 export function detectCompression(head: Uint8Array): Compression {
   const hex = Buffer.from(head).toString("hex");
   return MAGIC.find(([magic]) => magic.test(hex))?.[1] ?? "none";
 }
 
 /**
- * The bytes of `source` with whatever compression they begin with undone. The work is done outside the caller's thread.
- * Throws InvalidArgument for damaged data; an error of the source comes out as it is.
+ * Decompresses `source` off the caller's thread, or passes it through if it is not compressed. Throws InvalidArgument
+ * for corrupt data. Errors from the source propagate unchanged.
  */
 export async function* decompress(source: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
   const iterator = source[Symbol.asyncIterator]();
@@ -61,10 +60,10 @@ export async function* decompress(source: AsyncIterable<Uint8Array>): AsyncGener
   }
 }
 
-/** The same bytes for the same input. Level 5 takes half the time of the usual 6, for one part in a hundred more. */
+/** The output is deterministic. Level 5 takes half the time of the default level 6 and is about 1% larger. */
 export async function* gzip(source: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
   const compressor = createGzip({ level: 5, chunkSize: PIECE_BYTES });
-  // An error of the source ends the compressor too, so the loop below sees it.
+  // A source error also destroys the compressor, so the loop below sees it.
   pipeline(Readable.from(source), compressor, () => undefined);
   try {
     for await (const chunk of compressor) yield chunk as Buffer;
@@ -85,7 +84,7 @@ async function* joined(head: Uint8Array, rest: AsyncIterator<Uint8Array>): Async
 async function* undone(source: AsyncIterable<Uint8Array>, compression: "gzip" | "zstd"): AsyncGenerator<Uint8Array> {
   const options = { chunkSize: PIECE_BYTES };
   const decompressor = compression === "gzip" ? createGunzip(options) : createZstdDecompress(options);
-  // An error of the source ends the decompressor too, so the loop below sees either.
+  // A source error also destroys the decompressor, so the loop below sees errors from both.
   pipeline(Readable.from(source), decompressor, () => undefined);
   try {
     for await (const chunk of decompressor) yield chunk as Buffer;
@@ -94,7 +93,7 @@ async function* undone(source: AsyncIterable<Uint8Array>, compression: "gzip" | 
     if (!/^(Z_|ZSTD_)/.test(code)) throw error;
     throw new SwarmError(
       "InvalidArgument",
-      `The archive's ${compression} data is damaged or cut off: ${errorText(error)}.`,
+      `corrupt or truncated ${compression} data in archive: ${errorText(error)}`,
       { cause: error },
     );
   } finally {

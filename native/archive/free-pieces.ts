@@ -1,6 +1,6 @@
-// Pieces of a stream lie outside of V8's heap, where their 64 KiB count for the few bytes of the object that holds them: a fast download
-// would keep a hundred megabytes of dead ones before the next collection. This asks for the short kind of collection (a millisecond or
-// two) each time so much has gone by.
+// Triggers a minor garbage collection (1 to 2 ms) at a fixed interval of streamed bytes. Stream chunks live outside the
+// V8 heap and count only as their small wrapper objects, so a fast download would otherwise accumulate 100 MB of dead
+// chunks between collections.
 
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
@@ -12,7 +12,7 @@ type Collect = (options: { readonly type: "minor" }) => void;
 let collect: Collect | undefined;
 let passed = 0;
 
-/** To be told of all bytes that went through. */
+/** Call this for every chunk that is streamed. */
 export function freePieces(bytes: number): void {
   passed += bytes;
   if (passed < EVERY_BYTES) return;

@@ -1,5 +1,6 @@
-// An entry of a directory that others may be changing, held by a descriptor: what was looked at is what is then read or changed, also
-// when a link has taken its name meanwhile. Names are byte strings. Blocking: for a Worker.
+// Pins a directory entry with an O_PATH descriptor, so that the file that was checked is the one that is later read or
+// changed, even if another process replaces it with a symlink. Names are byte strings. Blocks, so use it only in a
+// Worker.
 
 import { type BigIntStats, closeSync, constants, fstatSync, openSync, readdirSync } from "node:fs";
 import { SwarmError } from "../../proto/base/errors.ts";
@@ -11,7 +12,7 @@ const DEPTH_MAX = 500;
 export interface HeldEntry extends Disposable {
   readonly fd: number;
   readonly stat: BigIntStats;
-  /** Leads to the entry itself, never further. */
+  /** A path that resolves to the entry itself, even if it is a symlink. */
   readonly path: string;
 }
 
@@ -19,7 +20,7 @@ export function pathIn(dir: DirFd, name: string): Buffer {
   return Buffer.from(`/proc/self/fd/${dir}/${name}`, "latin1");
 }
 
-/** Undefined when there is none. `name` has no slash and is not "..". */
+/** Returns undefined if the entry does not exist. `name` must not contain a slash or be "..". */
 export function holdEntry(dir: DirFd, name: string): HeldEntry | undefined {
   let fd: number | undefined;
   try {
@@ -37,14 +38,14 @@ export function holdEntry(dir: DirFd, name: string): HeldEntry | undefined {
   }
 }
 
-/** Sorted. `depth`: how many directories lie above it in this walk. */
+/** Returns the names in sorted order. `depth` is the number of directories above `dir` in this walk. */
 export function namesIn(dir: DirFd, depth: number): readonly string[] {
   if (depth > DEPTH_MAX)
-    throw new SwarmError("FailedPrecondition", `Directories are nested more than ${DEPTH_MAX} deep.`);
+    throw new SwarmError("FailedPrecondition", `directories are nested more than ${DEPTH_MAX} levels deep`);
   return readdirSync(`/proc/self/fd/${dir}`, { encoding: "latin1" }).sort();
 }
 
-/** What overlayfs hides a lower entry with. */
+/** Whether this is an overlayfs whiteout. */
 export function hidesLower(stat: BigIntStats): boolean {
   return stat.isCharacterDevice() && stat.rdev === 0n;
 }

@@ -1,6 +1,6 @@
-// Unpacks the entries of one image layer into a folder, in the form overlayfs wants: whiteouts become 0:0 devices, opaque
-// marks an attribute. A layer is hostile until proven otherwise: nothing it says leads out of the folder, and it never
-// replaces the folder itself. Blocking: for a Worker.
+// Unpacks one image layer into a directory in overlayfs format: whiteouts become 0:0 devices and opaque markers become
+// an xattr. Layers are untrusted, so no entry may escape the directory or replace it. Blocks, so use it only in a
+// Worker.
 
 import { ftruncateSync, writeSync } from "node:fs";
 import { defined } from "../../proto/base/assert.ts";
@@ -32,17 +32,17 @@ import { shownName, type TarEntry, type TarSink } from "./tar-entry.ts";
 const WHITEOUT = ".wh.";
 const WHITEOUT_META = ".wh..wh.";
 const OPAQUE = ".wh..wh..opq";
-/** Directories kept open, so that the files of one need no lookup each. */
+/** Directories are cached open to avoid a path lookup for every file. */
 const OPEN_DIRECTORIES_MAX = 200;
-/** Dangling symlinks followed in one name, as many as the kernel follows symlinks. */
+/** The limit on dangling symlinks followed in one path. It matches the kernel's symlink limit. */
 const LINKS_MAX = 40;
 
 export class LayerApplier implements TarSink {
   readonly #root: DirFd;
   readonly #below: readonly string[];
-  readonly #made: MadeFacts;
+  readonly #defaults: MadeFacts;
   readonly #open = new Map<string, DirFd>();
-  /** Times of directories are set last, since every file put into one changes it. */
+  /** Directory mtimes are set last, because creating a file changes its parent's mtime. */
   readonly #times = new Map<string, bigint>();
   #file: { readonly fd: number; readonly dir: DirFd; readonly name: string; readonly entry: TarEntry } | undefined;
   #bytes = 0;
@@ -50,15 +50,15 @@ export class LayerApplier implements TarSink {
   private constructor(root: DirFd, below: readonly string[]) {
     this.#root = root;
     this.#below = below;
-    this.#made = new MadeFacts(root);
+    this.#defaults = new MadeFacts(root);
   }
 
-  /** Unpacks into `folder`, which exists and is empty. `below`: the layers under it, topmost first. Call close() in any case. */
+  /** `folder` must exist and be empty. `below` lists the lower layers, topmost first. Always call close(). */
   static into(folder: string, below: readonly string[]): LayerApplier {
     return new LayerApplier(openRoot(folder), below);
   }
 
-  /** Sum of the lengths of all files so far. */
+  /** The total size of the files unpacked so far. */
   get fileBytes(): number {
     return this.#bytes;
   }
@@ -79,7 +79,7 @@ export class LayerApplier implements TarSink {
       setOpaque(this.#directory(above), ".");
       return;
     }
-    // What else begins so is bookkeeping of old builders.
+    // Other names with this prefix are AUFS metadata from old builders.
     if (parts.some((part) => part.startsWith(WHITEOUT_META))) return;
     const dir = this.#directory(above);
     switch (entry.kind) {
@@ -93,7 +93,7 @@ export class LayerApplier implements TarSink {
         this.#bytes += entry.sizeBytes;
         return;
       case "symlink":
-        if (entry.linkPath === "") throw refused(entry, "is a symlink to nothing");
+        if (entry.linkPath === "") throw refused(entry, "is a symlink with an empty target");
         this.#clear(dir, name);
         makeSymlink(dir, { name, target: entry.linkPath });
         break;
@@ -131,12 +131,12 @@ export class LayerApplier implements TarSink {
     setTimes(file.dir, { name: file.name, mtimeNs: file.entry.mtimeNs });
   }
 
-  /** After the last entry: sets the times of directories. */
+  /** Sets the directory mtimes. Call it after the last entry. */
   finish(): void {
     this.#closeDirectories();
     for (const [path, mtimeNs] of this.#times) {
       const dir = openInRoot(this.#root, path);
-      // It may have been replaced by something else later in the layer.
+      // A later entry may have replaced the directory.
       if (typeof dir === "string") continue;
       try {
         setTimesOf(dir, mtimeNs);
@@ -146,7 +146,7 @@ export class LayerApplier implements TarSink {
     }
   }
 
-  /** Lets go of all descriptors. What was unpacked stays. */
+  /** Closes all descriptors and leaves the unpacked files in place. */
   close(): void {
     if (this.#file !== undefined) close(this.#file.fd);
     this.#file = undefined;
@@ -159,7 +159,7 @@ export class LayerApplier implements TarSink {
     this.#open.clear();
   }
 
-  /** Mode, owner and attributes of the layer's root; anything but a directory there is an attack. */
+  /** Applies mode, owner and xattrs to the layer's root. An entry of any other type there is rejected as unsafe. */
   #rootEntry(entry: TarEntry): void {
     if (entry.kind !== "directory") throw refused(entry, "would replace the root of the layer");
     this.#finish(this.#directory([]), ".", entry);
@@ -172,35 +172,35 @@ export class LayerApplier implements TarSink {
     this.#clear(dir, name);
     const again = createFile(dir, name, mode & 0o777);
     if (again !== "EEXIST") return again;
-    throw new SwarmError("Internal", `${shownName(name)} of a layer comes back while it is unpacked.`);
+    throw new SwarmError("Internal", `${shownName(name)} reappeared while the layer was being unpacked`);
   }
 
-  /** Owner, mode and attributes; the attributes last, because chown takes file capabilities away. */
+  /** Sets owner, mode and xattrs. The xattrs come last because chown clears file capabilities. */
   #finish(dir: DirFd, name: string, entry: TarEntry): void {
     const mode = entry.kind === "symlink" ? undefined : entry.mode;
-    if (entry.kind === "directory") this.#made.directory(entry);
-    if (entry.kind !== "file" || !this.#made.hasAll(entry)) {
+    if (entry.kind === "directory") this.#defaults.directory(entry);
+    if (entry.kind !== "file" || !this.#defaults.hasAll(entry)) {
       setOwnerAndMode(dir, { name, uid: entry.uid, gid: entry.gid, mode });
     }
     for (const [attribute, value] of entry.xattrs) {
-      // These steer overlayfs; an image has no say in them.
+      // These xattrs control overlayfs, so an image must not set them.
       if (/^(trusted|user)\.overlay\./.test(attribute)) continue;
       const result = setXattr(dir, { name, attribute, value });
       const userAttributeOnSpecial =
         attribute.startsWith("user.") && entry.kind !== "file" && entry.kind !== "directory";
       if (result === "EPERM" && !userAttributeOnSpecial) {
-        throw refused(entry, `has the attribute ${shownName(attribute)}, which this machine does not allow to be set`);
+        throw refused(entry, `has the extended attribute ${shownName(attribute)}, which cannot be set on this host`);
       }
     }
   }
 
-  /** Makes way for a new entry. */
+  /** Removes any existing entry with this name. */
   #clear(dir: DirFd, name: string): void {
-    // A directory or symlink that goes may be on the way to others that are open.
+    // Cached directories may have been reached through the removed directory or symlink.
     if (removeAll(dir, name)) this.#forget(dir);
   }
 
-  /** Closes all open directories but those in `keep`. */
+  /** Closes all cached directories except those in `keep`. */
   #forget(...keep: readonly DirFd[]): void {
     for (const [path, dir] of this.#open) {
       if (keep.includes(dir)) continue;
@@ -219,14 +219,14 @@ export class LayerApplier implements TarSink {
     const hides = isWhiteout(dir, name);
     this.#clear(dir, name);
     makeDirectory(dir, name, 0o755);
-    // The whiteout hid what lower layers have there; the directory has to go on doing so.
+    // The directory replaces a whiteout, so it must keep hiding the lower layers.
     if (hides) setOpaque(dir, name);
   }
 
-  /** A whiteout hides what lower layers have; what this layer has there stays, wherever in the archive the whiteout is. */
+  /** A whiteout hides only lower layers. This layer's own entry stays, whichever comes first in the archive. */
   #whiteout(above: readonly string[], name: string): void {
     if (name === "" || name === "." || name === "..") {
-      throw new SwarmError("InvalidArgument", `The layer holds a whiteout of ${shownName(name)}, which is no name.`);
+      throw new SwarmError("InvalidArgument", `invalid whiteout in layer: ${shownName(name)} is not a file name`);
     }
     const dir = this.#directory(above);
     const existing = openChild(dir, name);
@@ -247,12 +247,12 @@ export class LayerApplier implements TarSink {
     if (removeAll(dir, name)) this.#forget(dir, targetDir);
     const result = makeHardlink({ dir: targetDir, name: targetName }, { dir, name });
     if (result === "ENOENT") {
-      throw refused(entry, `is a hardlink to ${shownName(entry.linkPath)}, which is not in the layer before it`);
+      throw refused(entry, `is a hardlink to ${shownName(entry.linkPath)}, which does not appear earlier in the layer`);
     }
     if (result === "EPERM") throw refused(entry, `is a hardlink to ${shownName(entry.linkPath)}, which is a directory`);
   }
 
-  /** The open directory at `parts`, made with its parents where it is missing. Valid until the next call. */
+  /** Opens the directory at `parts`, creating it and its parents if needed. Valid until the next call. */
   #directory(parts: readonly string[], options: { readonly keep?: DirFd; readonly links?: number } = {}): DirFd {
     const path = parts.join("/");
     const known = this.#open.get(path);
@@ -262,7 +262,7 @@ export class LayerApplier implements TarSink {
     if (typeof dir === "string") {
       throw new SwarmError(
         "InvalidArgument",
-        `The layer puts something below ${shownName(path)}, which is no directory there (${dir}).`,
+        `invalid layer: parent path ${shownName(path)} is not a directory (${dir})`,
       );
     }
     if (this.#open.size >= OPEN_DIRECTORIES_MAX) {
@@ -277,29 +277,29 @@ export class LayerApplier implements TarSink {
     return dir;
   }
 
-  /** Makes the directory at `parts` where nothing, a whiteout or a dangling symlink is. */
+  /** Creates the directory at `parts`, which is missing, a whiteout or a dangling symlink. */
   #makeMissing(
     parts: readonly string[],
     options: { readonly keep?: DirFd; readonly links?: number },
   ): ReturnType<typeof openInRoot> {
     const above = parts.slice(0, -1);
-    const name = defined(parts.at(-1), "last part of a path that is not the root");
+    const name = defined(parts.at(-1), "last component of a non-root path");
     const parent = this.#directory(above, options);
     if (isWhiteout(parent, name)) {
       this.#makeDirectory(parent, name);
     } else if (makeDirectory(parent, name, 0o755) === "made") {
-      const facts = folderBelow(this.#below, parts);
-      if (facts !== undefined) {
-        this.#made.directory(facts);
-        setOwnerAndMode(parent, { name, ...facts });
-        this.#times.set(parts.join("/"), facts.mtimeNs);
+      const metadata = folderBelow(this.#below, parts);
+      if (metadata !== undefined) {
+        this.#defaults.directory(metadata);
+        setOwnerAndMode(parent, { name, ...metadata });
+        this.#times.set(parts.join("/"), metadata.mtimeNs);
       }
     } else {
       const target = readLink(parent, name);
       if (target === undefined) return "ENOTDIR";
       const links = (options.links ?? 0) + 1;
       if (links > LINKS_MAX) return "ELOOP";
-      // A symlink to nothing yet: what it names is made, inside the root.
+      // Create the dangling symlink's target inside the root.
       this.#directory(target.startsWith("/") ? cleanPath(target) : cleanPath([...above, target].join("/")), {
         ...options,
         links,
@@ -309,16 +309,16 @@ export class LayerApplier implements TarSink {
   }
 }
 
-/** Makes overlayfs hide what lower layers have in a directory. */
+/** Marks a directory opaque, so that overlayfs hides its contents in lower layers. */
 function setOpaque(dir: DirFd, name: string): void {
   if (setXattr(dir, { name, attribute: OPAQUE_ATTRIBUTE, value: Buffer.from("y") }) === "set") return;
   throw new SwarmError(
     "FailedPrecondition",
-    "The file system that holds the images keeps no trusted extended attributes, which overlayfs needs; use ext4 or xfs.",
+    "the image store's file system does not support trusted extended attributes, which overlayfs needs; use ext4 or xfs",
   );
 }
 
-/** Parts of a path with ".." clamped at the root, as in a chroot. */
+/** Splits a path into components, with ".." clamped at the root as in a chroot. */
 export function cleanPath(path: string): string[] {
   const parts: string[] = [];
   for (const part of path.split("/")) {
@@ -330,5 +330,5 @@ export function cleanPath(path: string): string[] {
 }
 
 function refused(entry: TarEntry, why: string): SwarmError {
-  return new SwarmError("InvalidArgument", `The layer's entry ${shownName(entry.path)} ${why}.`);
+  return new SwarmError("InvalidArgument", `layer entry ${shownName(entry.path)} ${why}`);
 }

@@ -1,5 +1,5 @@
-// The file system calls a layer is unpacked with: all relative to an open directory, names as byte strings, paths resolved
-// by the kernel inside the layer's root (openat2 with RESOLVE_IN_ROOT). Blocking: for a Worker, never for the main thread.
+// File system calls for unpacking layers. They are relative to an open directory and take names as byte strings, and
+// the kernel confines paths to the layer's root (openat2 with RESOLVE_IN_ROOT). Blocks, so use it only in a Worker.
 
 import { constants as fileConstants, lstatSync, readdirSync } from "node:fs";
 import { constants } from "node:os";
@@ -7,7 +7,7 @@ import { SwarmError } from "../../proto/base/errors.ts";
 import { check, errnoError, lastErrno, libc } from "../ffi.ts";
 import { shownName } from "./tar-entry.ts";
 
-/** A number the kernel calls a directory by; whoever opened it closes it. */
+/** A directory file descriptor. The caller that opens it must close it. */
 export type DirFd = number;
 
 const AT_FDCWD = -100;
@@ -43,7 +43,7 @@ const openat = libc<(dir: number, path: Path, flags: number, mode: number) => nu
 const mkdirat = libc<(dir: number, path: Path, mode: number) => number>(
   "int mkdirat(int dir, const void *path, unsigned int mode)",
 );
-// By number: the C library exports a function of this name since glibc 2.33 alone.
+// Called through syscall(2) because glibc exports mknodat only since 2.33.
 const mknodat = libc<(number: number, dir: number, path: Path, mode: number, device: number) => number>(
   "long syscall(long number, long dir, const void *path, long mode, long device)",
 );
@@ -80,7 +80,7 @@ const lgetxattr = libc<(path: Path, name: Path, value: Uint8Array, size: number)
 const syncfs = libc<(fd: number) => number>("int syncfs(int fd)");
 const closeFd = libc<(fd: number) => number>("int close(int fd)");
 
-/** A byte string as the kernel wants it. */
+/** Encodes a byte string as a NUL-terminated C string. */
 function bytes(name: string): Uint8Array {
   return Buffer.from(`${name}\0`, "latin1");
 }
@@ -96,13 +96,13 @@ const ENTRY_OF_SAME_MOUNT = Buffer.alloc(24);
 ENTRY_OF_SAME_MOUNT.writeBigUInt64LE(BigInt(O_PATH | O_NOFOLLOW | O_CLOEXEC), 0);
 ENTRY_OF_SAME_MOUNT.writeBigUInt64LE(RESOLVE_NO_XDEV, 16);
 
-/** Tries of a path lookup that a rename elsewhere on the machine disturbed (the kernel answers EAGAIN then). */
+/** openat2 fails with EAGAIN when a rename elsewhere on the host races with the lookup, so it is retried. */
 const LOOKUP_TRIES = 100;
 
-/** What can be in the way without being an error of the machine. */
+/** Lookup failures that are caused by the path and not by the host. */
 export type Refusal = "ENOENT" | "ENOTDIR" | "ELOOP";
 
-/** The result of the call just made, or the errno's name where it is one of `expected`; throws SwarmError on any other. */
+/** Returns the result of the last call, or the errno name if it is in `expected`. Throws on any other errno. */
 function attempt<R extends keyof typeof constants.errno>(
   result: number,
   expected: readonly R[],
@@ -115,7 +115,7 @@ function attempt<R extends keyof typeof constants.errno>(
   throw errnoError(errno, what());
 }
 
-/** Opens the folder a layer goes to; the rest of the process's paths end here. */
+/** Opens a layer's root directory. This is the only host path: the other calls are relative to it. */
 export function openRoot(path: string): DirFd {
   return check(
     openat(AT_FDCWD, Buffer.from(`${path}\0`), O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC, 0),
@@ -123,7 +123,7 @@ export function openRoot(path: string): DirFd {
   );
 }
 
-/** Opens a directory by its path inside `root`: symlinks and ".." are followed but never lead out. */
+/** Opens a directory inside `root`. Symlinks and ".." are followed but cannot escape the root. */
 export function openInRoot(root: DirFd, path: string): DirFd | Refusal {
   const name = bytes(path === "" ? "." : path);
   for (let tries = 1; ; tries++) {
@@ -137,7 +137,7 @@ export function openInRoot(root: DirFd, path: string): DirFd | Refusal {
   }
 }
 
-/** Opens a directory that is itself an entry of `dir`, not a symlink to one. Readable, unlike the others. */
+/** Opens a subdirectory of `dir` without following a symlink. Unlike the O_PATH descriptors, it is readable. */
 export function openChild(dir: DirFd, name: string): DirFd | Refusal {
   return attempt(
     openat(dir, bytes(name), O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC, 0),
@@ -153,22 +153,26 @@ export function isMountPoint(dir: DirFd, name: string): boolean {
   return result === "EXDEV";
 }
 
-/** Makes a new file and answers its descriptor, for node:fs to write and close. `mode`: less what the umask takes away. */
+/** Creates a file and returns its descriptor for use with node:fs. The umask applies to `mode`. */
 export function createFile(dir: DirFd, name: string, mode: number): number | "EEXIST" {
   const flags = O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC;
-  return attempt(openat(dir, bytes(name), flags, mode), ["EEXIST"], () => `cannot make file ${shownName(name)}`);
+  return attempt(openat(dir, bytes(name), flags, mode), ["EEXIST"], () => `cannot create file ${shownName(name)}`);
 }
 
 export function makeDirectory(dir: DirFd, name: string, mode: number): "made" | "EEXIST" {
-  const result = attempt(mkdirat(dir, bytes(name), mode), ["EEXIST"], () => `cannot make directory ${shownName(name)}`);
+  const result = attempt(
+    mkdirat(dir, bytes(name), mode),
+    ["EEXIST"],
+    () => `cannot create directory ${shownName(name)}`,
+  );
   return result === "EEXIST" ? "EEXIST" : "made";
 }
 
 export function makeSymlink(dir: DirFd, link: { readonly name: string; readonly target: string }): void {
-  check(symlinkat(bytes(link.target), dir, bytes(link.name)), `cannot make symlink ${shownName(link.name)}`);
+  check(symlinkat(bytes(link.target), dir, bytes(link.name)), `cannot create symlink ${shownName(link.name)}`);
 }
 
-/** Gives a file a second name. A symlink as `from` is linked itself, not followed. */
+/** If `from` is a symlink, the link itself is hardlinked and not its target. */
 export function makeHardlink(
   from: { readonly dir: DirFd; readonly name: string },
   to: { readonly dir: DirFd; readonly name: string },
@@ -176,7 +180,7 @@ export function makeHardlink(
   const result = attempt(
     linkat(from.dir, bytes(from.name), to.dir, bytes(to.name), 0),
     ["ENOENT", "EPERM"],
-    () => `cannot make hardlink ${shownName(to.name)}`,
+    () => `cannot create hardlink ${shownName(to.name)}`,
   );
   return typeof result === "string" ? result : "made";
 }
@@ -192,17 +196,17 @@ export function makeNode(
   const device = (node.minor & 0xff) + (node.major << 8) + (node.minor & 0xfff00) * 4096;
   check(
     mknodat(SYS_MKNODAT, dir, bytes(node.name), NODE_BITS[node.kind] | 0o600, device),
-    `cannot make ${shownName(node.name)}`,
+    `cannot create ${shownName(node.name)}`,
   );
 }
 
-/** Whether `name` is what overlayfs hides lower entries with: a character device 0:0. */
+/** Whether `name` is an overlayfs whiteout, which is a 0:0 character device. */
 export function isWhiteout(dir: DirFd, name: string): boolean {
   const stat = lstatSync(Buffer.from(`/proc/self/fd/${dir}/${name}`, "latin1"), { throwIfNoEntry: false });
   return stat?.isCharacterDevice() === true && stat.rdev === 0;
 }
 
-/** Target of a symlink; undefined when `name` is none. */
+/** Returns undefined if `name` is not a symlink. */
 export function readLink(dir: DirFd, name: string): string | undefined {
   const buffer = Buffer.alloc(4096);
   const result = attempt(
@@ -213,13 +217,13 @@ export function readLink(dir: DirFd, name: string): string | undefined {
   return typeof result === "string" ? undefined : buffer.toString("latin1", 0, result);
 }
 
-/** Deepest tree that is removed; one descriptor is open per level. */
+/** The depth limit for removal, which keeps one descriptor open per level. */
 const DEPTH_MAX = 500;
 
-/** Removes whatever is called `name`, with all below it. Answers whether there was anything. */
+/** Removes `name` recursively and returns whether it existed. */
 export function removeAll(dir: DirFd, name: string, depth = 0): boolean {
   if (depth > DEPTH_MAX) {
-    throw new SwarmError("InvalidArgument", `The layer holds directories nested more than ${DEPTH_MAX} deep.`);
+    throw new SwarmError("InvalidArgument", `layer has directories nested more than ${DEPTH_MAX} levels deep`);
   }
   const gone = attempt(unlinkat(dir, bytes(name), 0), ["ENOENT", "EISDIR"], () => `cannot remove ${shownName(name)}`);
   if (gone !== "EISDIR") return gone !== "ENOENT";
@@ -235,7 +239,7 @@ export function removeAll(dir: DirFd, name: string, depth = 0): boolean {
   return true;
 }
 
-/** Owner, then mode (which chown would clear of setuid). Not for symlinks where `mode` is given. */
+/** Sets the owner first because chown clears the setuid bit. Do not pass `mode` for a symlink. */
 export function setOwnerAndMode(
   dir: DirFd,
   entry: { readonly name: string; readonly uid: number; readonly gid: number; readonly mode: number | undefined },
@@ -251,7 +255,7 @@ export function setOwnerAndMode(
   }
 }
 
-/** Sets an extended attribute on an entry itself. "unsupported" when its file system or kind has none of that family. */
+/** Does not follow symlinks. Returns "unsupported" if the file system or file type lacks that xattr namespace. */
 export function setXattr(
   dir: DirFd,
   entry: { readonly name: string; readonly attribute: string; readonly value: Uint8Array },
@@ -265,19 +269,20 @@ export function setXattr(
   return result === "EPERM" ? "EPERM" : "unsupported";
 }
 
-/** The kernel's bound on a list of names, and on a value. */
+/** The kernel's size limit for an xattr name list and for a value. */
 const XATTR_BYTES_MAX = 65_536;
 const xattrBuffer = Buffer.alloc(XATTR_BYTES_MAX);
 
-/** The extended attributes of an entry itself, by name; none where its file system has none. */
+/** Does not follow symlinks. The map is empty if the file system does not support xattrs. */
 export function xattrsOf(dir: DirFd, name: string): ReadonlyMap<string, Buffer> {
   return xattrsAt(`/proc/self/fd/${dir}/${name}`);
 }
 
-/** What goes away meanwhile is left out. */
-export function xattrsAt(place: string): ReadonlyMap<string, Buffer> {
-  const path = bytes(place);
-  const what = (): string => `cannot read the attributes of ${shownName(place.slice(place.lastIndexOf("/") + 1))}`;
+/** Attributes that are removed concurrently are skipped. */
+export function xattrsAt(hostPath: string): ReadonlyMap<string, Buffer> {
+  const path = bytes(hostPath);
+  const what = (): string =>
+    `cannot read the attributes of ${shownName(hostPath.slice(hostPath.lastIndexOf("/") + 1))}`;
   const length = attempt(llistxattr(path, xattrBuffer, xattrBuffer.length), ["EOPNOTSUPP", "ENOENT"], what);
   if (typeof length !== "number" || length === 0) return new Map();
   const names = xattrBuffer.toString("latin1", 0, length - 1).split("\0");
@@ -304,7 +309,7 @@ function timespecs(ns: bigint): Uint8Array {
   return times;
 }
 
-/** Sets both times of an entry itself (a symlink's own). */
+/** Sets atime and mtime without following a symlink. */
 export function setTimes(dir: DirFd, entry: { readonly name: string; readonly mtimeNs: bigint }): void {
   attempt(
     utimensat(dir, bytes(entry.name), timespecs(entry.mtimeNs), AT_SYMLINK_NOFOLLOW),
@@ -313,16 +318,16 @@ export function setTimes(dir: DirFd, entry: { readonly name: string; readonly mt
   );
 }
 
-/** Sets both times of an open directory. */
+/** Sets atime and mtime of an open directory. */
 export function setTimesOf(dir: DirFd, mtimeNs: bigint): void {
   check(utimensat(dir, EMPTY, timespecs(mtimeNs), AT_EMPTY_PATH), "cannot set the time of a directory");
 }
 
-/** Writes everything of the file system that holds `path` to the disk, and says when the disk refused. */
+/** Flushes the whole file system that contains `path` (syncfs). Throws on a write error. */
 export function syncFileSystem(path: string): void {
   const fd = check(openat(AT_FDCWD, Buffer.from(`${path}\0`), O_DIRECTORY | O_CLOEXEC, 0), `cannot open ${path}`);
   try {
-    check(syncfs(fd), `cannot write ${path} to the disk`);
+    check(syncfs(fd), `cannot sync ${path} to disk`);
   } finally {
     close(fd);
   }

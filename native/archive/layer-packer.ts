@@ -1,10 +1,13 @@
-// Packs the folder of an unpacked layer as a tar again, the same bytes for the same folder: the counterpart of layer-applier.ts.
-// Whiteouts and opaque directories leave overlayfs' form. Blocking: for a Worker.
+// Packs an unpacked layer into a deterministic tar, reversing layer-applier.ts. Whiteouts and opaque directories are
+// converted from overlayfs format to OCI format. Blocks, so use it only in a Worker.
 
 import { close, openRoot } from "./layer-files.ts";
 import { TreePacker } from "./tree-packer.ts";
 
-/** Tells the archive's bytes piece by piece; each is valid during the call only. Answers the sum of the lengths of its files, and its entries. */
+/**
+ * Passes the archive to `write` in chunks, each valid only during the call. Returns the total file size and the number
+ * of entries.
+ */
 export function packLayer(
   folder: string,
   write: (bytes: Uint8Array) => void,

@@ -1,5 +1,5 @@
-// The Worker that unpacks layers: decompression, hash and file system calls happen here, never on the thread that votes and
-// heartbeats. Takes one request after the other from native/archive/layer.ts and answers each; ends when it is told to.
+// The Worker that unpacks layers, which keeps decompression, hashing and file system calls off the thread that runs
+// Raft and heartbeats. It serves requests from native/archive/layer.ts one at a time until it is told to stop.
 
 import { createHash } from "node:crypto";
 import { closeSync, openSync, writeSync } from "node:fs";
@@ -62,12 +62,12 @@ async function unpack(id: number, request: LayerRequest): Promise<LayerResult> {
     const reader = new TarReader(applier);
     let plainBytes = 0;
     for await (const chunk of layerBytes(request)) {
-      if (cancelled.has(id)) throw new SwarmError("Cancelled", "The layer is no longer wanted.");
+      if (cancelled.has(id)) throw new SwarmError("Cancelled", "layer unpacking was cancelled");
       plainBytes += chunk.length;
       if (plainBytes > request.plainBytesMax) {
         throw new SwarmError(
           "InvalidArgument",
-          `The layer has ${request.length} bytes and unpacks to more than ${request.plainBytesMax}: it is made to fill disks.`,
+          `layer of ${request.length} bytes expands to more than ${request.plainBytesMax} bytes: possible decompression bomb`,
         );
       }
       hash.update(chunk);
@@ -80,7 +80,7 @@ async function unpack(id: number, request: LayerRequest): Promise<LayerResult> {
     if (request.diffId !== undefined && diffId !== request.diffId) {
       throw new SwarmError(
         "InvalidArgument",
-        `The layer ${request.diffId} holds other data than its name says (${diffId}): the archive is damaged.`,
+        `digest mismatch for layer ${request.diffId} (got ${diffId}): the archive is corrupt`,
       );
     }
     return { diffId, fileBytes: applier.fileBytes, entries: reader.entries };
@@ -120,12 +120,12 @@ async function* layerBytes(request: LayerRequest): AsyncGenerator<Uint8Array> {
   }
 }
 
-/** Errors of node:fs (a full disk while writing) as sentences with a code. */
+/** Converts node:fs errors, such as a full disk, to a SwarmError. */
 function operatingError(error: unknown): SwarmError {
   if (isSwarmError(error)) return error;
   const errno = (error as NodeJS.ErrnoException).code ?? "";
   const full = errno === "ENOSPC" || errno === "EDQUOT";
-  return new SwarmError(full ? "ResourceExhausted" : "Internal", `The layer cannot be unpacked: ${errorText(error)}`, {
+  return new SwarmError(full ? "ResourceExhausted" : "Internal", `failed to unpack layer: ${errorText(error)}`, {
     cause: error,
     details: { errno },
   });

@@ -1,5 +1,4 @@
-// Unpacks and packs image layers in a Worker that is started on demand and ended when it has had nothing to do for a while. Knows
-// nothing of images: a tar somewhere in a file goes into a folder, or the other way.
+// Unpacks layer tars into directories, and packs them again, in a Worker that starts on demand and stops when idle.
 
 import { Worker } from "node:worker_threads";
 import { defined } from "../../proto/base/assert.ts";
@@ -7,35 +6,34 @@ import type { Clock } from "../../proto/base/clock.ts";
 import { SwarmError, type ErrorCode } from "../../proto/base/errors.ts";
 
 export interface LayerRequest {
-  /** File that holds the layer's tar, plain or compressed. */
+  /** The file that contains the layer's tar, plain or compressed. */
   readonly file: string;
-  /** Where in the file it begins and how long it is there, in bytes. */
+  /** The byte range of the tar within the file. */
   readonly offset: number;
   readonly length: number;
-  /** An existing empty folder to unpack into. */
+  /** An existing empty directory to unpack into. */
   readonly folder: string;
-  /** Folders of the layers under it, topmost first. */
+  /** The directories of the lower layers, topmost first. */
   readonly below: readonly string[];
-  /** "sha256:<hex>" the uncompressed tar must have; undefined: any. */
+  /** The expected "sha256:<hex>" of the uncompressed tar. Undefined skips the check. */
   readonly diffId: string | undefined;
-  /** Of the uncompressed tar. */
+  /** The size limit for the uncompressed tar. */
   readonly plainBytesMax: number;
 }
 
 export interface LayerResult {
   /** "sha256:<hex>" of the uncompressed tar. */
   readonly diffId: string;
-  /** Sum of the lengths of its files. */
+  /** The total size of the layer's files. */
   readonly fileBytes: number;
   readonly entries: number;
 }
 
-/** What a Worker can be asked for. */
 export type LayerTask =
   | { readonly kind: "unpack"; readonly request: LayerRequest }
-  /** The other way: the tar of an unpacked layer goes to a new file. */
+  /** Writes the tar of an unpacked layer to a new file. */
   | { readonly kind: "pack"; readonly folder: string; readonly file: string }
-  /** Writes everything of the file system that holds the folder to the disk: minutes on a busy one. */
+  /** Flushes the directory's whole file system, which can take minutes if it is busy. */
   | { readonly kind: "sync"; readonly folder: string };
 
 export type LayerMessage =
@@ -53,7 +51,7 @@ export type LayerAnswer =
       readonly details: Readonly<Record<string, string>>;
     };
 
-/** Layers that may wait for their turn; more are refused. */
+/** The queue limit. Further layers are rejected. */
 const WAITING_MAX = 100;
 
 interface Job {
@@ -72,33 +70,29 @@ export class LayerUnpacker {
   #lastId = 0;
   #cancelIdle: () => void = () => undefined;
 
-  constructor(options: {
-    readonly clock: Clock;
-    /** How long the Worker stays with nothing to do. */ readonly idleMs: number;
-  }) {
+  constructor(options: { readonly clock: Clock; /** How long an idle Worker is kept. */ readonly idleMs: number }) {
     this.#clock = options.clock;
     this.#idleMs = options.idleMs;
   }
 
-  /** True while a Worker is there. */
   get hasWorker(): boolean {
     return this.#worker !== undefined;
   }
 
   /**
-   * Unpacks one layer; sync() makes it last. Settles after an abort only when the Worker has let go of the folder, so that the
-   * caller may remove it; what was unpacked by then is in it, also after an error. Rejects with SwarmError.
+   * Unpacks one layer. Call sync() to make it durable. After an abort it settles only when the Worker has stopped using
+   * the directory, so the caller can safely remove it. Partial output is left in place. Rejects with SwarmError.
    */
   async unpack(request: LayerRequest, signal: AbortSignal): Promise<LayerResult> {
-    return defined(await this.#do({ kind: "unpack", request }, signal), "what a layer unpacked to");
+    return defined(await this.#do({ kind: "unpack", request }, signal), "the result of unpacking a layer");
   }
 
-  /** Packs an unpacked layer into a new file, the same bytes for the same folder. Settles and rejects as unpack(). */
+  /** Packs an unpacked layer into a new file, deterministically. Settles and rejects like unpack(). */
   async pack(layer: { readonly folder: string; readonly file: string }, signal: AbortSignal): Promise<LayerResult> {
-    return defined(await this.#do({ kind: "pack", ...layer }, signal), "what a layer was packed to");
+    return defined(await this.#do({ kind: "pack", ...layer }, signal), "the result of packing a layer");
   }
 
-  /** Writes everything of the file system that holds `folder` to the disk. */
+  /** Flushes the whole file system that contains `folder`. */
   async sync(folder: string, signal: AbortSignal): Promise<void> {
     await this.#do({ kind: "sync", folder }, signal);
   }
@@ -106,7 +100,10 @@ export class LayerUnpacker {
   async #do(task: LayerTask, signal: AbortSignal): Promise<LayerResult | undefined> {
     signal.throwIfAborted();
     if (this.#waiting.length >= WAITING_MAX) {
-      throw new SwarmError("ResourceExhausted", `${WAITING_MAX} layers wait to be unpacked already; try again later.`);
+      throw new SwarmError(
+        "ResourceExhausted",
+        `${WAITING_MAX} layers are already waiting to be unpacked; try again later`,
+      );
     }
     const id = ++this.#lastId;
     const cancel = (): void => this.#cancel(id, signal);
@@ -124,13 +121,13 @@ export class LayerUnpacker {
     }
   }
 
-  /** Ends the Worker; layers in work are refused. */
+  /** Terminates the Worker and rejects all pending jobs. */
   async close(): Promise<void> {
     this.#cancelIdle();
     const worker = this.#worker;
     this.#worker = undefined;
     await worker?.terminate();
-    this.#failAll(new SwarmError("Unavailable", "The daemon is stopping."));
+    this.#failAll(new SwarmError("Unavailable", "the daemon is stopping"));
   }
 
   #cancel(id: number, signal: AbortSignal): void {
@@ -164,12 +161,12 @@ export class LayerUnpacker {
   }
 
   #startWorker(): Worker {
-    // The bundle keeps the Worker beside the programs, compiled.
+    // In the bundle, the compiled Worker is next to the entry points.
     const file = import.meta.url.endsWith(".ts") ? "./layer-worker.ts" : "./layer-worker.js";
     const worker = new Worker(new URL(file, import.meta.url), {
       name: "layer",
       execArgv: [],
-      // What is decompressed dies young, and has to go soon.
+      // Decompressed chunks are short-lived, and a small young generation frees them promptly.
       resourceLimits: { maxYoungGenerationSizeMb: 1 },
     });
     worker.on("message", (answer: LayerAnswer) => {
@@ -183,7 +180,7 @@ export class LayerUnpacker {
     const lost = (cause: unknown): void => {
       if (this.#worker !== worker) return;
       this.#worker = undefined;
-      this.#failAll(new SwarmError("Internal", "The thread that unpacks layers ended.", { cause }));
+      this.#failAll(new SwarmError("Internal", "the layer worker thread exited", { cause }));
     };
     worker.on("error", lost);
     worker.on("exit", lost);

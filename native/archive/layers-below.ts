@@ -1,5 +1,5 @@
-// What the layers below one say of a folder that it has something in, but does not list itself: its owner, mode and time stay.
-// Blocking: for a Worker.
+// Looks up a directory's owner, mode and mtime in the lower layers. A layer inherits them when it has entries in a
+// directory but no entry for the directory itself. Blocks, so use it only in a Worker.
 
 import { type BigIntStats, lstatSync } from "node:fs";
 
@@ -10,7 +10,10 @@ export interface FolderFacts {
   readonly mtimeNs: bigint;
 }
 
-/** Of the topmost layer that has the folder; undefined where it is none, or hidden. `layers`: topmost first; `parts`: of its path. */
+/**
+ * Returns the metadata from the topmost layer that has the directory, or undefined if it is missing or hidden. `layers`
+ * is ordered topmost first and `parts` are the path components.
+ */
 export function folderBelow(layers: readonly string[], parts: readonly string[]): FolderFacts | undefined {
   for (const layer of layers) {
     const found = follow(layer, parts);
@@ -26,7 +29,7 @@ export function folderBelow(layers: readonly string[], parts: readonly string[])
   return undefined;
 }
 
-/** "other": a file, a link or a whiteout is on the way. No link is followed, so nothing leads out of the layer. */
+/** Returns "other" if a component is a file, symlink or whiteout. Symlinks are never followed. */
 function follow(layer: string, parts: readonly string[]): BigIntStats | "missing" | "other" {
   let found: BigIntStats | undefined;
   for (const [index] of parts.entries()) {

@@ -1,5 +1,5 @@
-// What a file of a layer has by being made, so that nothing need be said of it a second time: most belong to root and have a plain mode.
-// Blocking: for a Worker.
+// Tracks the owner and mode that new files get by default, so that chown and chmod can be skipped for most of a layer's
+// files. Blocks, so use it only in a Worker.
 
 import { lstatSync, readFileSync } from "node:fs";
 import { type DirFd, xattrsOf } from "./layer-files.ts";
@@ -8,7 +8,7 @@ const SETGID = 0o2000;
 const DEFAULT_ACL = "system.posix_acl_default";
 
 export class MadeFacts {
-  /** Invariant: false as soon as a directory may give what is made in it another group, or other permissions. */
+  /** Invariant: false once any directory may give new files a different group or different permissions. */
   #isPlain: boolean;
   readonly #umask: number;
 
@@ -22,12 +22,12 @@ export class MadeFacts {
     this.#isPlain = isRoot && gid === 0 && (mode & SETGID) === 0 && !xattrsOf(root, ".").has(DEFAULT_ACL);
   }
 
-  /** To be told of each directory that is not as it was made. */
-  directory(facts: { readonly mode: number; readonly xattrs?: ReadonlyMap<string, unknown> }): void {
-    if ((facts.mode & SETGID) !== 0 || facts.xattrs?.has(DEFAULT_ACL) === true) this.#isPlain = false;
+  /** Call this for every directory whose mode or xattrs are set. */
+  directory(metadata: { readonly mode: number; readonly xattrs?: ReadonlyMap<string, unknown> }): void {
+    if ((metadata.mode & SETGID) !== 0 || metadata.xattrs?.has(DEFAULT_ACL) === true) this.#isPlain = false;
   }
 
-  /** Whether a file that was made with its mode has it, and its owner. */
+  /** Whether a file that was created with its mode already has the right mode and owner. */
   hasAll(file: { readonly uid: number; readonly gid: number; readonly mode: number }): boolean {
     return this.#isPlain && file.uid === 0 && file.gid === 0 && (file.mode & (this.#umask | 0o7000)) === 0;
   }

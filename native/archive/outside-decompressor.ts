@@ -1,4 +1,4 @@
-// Undoes compressions that Node does not know, by the machine's own programs, as Docker does for xz.
+// Decompresses formats that Node does not support by running the host's binaries, as Docker does for xz.
 
 import { spawn } from "node:child_process";
 import { once } from "node:events";
@@ -9,18 +9,18 @@ export type OutsideCompression = "bzip2" | "xz";
 
 interface Program {
   readonly args: readonly string[];
-  /** By the name that Debian and its kin have for it. */
+  /** The Debian package name. */
   readonly package: string;
 }
 
 const PROGRAMS: Readonly<Record<OutsideCompression, Program>> = {
   bzip2: { args: ["-dc"], package: "bzip2" },
-  // What asks for more memory was not made by a packer's own settings.
+  // No xz preset needs more memory than this.
   xz: { args: ["-dc", "--memlimit-decompress=1GiB"], package: "xz-utils" },
 };
 const ERROR_LENGTH_MAX = 500;
 
-/** Throws FailedPrecondition where the program is missing, InvalidArgument for damaged data. `path`: where programs are looked for. */
+/** Throws FailedPrecondition if the binary is not in `path`, and InvalidArgument for corrupt data. */
 export async function* byProgram(
   source: AsyncIterable<Uint8Array>,
   compression: OutsideCompression,
@@ -33,13 +33,13 @@ export async function* byProgram(
     throw missing(compression, error);
   }
   const closed = once(child, "close") as Promise<[code: number | null]>;
-  let complaint = "";
+  let stderrText = "";
   child.stderr.on("data", (text: Buffer) => {
-    complaint = (complaint + text.toString("utf8")).slice(0, ERROR_LENGTH_MAX);
+    stderrText = (stderrText + text.toString("utf8")).slice(0, ERROR_LENGTH_MAX);
   });
   let sourceError: Error | undefined;
   pipeline(Readable.from(source), child.stdin, (error) => {
-    // A program that has seen enough closes its input, and says itself why.
+    // EPIPE means that the process stopped reading, and it reports the reason itself.
     if (error?.code !== "EPIPE") sourceError = error ?? undefined;
   });
   try {
@@ -49,7 +49,7 @@ export async function* byProgram(
     if (code !== 0)
       throw new SwarmError(
         "InvalidArgument",
-        `The archive's ${compression} data is damaged or cut off: ${complaint.trim() || `${compression} ended with ${code}`}.`,
+        `corrupt or truncated ${compression} data in archive: ${stderrText.trim() || `${compression} exited with code ${code}`}`,
       );
   } finally {
     child.kill("SIGKILL");
@@ -58,10 +58,11 @@ export async function* byProgram(
 
 function missing(compression: OutsideCompression, cause: unknown): SwarmError {
   if ((cause as NodeJS.ErrnoException).code !== "ENOENT")
-    return new SwarmError("Internal", `${compression} cannot be started: ${errorText(cause)}`, { cause });
+    return new SwarmError("Internal", `failed to start ${compression}: ${errorText(cause)}`, { cause });
   return new SwarmError(
     "FailedPrecondition",
-    `The archive is compressed with ${compression}, and this machine has no program for it: install the package ${PROGRAMS[compression].package}, or decompress the archive first.`,
+    `the archive is compressed with ${compression}, which is not installed on this host: ` +
+      `install the package ${PROGRAMS[compression].package}, or decompress the archive first`,
     { cause },
   );
 }

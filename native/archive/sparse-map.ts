@@ -1,4 +1,5 @@
-// Where a file with holes has data, and how a tar says so (PAX, GNU's form 1.0). Blocking: for a Worker.
+// Finds the data regions of a sparse file and encodes them in GNU's PAX 1.0 sparse format. Blocks, so use it only in a
+// Worker.
 
 import type { BigIntStats } from "node:fs";
 import { padded } from "../../proto/base/tar-blocks.ts";
@@ -8,7 +9,10 @@ import type { SparsePiece } from "./tar-sparse.ts";
 
 const SEEK_DATA = 3;
 const SEEK_HOLE = 4;
-/** Smaller holes are written out: not every tool passes such a layer on. A lastlog with a large user id has hundreds of times this. */
+/**
+ * Files with less hole space are written in full, because some tools cannot handle sparse layers. A lastlog with a
+ * large UID has hundreds of times this much.
+ */
 export const HOLES_BYTES_MIN: number = 1024 ** 3;
 
 const lseek = libc<(fd: number, offset: number, whence: number) => number>(
@@ -17,12 +21,12 @@ const lseek = libc<(fd: number, offset: number, whence: number) => number>(
 
 export interface SparseMap {
   readonly pieces: readonly SparsePiece[];
-  /** Whole blocks, before the data. */
+  /** The encoded map, padded to whole blocks. It precedes the data. */
   readonly text: Uint8Array;
   readonly pax: Readonly<Record<string, string>>;
 }
 
-/** Undefined for a file that is better written whole. */
+/** Returns undefined if the file should be written in full. */
 export function sparseMapOf(fd: number, stat: BigIntStats): SparseMap | undefined {
   if (stat.size - stat.blocks * 512n < HOLES_BYTES_MIN) return undefined;
   const size = Number(stat.size);
@@ -30,7 +34,7 @@ export function sparseMapOf(fd: number, stat: BigIntStats): SparseMap | undefine
   for (let end = 0; end < size;) {
     const position = lseek(fd, end, SEEK_DATA);
     if (position >= size || (position < 0 && errnoName(lastErrno()) === "ENXIO")) break;
-    end = Math.min(size, check(lseek(fd, position, SEEK_HOLE), "cannot find the holes of a file"));
+    end = Math.min(size, check(lseek(fd, position, SEEK_HOLE), "cannot find the holes in a sparse file"));
     if (pieces.push({ position, length: end - position }) >= TAR_LIMITS.sparsePiecesMax) return undefined;
   }
   return sparseMap(pieces, size);

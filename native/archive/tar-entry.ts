@@ -1,5 +1,5 @@
-// What a tar archive is made of, as the reader tells it, and the bounds it holds an archive to. Names are byte strings:
-// JavaScript strings in which each character is one byte (latin1), because a file name on Linux need not be UTF-8.
+// The types and limits of the tar reader. Names are byte strings, which are JavaScript strings with one character per
+// byte (latin1), because Linux file names need not be UTF-8.
 
 import { SwarmError } from "../../proto/base/errors.ts";
 
@@ -7,45 +7,45 @@ export type TarKind = "file" | "directory" | "symlink" | "hardlink" | "character
 
 export interface TarEntry {
   readonly kind: TarKind;
-  /** Byte string, as stored: may be absolute, may hold "..". Never empty, never with a NUL. */
+  /** A byte string, as stored. It may be absolute or contain "..", but is never empty and has no NUL. */
   readonly path: string;
-  /** Byte string; target of a symlink or hardlink, else "". */
+  /** The target of a symlink or hardlink as a byte string, otherwise "". */
   readonly linkPath: string;
-  /** Length of the file once expanded; 0 for all else. */
+  /** The expanded size of a file, or 0 for other types. */
   readonly sizeBytes: number;
-  /** The data calls leave holes; the file's end may be one. */
+  /** If true, the data() calls leave holes, possibly at the end of the file. */
   readonly sparse: boolean;
   /** Permission bits with setuid, setgid and sticky. */
   readonly mode: number;
   readonly uid: number;
   readonly gid: number;
-  /** Nanoseconds since 1970. */
+  /** Nanoseconds since the Unix epoch. */
   readonly mtimeNs: bigint;
   readonly deviceMajor: number;
   readonly deviceMinor: number;
-  /** SCHILY.xattr.*, by the attribute's name (a byte string). */
+  /** The SCHILY.xattr.* records, keyed by attribute name (a byte string). */
   readonly xattrs: ReadonlyMap<string, Uint8Array>;
-  /** Where its header begins in the archive, in bytes. */
+  /** The byte offset of the header in the archive. */
   readonly offset: number;
-  /** Where its content begins in the archive, in bytes. For a sparse file: its first piece. */
+  /** The byte offset of the content in the archive. For a sparse file, this is its first data region. */
   readonly dataOffset: number;
 }
 
-/** Takes what the reader finds, in the archive's order: entry, its data (files only), end; and so on. */
+/** Receives each entry in archive order: entry(), then data() for files, then end(). */
 export interface TarSink {
   entry(entry: TarEntry): void;
-  /** A piece of the current file. `position` is where it goes in the file, in bytes. The bytes are valid during the call only. */
+  /** Receives a chunk of the current file at byte offset `position`. `bytes` is valid only during the call. */
   data(bytes: Uint8Array, position: number): void;
   end(): void;
 }
 
 export interface TarLimits {
-  /** One extended header, long name or sparse map. */
+  /** Applies to each extended header, long name or sparse map. */
   readonly headerBytesMax: number;
   readonly entriesMax: number;
-  /** The archive as a whole, uncompressed. */
+  /** Applies to the whole uncompressed archive. */
   readonly archiveBytesMax: number;
-  /** Pieces of one sparse file. */
+  /** The limit on data regions per sparse file. */
   readonly sparsePiecesMax: number;
 }
 
@@ -58,22 +58,20 @@ export const TAR_LIMITS: TarLimits = {
 
 export const TAR_BLOCK = 512;
 
-/** Length with its padding to whole blocks. */
+/** Rounds a length up to whole blocks. */
 export function padded(bytes: number): number {
   return Math.ceil(bytes / TAR_BLOCK) * TAR_BLOCK;
 }
 
-/** The error for an archive that is not what it should be: says what and where. */
 export function tarError(offset: number, what: string): SwarmError {
-  return new SwarmError("InvalidArgument", `The tar archive is damaged at byte ${offset}: ${what}.`);
+  return new SwarmError("InvalidArgument", `invalid tar archive at byte ${offset}: ${what}`);
 }
 
-/** The error for an archive beyond a bound. */
 export function tarTooLarge(offset: number, what: string): SwarmError {
-  return new SwarmError("ResourceExhausted", `The tar archive is refused at byte ${offset}: ${what}.`);
+  return new SwarmError("ResourceExhausted", `tar archive exceeds a limit at byte ${offset}: ${what}`);
 }
 
-/** A byte string as text for people, cut to a length that fits a message. */
+/** Quotes a byte string for an error message, truncating it if it is long. */
 export function shownName(name: string): string {
   const text = JSON.stringify(Buffer.from(name, "latin1").toString("utf8"));
   return text.length > 200 ? `${text.slice(0, 200)}..."` : text;

@@ -1,5 +1,5 @@
-// Reads a tar archive that arrives in pieces of any size: v7, ustar, star, GNU (long names, sparse) and PAX. Pure: bytes in,
-// calls on a sink out; no file, no clock. Whatever the bytes are, it either tells entries or throws SwarmError saying where.
+// A streaming tar parser for v7, ustar, star, GNU (long names, sparse files) and PAX. It does no I/O: it takes chunks
+// of any size and calls a sink. Malformed input always results in a SwarmError with the byte offset.
 
 import { assert } from "../../proto/base/assert.ts";
 import { decodeHeader, isZeroBlock, numberField, type TarHeader } from "./tar-header.ts";
@@ -17,11 +17,11 @@ import {
   type TarSink,
 } from "./tar-entry.ts";
 
-/** What the parser needs next: exactly so many bytes at once, or whatever is there up to a number. */
+/** The parser's next read: an exact number of bytes, or any available bytes up to a limit. */
 type Want = { readonly kind: "exact"; readonly bytes: number } | { readonly kind: "upTo"; readonly bytes: number };
 type Parse<T> = Generator<Want, T, Buffer>;
 
-/** Headers that came before the entry they describe. */
+/** Extended headers that apply to the next entry. */
 interface Pending {
   readonly records: PaxRecords | undefined;
   readonly longPath: string | undefined;
@@ -50,9 +50,9 @@ export class TarReader {
   #held: Buffer[] = [];
   #heldBytes = 0;
   #received = 0;
-  /** Bytes the parser has taken: where it is in the archive. */
+  /** The parser's byte offset in the archive. */
   #at = 0;
-  /** True where an archive may end. */
+  /** True at offsets where the archive may validly end. */
   #mayEnd = true;
   #entries = 0;
 
@@ -64,17 +64,17 @@ export class TarReader {
     this.#step(Buffer.alloc(0));
   }
 
-  /** Entries told so far. */
+  /** The number of entries read so far. */
   get entries(): number {
     return this.#entries;
   }
 
-  /** Takes the next bytes. Throws SwarmError when they are no tar; what the sink throws comes out as it is. */
+  /** Parses the next chunk. Throws SwarmError for invalid input. Errors from the sink propagate unchanged. */
   push(chunk: Uint8Array): void {
     let rest = Buffer.from(chunk.buffer, chunk.byteOffset, chunk.byteLength);
     this.#received += rest.length;
     if (this.#received > this.#limits.archiveBytesMax) {
-      throw tarTooLarge(this.#received, `it is longer than ${this.#limits.archiveBytesMax} bytes`);
+      throw tarTooLarge(this.#received, `longer than ${this.#limits.archiveBytesMax} bytes`);
     }
     while (rest.length > 0 && this.#want !== undefined) {
       if (this.#want.kind === "upTo") {
@@ -90,7 +90,7 @@ export class TarReader {
         this.#step(piece);
         continue;
       }
-      // The caller may use its buffer again: what is kept is copied.
+      // Copy the bytes, because the caller may reuse its buffer.
       this.#held.push(Buffer.from(piece));
       this.#heldBytes += piece.length;
       if (this.#heldBytes < this.#want.bytes) continue;
@@ -101,10 +101,10 @@ export class TarReader {
     }
   }
 
-  /** Says that no more bytes come. Throws SwarmError when the archive was cut off. */
+  /** Signals the end of the input. Throws SwarmError if the archive is truncated. */
   finish(): void {
     if (this.#want === undefined || (this.#mayEnd && this.#heldBytes === 0)) return;
-    throw tarError(this.#received, "it ends in the middle of an entry");
+    throw tarError(this.#received, "truncated in the middle of an entry");
   }
 
   #step(bytes: Buffer): void {
@@ -127,9 +127,9 @@ export class TarReader {
       const block = yield* this.#exact(TAR_BLOCK);
       this.#mayEnd = false;
       if (isZeroBlock(block)) {
-        if (pending !== NOTHING_PENDING) throw tarError(offset, "an extended header describes nothing");
+        if (pending !== NOTHING_PENDING) throw tarError(offset, "extended header is not followed by an entry");
         this.#mayEnd = true;
-        if (!isZeroBlock(yield* this.#exact(TAR_BLOCK))) throw tarError(offset, "an empty block is followed by more");
+        if (!isZeroBlock(yield* this.#exact(TAR_BLOCK))) throw tarError(offset, "unexpected data after an empty block");
         return;
       }
       const header = decodeHeader(block, offset);
@@ -140,8 +140,7 @@ export class TarReader {
           break;
         case "g":
           globals = merge(globals, decodePax(yield* this.#meta(header, offset), offset));
-          if (sizeOf(globals) > this.#limits.headerBytesMax)
-            throw tarTooLarge(offset, "its global headers are too long");
+          if (sizeOf(globals) > this.#limits.headerBytesMax) throw tarTooLarge(offset, "global headers are too long");
           break;
         case "L":
           pending = { ...pending, longPath: cString(yield* this.#meta(header, offset)) };
@@ -159,10 +158,10 @@ export class TarReader {
     }
   }
 
-  /** The body of a header that describes another. */
+  /** Reads the body of an extended header or long name. */
   *#meta(header: TarHeader, offset: number): Parse<Buffer> {
     if (header.size > this.#limits.headerBytesMax) {
-      throw tarTooLarge(offset, `an extended header is longer than ${this.#limits.headerBytesMax} bytes`);
+      throw tarTooLarge(offset, `extended header is longer than ${this.#limits.headerBytesMax} bytes`);
     }
     return Buffer.from((yield* this.#exact(padded(header.size))).subarray(0, header.size));
   }
@@ -172,26 +171,26 @@ export class TarReader {
     while (left > 0) left -= (yield { kind: "upTo", bytes: left }).length;
   }
 
-  /** One entry with its data. */
+  /** Reads one entry and its data. */
   *#member(
     header: TarHeader,
     context: { readonly globals: PaxRecords; readonly pending: Pending; readonly offset: number },
   ): Parse<void> {
     const { pending, offset } = context;
     if (++this.#entries > this.#limits.entriesMax) {
-      throw tarTooLarge(offset, `it has more than ${this.#limits.entriesMax} entries`);
+      throw tarTooLarge(offset, `more than ${this.#limits.entriesMax} entries`);
     }
     const records = pending.records === undefined ? context.globals : merge(context.globals, pending.records);
     let path = paxName(records, "path", offset) ?? pending.longPath ?? header.path;
     let kind = KINDS.get(header.type);
     if (kind === undefined)
-      throw tarError(offset, `${shownName(path)} is of an unknown type ${JSON.stringify(header.type)}`);
+      throw tarError(offset, `${shownName(path)} has unknown type ${JSON.stringify(header.type)}`);
     if (kind === "file" && header.oldType && path.endsWith("/")) kind = "directory";
     const linkPath =
       kind === "symlink" || kind === "hardlink"
         ? (paxName(records, "linkpath", offset) ?? pending.longLink ?? header.linkPath)
         : "";
-    // Only files carry data, whatever the size field of the others says.
+    // Only files have data. The size field of other types is ignored.
     const stored = kind === "file" ? (paxNumber(records, "size", offset) ?? header.size) : 0;
     let sizeBytes = stored;
     let dataBytes = stored;
@@ -210,7 +209,7 @@ export class TarReader {
       sizeBytes = paxNumber(records, "GNU.sparse.size", offset) ?? stored;
       pieces = recordSparsePieces(records.get("GNU.sparse.map") ?? Buffer.alloc(0), offset);
     }
-    if (path === "") throw tarError(offset, "an entry has no name");
+    if (path === "") throw tarError(offset, "entry has no name");
     if (sizeBytes < 0) throw tarError(offset, `the size of ${shownName(path)} is negative`);
     if (pieces !== undefined) {
       checkPieces(pieces, { sizeBytes, dataBytes, offset, piecesMax: this.#limits.sparsePiecesMax });
@@ -238,28 +237,28 @@ export class TarReader {
     let done = 0;
     while (done < piece.length) {
       const bytes = yield { kind: "upTo", bytes: piece.length - done };
-      assert(bytes.length > 0, "the reader feeds its parser only with bytes");
+      assert(bytes.length > 0, "the parser is never given an empty chunk");
       this.#sink.data(bytes, piece.position + done);
       done += bytes.length;
     }
   }
 
-  /** The map of the old GNU form: four pieces in the header, 21 in each further block. */
+  /** Reads an old GNU sparse map, which has four regions in the header and 21 in each extension block. */
   *#oldSparseMap(header: Buffer, offset: number): Parse<SparsePiece[]> {
     const pieces = oldSparsePieces(header, { at: 386, count: 4, offset });
     let goesOn = header[482] !== 0;
     while (goesOn) {
-      if (pieces.length > this.#limits.sparsePiecesMax) throw tarTooLarge(offset, "a sparse file has too many pieces");
+      if (pieces.length > this.#limits.sparsePiecesMax) throw tarTooLarge(offset, "sparse file has too many regions");
       const block = yield* this.#exact(TAR_BLOCK);
       const found = oldSparsePieces(block, { at: 0, count: 21, offset });
       goesOn = block[504] !== 0;
-      if (goesOn && found.length === 0) throw tarError(offset, "the map of a sparse file has an empty block");
+      if (goesOn && found.length === 0) throw tarError(offset, "sparse map has an empty block");
       pieces.push(...found);
     }
     return pieces;
   }
 
-  /** The map of the PAX 1.0 form, which is the first part of the data. */
+  /** Reads a PAX 1.0 sparse map, which is stored at the start of the data. */
   *#sparseMapBlocks(
     dataBytes: number,
     offset: number,
@@ -269,11 +268,11 @@ export class TarReader {
       const pieces = text.take(yield* this.#exact(TAR_BLOCK));
       if (pieces !== undefined) return { pieces, bytes };
     }
-    throw tarError(offset, "the map of a sparse file is cut off");
+    throw tarError(offset, "sparse map is truncated");
   }
 }
 
-/** Records over records; an empty one takes the key away, except that an extended attribute may be empty. */
+/** Merges `over` into `base`. An empty value deletes the key, except for xattrs, which may be empty. */
 function merge(base: PaxRecords, over: PaxRecords): PaxRecords {
   const merged = new Map(base);
   for (const [key, value] of over) {
@@ -294,7 +293,7 @@ function cString(bytes: Buffer): string {
   return bytes.toString("latin1", 0, end < 0 ? bytes.length : end);
 }
 
-/** The largest user and group id of Linux; the one above means "leave as it is" to chown. */
+/** The largest Linux UID or GID. The next value means "do not change" to chown. */
 const ID_MAX = 0xffff_fffe;
 
 function owner(header: TarHeader, records: PaxRecords, offset: number): { readonly uid: number; readonly gid: number } {
@@ -302,7 +301,7 @@ function owner(header: TarHeader, records: PaxRecords, offset: number): { readon
     paxNumber(records, "uid", offset) ?? numberField(header.block, { at: 108, length: 8, offset, what: "user id" });
   const gid =
     paxNumber(records, "gid", offset) ?? numberField(header.block, { at: 116, length: 8, offset, what: "group id" });
-  if (uid < 0 || uid > ID_MAX || gid < 0 || gid > ID_MAX) throw tarError(offset, "a user or group id is out of range");
+  if (uid < 0 || uid > ID_MAX || gid < 0 || gid > ID_MAX) throw tarError(offset, "user or group id is out of range");
   return { uid, gid };
 }
 
@@ -319,7 +318,7 @@ function device(
   const deviceMajor = numberField(header.block, { at: 329, length: 8, offset, what: "device number" });
   const deviceMinor = numberField(header.block, { at: 337, length: 8, offset, what: "device number" });
   if (deviceMajor < 0 || deviceMajor > 0xfff || deviceMinor < 0 || deviceMinor > 0xfffff) {
-    throw tarError(offset, "a device number is out of range");
+    throw tarError(offset, "device number is out of range");
   }
   return { deviceMajor, deviceMinor };
 }

@@ -1,15 +1,15 @@
-// Maps of sparse files: the old GNU form (in the header), PAX 0.x (in a record) and PAX 1.0 (before the data).
+// Parses sparse file maps: old GNU (in the header), PAX 0.x (in a record) and PAX 1.0 (before the data).
 
 import { numberField } from "./tar-header.ts";
 import { TAR_BLOCK, tarError, tarTooLarge } from "./tar-entry.ts";
 
-/** A run of data; all between the pieces are holes. In bytes. */
+/** A data region, in bytes. The gaps between regions are holes. */
 export interface SparsePiece {
   readonly position: number;
   readonly length: number;
 }
 
-/** Pieces in one block of the old form: `count` slots from `at` on; a slot without a length field ends them. */
+/** Reads up to `count` old GNU regions starting at `at`, stopping at the first empty slot. */
 export function oldSparsePieces(
   block: Buffer,
   slots: { readonly at: number; readonly count: number; readonly offset: number },
@@ -26,14 +26,14 @@ export function oldSparsePieces(
   return pieces;
 }
 
-/** Pieces from a "GNU.sparse.map" record: "position,length,position,length". */
+/** Parses a "GNU.sparse.map" record, which has the form "position,length,position,length". */
 export function recordSparsePieces(record: Buffer, offset: number): SparsePiece[] {
   const text = record.toString("latin1");
   const numbers = text === "" ? [] : text.split(",").map((digits) => decimal(digits, offset));
   return pairs(numbers, offset);
 }
 
-/** Reads the map of the 1.0 form, a line per number, block by block. */
+/** Parses a PAX 1.0 map, which has one number per line, a block at a time. */
 export class SparseMapText {
   readonly #offset: number;
   readonly #piecesMax: number;
@@ -45,12 +45,12 @@ export class SparseMapText {
     this.#piecesMax = options.piecesMax;
   }
 
-  /** Takes one more block; the pieces once the map is whole, undefined when it goes on. */
+  /** Parses one more block. Returns the regions once the map is complete, and undefined until then. */
   take(block: Buffer): SparsePiece[] | undefined {
     for (const byte of block.subarray(0, TAR_BLOCK)) {
       if (byte !== 0x0a) {
         this.#line += String.fromCharCode(byte);
-        if (this.#line.length > 20) throw tarError(this.#offset, "the map of a sparse file is not made of numbers");
+        if (this.#line.length > 20) throw tarError(this.#offset, "sparse map contains an invalid number");
         continue;
       }
       this.#numbers.push(decimal(this.#line, this.#offset));
@@ -63,7 +63,7 @@ export class SparseMapText {
   }
 }
 
-/** Throws SwarmError unless the pieces rise, stay inside the file and hold exactly the data that follows. */
+/** Throws SwarmError unless the regions are in order, fit in the file and add up to the stored data. */
 export function checkPieces(
   pieces: readonly SparsePiece[],
   file: { readonly sizeBytes: number; readonly dataBytes: number; readonly offset: number; readonly piecesMax: number },
@@ -72,27 +72,26 @@ export function checkPieces(
   let end = 0;
   let data = 0;
   for (const piece of pieces) {
-    if (piece.position < end || piece.length < 0)
-      throw tarError(file.offset, "the map of a sparse file is out of order");
+    if (piece.position < end || piece.length < 0) throw tarError(file.offset, "sparse map is out of order");
     end = piece.position + piece.length;
     data += piece.length;
-    if (end > file.sizeBytes) throw tarError(file.offset, "the map of a sparse file goes beyond its end");
+    if (end > file.sizeBytes) throw tarError(file.offset, "sparse map extends past the end of the file");
   }
-  if (data !== file.dataBytes) throw tarError(file.offset, "the map of a sparse file does not match its data");
+  if (data !== file.dataBytes) throw tarError(file.offset, "sparse map does not match the file's data");
 }
 
 function tooMany(offset: number): Error {
-  return tarTooLarge(offset, "a sparse file has too many pieces");
+  return tarTooLarge(offset, "sparse file has too many regions");
 }
 
 function decimal(digits: string, offset: number): number {
   const value = /^[0-9]{1,16}$/.test(digits) ? Number(digits) : NaN;
-  if (!Number.isSafeInteger(value)) throw tarError(offset, "the map of a sparse file is not made of numbers");
+  if (!Number.isSafeInteger(value)) throw tarError(offset, "sparse map contains an invalid number");
   return value;
 }
 
 function pairs(numbers: readonly number[], offset: number): SparsePiece[] {
-  if (numbers.length % 2 !== 0) throw tarError(offset, "the map of a sparse file has half a piece");
+  if (numbers.length % 2 !== 0) throw tarError(offset, "sparse map has an incomplete region");
   const pieces: SparsePiece[] = [];
   for (let index = 0; index < numbers.length; index += 2) {
     pieces.push({ position: numbers[index] ?? 0, length: numbers[index + 1] ?? 0 });

@@ -1,5 +1,5 @@
-// Packs a tree of files as a tar, the same bytes for the same tree. The tree may change meanwhile: no link is followed, what goes away
-// is left out, and a file keeps the length that it had when its turn came. Blocking: for a Worker.
+// Packs a directory tree into a deterministic tar. The tree may change concurrently: symlinks are not followed, deleted
+// files are skipped, and each file is packed at the size it had when it was opened. Blocks, so use it only in a Worker.
 
 import { type BigIntStats, closeSync, openSync, readSync } from "node:fs";
 import { SwarmError } from "../../proto/base/errors.ts";
@@ -13,33 +13,33 @@ import { sparseMapOf } from "./sparse-map.ts";
 
 const READ_BYTES = 256 * 1024;
 const SECOND_NS = 1_000_000_000n;
-/** With these a folder means something only to the overlay that wrote it. */
+/** With these xattrs, an upper directory is meaningful only to the overlay mount that wrote it. */
 const BORROWING = ["trusted.overlay.metacopy", "trusted.overlay.redirect"];
 
 export interface PackOptions {
-  /** Whiteouts and opaque directories leave overlayfs' form, and times keep their fractions. */
+  /** Converts overlayfs whiteouts and opaque directories to OCI format, and keeps sub-second mtimes. */
   readonly isLayer: boolean;
-  /** Later times become this one. */
+  /** Later mtimes are clamped to this one. */
   readonly latestS?: number | undefined;
-  /** Paths in the archive. */
+  /** Archive paths to exclude. */
   readonly without?: ReadonlySet<string>;
 }
 
 interface Place {
   readonly name: string;
-  /** In the archive; "" for a directory whose entries stand there without a prefix. */
+  /** The path in the archive, or "" for a directory whose entries have no prefix. */
   readonly path: string;
 }
 
 type Member = Omit<TarMember, "data"> & { readonly size: number };
-/** Each is valid until the next is asked for. */
+/** Each chunk is valid until the next is requested. */
 type Pieces = Generator<Uint8Array, void, undefined>;
 
 export class TreePacker {
   fileBytes = 0;
   entries = 0;
   readonly #options: PackOptions;
-  /** Files with several names, by device and inode: where the first is. */
+  /** Maps the device and inode of a hardlinked file to its first path in the archive. */
   readonly #linked = new Map<string, string>();
   readonly #buffer = Buffer.alloc(READ_BYTES);
 
@@ -52,7 +52,7 @@ export class TreePacker {
     yield TAR_END;
   }
 
-  /** Without an entry for the directory itself. */
+  /** Packs a directory's contents without an entry for the directory itself. */
   *packContent(dir: DirFd): Pieces {
     for (const name of namesIn(dir, 0)) yield* this.#entry(dir, { name, path: name }, 1);
     yield TAR_END;
@@ -60,7 +60,7 @@ export class TreePacker {
 
   *#entry(dir: DirFd, { name, path }: Place, depth: number): Pieces {
     using held = this.#options.without?.has(path) === true ? undefined : holdEntry(dir, name);
-    // Sockets are nobody's without the process that listens.
+    // A socket is useless without its listening process.
     if (held === undefined || held.stat.isSocket()) return;
     this.entries++;
     const { isLayer } = this.#options;
@@ -72,9 +72,10 @@ export class TreePacker {
     if (isLayer && BORROWING.some((attribute) => xattrs.has(attribute)))
       throw new SwarmError(
         "FailedPrecondition",
-        `${shownName(path)} was written by an overlay with metacopy or redirect_dir on, and cannot go into a layer; export the container instead.`,
+        `cannot add ${shownName(path)} to a layer: it was written by overlayfs with metacopy or redirect_dir enabled; ` +
+          "export the container instead",
       );
-    const member = { path, size: 0, ...this.#facts(held.stat, xattrs) };
+    const member = { path, size: 0, ...this.#metadata(held.stat, xattrs) };
     if (!held.stat.isDirectory()) {
       yield* this.#leaf(held, member);
       return;
@@ -92,7 +93,7 @@ export class TreePacker {
     const inode = `${stat.dev}:${stat.ino}`;
     const first = stat.nlink > 1n ? this.#linked.get(inode) : undefined;
     if (stat.nlink > 1n && first === undefined) this.#linked.set(inode, member.path);
-    // With owner and mode: Docker sets those of a link on the file.
+    // Include owner and mode, because Docker applies a hardlink's metadata to the file.
     if (first !== undefined) yield memberHeader({ ...member, type: "1", linkPath: first });
     else if (stat.isFile()) yield* this.#file(held, { ...member, size: Number(stat.size) });
     else if (stat.isSymbolicLink()) yield memberHeader({ ...member, type: "2", linkPath: readLink(held.fd, "") ?? "" });
@@ -133,14 +134,14 @@ export class TreePacker {
     }
   }
 
-  #facts(stat: BigIntStats, xattrs: ReadonlyMap<string, Buffer>): Omit<TarMember, "data" | "path"> {
+  #metadata(stat: BigIntStats, xattrs: ReadonlyMap<string, Buffer>): Omit<TarMember, "data" | "path"> {
     const pax: Record<string, string | Uint8Array> = {};
     const { isLayer, latestS = Infinity } = this.#options;
     const mtimeNs = stat.mtimeNs / SECOND_NS >= latestS ? BigInt(latestS) * SECOND_NS : stat.mtimeNs;
     const rest = ((mtimeNs % SECOND_NS) + SECOND_NS) % SECOND_NS;
     if (isLayer && rest > 0n) pax["mtime"] = timeText(mtimeNs);
     for (const [attribute, value] of xattrs) {
-      // Docker's client fails where it cannot set one, so that copies have only the one that its daemon sends.
+      // Docker's CLI fails if it cannot set an xattr, so copies carry only the one that dockerd sends.
       const isKept = isLayer
         ? !/^(trusted|user)\.overlay\.|^security\.selinux$/.test(attribute)
         : attribute === "security.capability";
@@ -151,7 +152,7 @@ export class TreePacker {
   }
 }
 
-/** Seconds with their fraction. */
+/** Formats nanoseconds as fractional seconds. */
 function timeText(ns: bigint): string {
   const digits = (ns < 0n ? -ns : ns).toString().padStart(10, "0");
   return `${ns < 0n ? "-" : ""}${digits.slice(0, -9)}.${digits.slice(-9)}`;

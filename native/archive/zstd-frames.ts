@@ -1,15 +1,15 @@
-// Where the frames of zstd data end (RFC 8878, section 3.1). Tools write many after each other, so that single files can be found
-// again in a layer; Node's decompressor takes the end of a frame for the end of everything, unless its input ends there too.
+// Finds frame boundaries in zstd data (RFC 8878, section 3.1). Some tools write many frames to make a layer seekable,
+// and Node's decompressor stops at the end of a frame unless the input chunk ends there too.
 
 import { SwarmError } from "../../proto/base/errors.ts";
 
 const MAGIC = 0xfd2fb528;
-/** The last digit may be any: a frame for others than the decompressor. */
+/** The magic number of a skippable frame. The last hex digit can be any value. */
 const SKIPPABLE = 0x184d2a50;
 
 type Field = "magic" | "length" | "skipped" | "descriptor" | "header" | "block" | "data" | "checksum";
 
-/** The same bytes in pieces that reach over no frame's end. Throws InvalidArgument for data that ends within a frame. */
+/** Re-chunks the input so that no chunk spans two frames. Throws InvalidArgument if the last frame is truncated. */
 export async function* zstdFrames(source: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
   const frames = new Frames();
   for await (const chunk of source) {
@@ -22,29 +22,29 @@ export async function* zstdFrames(source: AsyncIterable<Uint8Array>): AsyncGener
     }
     if (begin < chunk.length) yield chunk.subarray(begin);
   }
-  if (!frames.isBetween) throw damaged("it ends within a frame");
+  if (!frames.isBetween) throw damaged("unexpected end of frame");
 }
 
 function damaged(why: string): SwarmError {
-  return new SwarmError("InvalidArgument", `The archive's zstd data is damaged or cut off: ${why}.`);
+  return new SwarmError("InvalidArgument", `corrupt or truncated zstd data in archive: ${why}`);
 }
 
-/** Walks from field to field. Invariant: a field that is entered has at least one byte to come. */
+/** A state machine over frame fields. Invariant: the current field has at least one byte left. */
 class Frames {
   #field: Field = "magic";
   #left = 4;
-  /** Of the field so far, little-endian; of short ones only. */
+  /** The little-endian value read so far. Only short fields are accumulated. */
   #value = 0;
   #place = 1;
   #hasChecksum = false;
   #isLastBlock = false;
 
-  /** A frame has ended, or none has begun. */
+  /** True before the first frame and between frames. */
   get isBetween(): boolean {
     return this.#field === "magic" && this.#left === 4;
   }
 
-  /** Takes bytes up to the end of a field at most. Answers how many. */
+  /** Consumes bytes up to the end of the current field and returns the count. */
   take(chunk: Uint8Array, at: number): number {
     const count = Math.min(this.#left, chunk.length - at);
     if (this.#field !== "data" && this.#field !== "skipped" && this.#field !== "header") {
@@ -71,7 +71,7 @@ class Frames {
       case "magic":
         if (value === MAGIC) this.#enter("descriptor", 1);
         else if (value - (value % 16) === SKIPPABLE) this.#enter("length", 4);
-        else throw damaged("what follows a frame is none");
+        else throw damaged("unexpected data after a frame");
         return;
       case "length":
         this.#enter("skipped", value);
@@ -85,7 +85,7 @@ class Frames {
         return;
       case "block":
         this.#isLastBlock = (value & 1) !== 0;
-        // One byte that is repeated so often, or so many.
+        // An RLE block stores one byte. Other blocks store as many as their size field says.
         this.#enter("data", ((value >> 1) & 3) === 1 ? 1 : value >> 3);
         return;
       case "data":
@@ -100,7 +100,7 @@ class Frames {
   }
 }
 
-/** Window, dictionary and size of the content, as the descriptor says which there are. */
+/** The total size of the window, dictionary ID and content size fields that the descriptor declares. */
 function headerLength(descriptor: number): number {
   const isSingleSegment = (descriptor & 0x20) !== 0;
   const sizeFlag = descriptor >> 6;

@@ -1,11 +1,10 @@
-// Which devices the processes of a v2 cgroup may use: the rules of a runtime-spec document as a small eBPF program
-// (BPF_PROG_TYPE_CGROUP_DEVICE; Linux's Documentation/bpf/standardization, include/uapi/linux/bpf.h). Pure; bpf-devices.ts
-// loads it.
+// Compiles OCI device rules to an eBPF program for cgroup v2 (BPF_PROG_TYPE_CGROUP_DEVICE). See the kernel's
+// Documentation/bpf/standardization and include/uapi/linux/bpf.h. bpf-devices.ts loads the result.
 
 import { SwarmError } from "../../proto/base/errors.ts";
 import type { SpecDeviceRule } from "../container/runtime-spec.ts";
 
-/** Instructions of a program; the verifier takes far more, but a container with this many rules is a mistake. */
+/** The verifier accepts far more instructions, but a container with this many rules is a mistake. */
 const INSTRUCTIONS_MAX = 4096;
 
 const ACCESS_BITS: Readonly<Record<string, number>> = { m: 1, r: 2, w: 4 };
@@ -26,7 +25,7 @@ const EXIT = 0x95;
 const R_RESULT = 0;
 const R_CONTEXT = 1;
 const R_TYPE = 2;
-/** What was asked for and is not yet allowed by a rule. */
+/** The requested access bits that no rule has allowed yet. */
 const R_WANTED = 3;
 const R_MAJOR = 4;
 const R_MINOR = 5;
@@ -41,8 +40,8 @@ interface Instruction {
 }
 
 /**
- * The program for `rules`, as the kernel takes it (8 bytes per instruction). For each kind of access the last rule that names
- * the device decides; what no rule allows is denied.
+ * Returns the program in the kernel's format, 8 bytes per instruction. For each access type the last matching rule
+ * wins, and the default is to deny.
  */
 export function compileDeviceRules(rules: readonly SpecDeviceRule[]): Uint8Array {
   const program: Instruction[] = [
@@ -56,7 +55,7 @@ export function compileDeviceRules(rules: readonly SpecDeviceRule[]): Uint8Array
     ...verdict(0),
   ];
   if (program.length > INSTRUCTIONS_MAX)
-    throw new SwarmError("InvalidArgument", `${rules.length} device rules are too many for one container`);
+    throw new SwarmError("InvalidArgument", `too many device rules for one container: ${rules.length}`);
   const bytes = new DataView(new ArrayBuffer(program.length * 8));
   program.forEach(({ code, to, from = 0, offset = 0, value = 0 }, index) => {
     bytes.setUint8(index * 8, code);
@@ -74,7 +73,7 @@ function verdict(allowed: 0 | 1): readonly Instruction[] {
   ];
 }
 
-/** Rules are laid out from the last to the first. An allowing rule takes its bits off what is wanted; a denying one ends it. */
+/** Rules are emitted last to first. An allow rule clears its bits from the request, and a deny rule exits. */
 function ruleCode(rule: SpecDeviceRule): readonly Instruction[] {
   const bits = Array.from(rule.access ?? "rwm").reduce((sum, letter) => sum | accessBit(letter), 0);
   const body: readonly Instruction[] = rule.allow
@@ -98,13 +97,13 @@ function ruleCode(rule: SpecDeviceRule): readonly Instruction[] {
           [R_MAJOR, rule.major],
           [R_MINOR, rule.minor],
         ];
-  const asked = tests.filter(([, value]) => value !== undefined && value >= 0);
+  const requested = tests.filter(([, value]) => value !== undefined && value >= 0);
   return [
-    ...asked.map(([register, value], index) => ({
+    ...requested.map(([register, value], index) => ({
       code: JUMP_UNLESS_EQUAL,
       to: register,
       value: value ?? 0,
-      offset: asked.length - index - 1 + body.length,
+      offset: requested.length - index - 1 + body.length,
     })),
     ...body,
   ];
@@ -113,5 +112,5 @@ function ruleCode(rule: SpecDeviceRule): readonly Instruction[] {
 function accessBit(letter: string): number {
   const bit = ACCESS_BITS[letter];
   if (bit !== undefined) return bit;
-  throw new SwarmError("InvalidArgument", `device access ${JSON.stringify(letter)} is not one of r, w and m`);
+  throw new SwarmError("InvalidArgument", `invalid device access ${JSON.stringify(letter)}: must be r, w or m`);
 }

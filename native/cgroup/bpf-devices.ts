@@ -1,4 +1,4 @@
-// Puts a device program on a v2 cgroup with bpf(2), through koffi. The program itself is bpf-device-program.ts's.
+// Loads the device program from bpf-device-program.ts and attaches it to a v2 cgroup with bpf(2).
 
 import { closeSync, openSync } from "node:fs";
 import * as koffi from "koffi";
@@ -15,9 +15,9 @@ const BPF_PROG_GET_FD_BY_ID = 13;
 const BPF_PROG_QUERY = 16;
 const BPF_PROG_TYPE_CGROUP_DEVICE = 15;
 const BPF_CGROUP_DEVICE = 6;
-/** Groups below may add filters of their own; all of them must then allow. */
+/** Child cgroups may add their own filters, and all filters must then allow an access. */
 const BPF_F_ALLOW_MULTI = 2;
-/** The kernel allows 64 programs per group and kind. */
+/** The kernel allows 64 programs per cgroup and attach type. */
 const PROGRAMS_MAX = 64;
 const LOG_BYTES = 65_536;
 
@@ -27,23 +27,23 @@ type Syscall = (number: number, command: number, attributes: Uint8Array, size: n
 let declared: Syscall | undefined;
 
 /**
- * Issues bpf(2); the answer is negative when it failed. `attributes` holds addresses of `referred`, which must not be
- * collected before the call returns.
+ * Calls bpf(2) and returns a negative number on failure. `attributes` contains pointers into `referred`, which must not
+ * be garbage collected before the call returns.
  */
 function bpf(command: number, attributes: Buffer, referred: readonly Uint8Array[] = []): number {
   declared ??= libc<Syscall>("long syscall(long number, long command, void *attributes, long size)");
   const number = SYSCALL_BPF[process.arch];
   if (number === undefined)
-    throw new SwarmError("FailedPrecondition", `device rules cannot be set on ${process.arch} machines`);
+    throw new SwarmError("FailedPrecondition", `device rules are not supported on ${process.arch}`);
   const result = declared(number, command, attributes, attributes.length);
   assert(
     referred.every((data) => data.length > 0),
-    "memory that bpf(2) reads is not empty",
+    "buffers passed to bpf(2) are not empty",
   );
   return result;
 }
 
-/** Puts `rules` on the v2 cgroup folder `dir`, in place of filters attached before. They go with the folder. */
+/** Replaces the device filters of the v2 cgroup at `dir`. The kernel drops them when the cgroup is removed. */
 export function attachDeviceFilter(dir: string, rules: readonly SpecDeviceRule[]): void {
   const group = openSync(dir, "r");
   try {
@@ -82,22 +82,22 @@ function load(program: Uint8Array): number {
   const fd = bpf(BPF_PROG_LOAD, attributes, [program, license]);
   if (fd >= 0) return fd;
   const errno = errnoName(lastErrno());
-  // Again with a log, which costs more and is of use only now.
+  // Retry with the verifier log, which is expensive and only useful after a failure.
   const log = Buffer.alloc(LOG_BYTES);
   attributes.writeUInt32LE(1, 24);
   attributes.writeUInt32LE(log.length, 28);
   attributes.writeBigUInt64LE(koffi.address(log), 32);
   const second = bpf(BPF_PROG_LOAD, attributes, [program, license, log]);
   if (second >= 0) return second;
-  const said = log.toString("latin1", 0, log.indexOf(0)).trim();
+  const verifierLog = log.toString("latin1", 0, log.indexOf(0)).trim();
   throw new SwarmError(
     errno === "EPERM" ? "PermissionDenied" : "Internal",
-    `the kernel refused the program for device rules (${errno})${said === "" ? "" : `: ${said}`}`,
+    `the kernel rejected the device filter program (${errno})${verifierLog === "" ? "" : `: ${verifierLog}`}`,
     { details: { errno } },
   );
 }
 
-/** Ids of the device programs attached to a group itself. */
+/** Returns the IDs of the device programs attached directly to a cgroup. */
 function attachedTo(group: number): readonly number[] {
   const ids = Buffer.alloc(PROGRAMS_MAX * 4);
   const attributes = Buffer.alloc(32);
@@ -105,7 +105,7 @@ function attachedTo(group: number): readonly number[] {
   attributes.writeUInt32LE(BPF_CGROUP_DEVICE, 4);
   attributes.writeBigUInt64LE(koffi.address(ids), 16);
   attributes.writeUInt32LE(PROGRAMS_MAX, 24);
-  check(bpf(BPF_PROG_QUERY, attributes, [ids]), "asking for the device rules of a cgroup");
+  check(bpf(BPF_PROG_QUERY, attributes, [ids]), "querying the device rules of a cgroup");
   const count = attributes.readUInt32LE(24);
   return Array.from({ length: count }, (_, index) => ids.readUInt32LE(index * 4));
 }
@@ -115,7 +115,7 @@ function detach({ group, id }: { readonly group: number; readonly id: number }):
   attributes.writeUInt32LE(id, 0);
   const program = check(bpf(BPF_PROG_GET_FD_BY_ID, attributes), "opening the device rules of a cgroup");
   try {
-    check(bpf(BPF_PROG_DETACH, attachment({ group, program, flags: 0 })), "taking device rules off a cgroup");
+    check(bpf(BPF_PROG_DETACH, attachment({ group, program, flags: 0 })), "detaching device rules from a cgroup");
   } finally {
     closeSync(program);
   }

@@ -1,11 +1,11 @@
-// Where a further process of a container goes when the container manages control groups itself, as systemd and container engines
-// do: a v2 group that hands controllers down takes no process.
+// Chooses the cgroup for an exec when the container manages cgroups itself, as systemd and container engines do. A v2
+// cgroup that has enabled controllers for its children cannot contain processes.
 
 import { join } from "node:path";
 import { readControl } from "./cgroup-files.ts";
 import type { Cgroup } from "./cgroup-types.ts";
 
-/** The folder of the group below `cgroup` that process `pid` has moved to; undefined where `cgroup` itself will do. */
+/** Returns the directory of the child cgroup that `pid` has moved to, or undefined if `cgroup` itself can be used. */
 export function execGroup(cgroup: Cgroup | undefined, pid: number): string | undefined {
   if (cgroup?.v2Dir === undefined || (readControl(cgroup.v2Dir, "cgroup.subtree_control") ?? "") === "")
     return undefined;

@@ -1,13 +1,13 @@
-// Reading and writing the files of a cgroup hierarchy, with errors that say which file refused what. Knows no version.
+// Reads and writes cgroup v1 and v2 interface files, with errors that name the file and the operation.
 
 import { mkdirSync, readFileSync, readdirSync, rmdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Clock } from "../../proto/base/clock.ts";
 import { SwarmError, errorText } from "../../proto/base/errors.ts";
 
-/** How deep below a group of ours we look; the kernel has no such bound, hostile nesting would. */
+/** The depth limit for walking child cgroups. The kernel sets none, so a container could nest them without end. */
 const DEPTH_MAX = 32;
-/** Longest wait for dying processes before a removal gives up. */
+/** How long a removal waits for killed processes to exit. */
 const REMOVE_WAIT_MS = 10_000;
 const REMOVE_STEP_MAX_MS = 50;
 
@@ -15,7 +15,7 @@ export function errnoOf(error: unknown): string | undefined {
   return error instanceof Error ? (error as NodeJS.ErrnoException).code : undefined;
 }
 
-/** Content without the closing line break; undefined when there is no such file or the controller is off. */
+/** Returns the content without its trailing newline, or undefined if the file or controller is missing. */
 export function readControl(dir: string, file: string): string | undefined {
   try {
     return readFileSync(`${dir}/${file}`, "utf8").trimEnd();
@@ -26,10 +26,10 @@ export function readControl(dir: string, file: string): string | undefined {
   }
 }
 
-/** Throws FailedPrecondition naming group, file and value when the kernel refuses. */
+/** Throws FailedPrecondition with the cgroup, file and value if the kernel rejects the write. */
 export function writeControl(dir: string, file: string, value: string): void {
   try {
-    // "r+": the file is the kernel's and must be there; opening it to create would hide a missing controller.
+    // Open with "r+", because creating the file would hide a missing controller.
     writeFileSync(join(dir, file), value, { flag: "r+" });
   } catch (error) {
     if (file.startsWith("cpuset.") && ["ERANGE", "EINVAL", "EACCES"].includes(errnoOf(error) ?? "")) {
@@ -52,13 +52,13 @@ function refused(dir: string, what: string, error: unknown): SwarmError {
   });
 }
 
-/** The number in a file of one number; 0 when the file is missing or says "max". */
+/** Reads a single-value file. Returns 0 if it is missing or contains "max". */
 export function readNumber(dir: string, file: string): number {
   const value = Number(readControl(dir, file) ?? 0);
   return Number.isFinite(value) ? value : 0;
 }
 
-/** The number after `key` in a file of "key number" lines; 0 when there is none. */
+/** Reads one key from a flat keyed file. Returns 0 if the key is missing. */
 export function readKeyed(dir: string, { file, key }: { readonly file: string; readonly key: string }): number {
   for (const line of (readControl(dir, file) ?? "").split("\n")) {
     if (line.startsWith(`${key} `)) return Number(line.slice(key.length + 1));
@@ -66,18 +66,18 @@ export function readKeyed(dir: string, { file, key }: { readonly file: string; r
   return 0;
 }
 
-/** Makes a folder; true when it is new. */
+/** Creates a cgroup. Returns false if it already exists. */
 export function makeGroup(dir: string): boolean {
   try {
     mkdirSync(dir);
     return true;
   } catch (error) {
     if (errnoOf(error) === "EEXIST") return false;
-    throw refused(dir, "making it", error);
+    throw refused(dir, "mkdir", error);
   }
 }
 
-/** Folders right below `dir`; empty when it is not there. */
+/** Returns the direct children of `dir`, or an empty list if it does not exist. */
 export function childGroups(dir: string): readonly string[] {
   try {
     return readdirSync(dir, { withFileTypes: true })
@@ -86,18 +86,21 @@ export function childGroups(dir: string): readonly string[] {
       .sort();
   } catch (error) {
     if (errnoOf(error) === "ENOENT") return [];
-    throw refused(dir, "listing it", error);
+    throw refused(dir, "readdir", error);
   }
 }
 
-/** `dir` and every group below it, deepest first. */
+/** Returns `dir` and all its descendants, deepest first. */
 export function groupTree(dir: string, depth = 0): readonly string[] {
   if (depth > DEPTH_MAX)
-    throw new SwarmError("ResourceExhausted", `cgroup ${dir} is nested more than ${DEPTH_MAX} deep; remove it by hand`);
+    throw new SwarmError(
+      "ResourceExhausted",
+      `cgroup ${dir} is nested more than ${DEPTH_MAX} levels deep; remove it manually`,
+    );
   return [...childGroups(dir).flatMap((child) => groupTree(join(dir, child), depth + 1)), dir];
 }
 
-/** Ids of the processes in `dir` and below. */
+/** Returns the PIDs in `dir` and its descendants. */
 export function processesIn(dir: string): readonly number[] {
   const pids = new Set<number>();
   for (const group of groupTree(dir)) {
@@ -106,7 +109,7 @@ export function processesIn(dir: string): readonly number[] {
   return [...pids];
 }
 
-/** Removes `dir` and all below it, waiting for dying processes to leave. Gone already is fine. */
+/** Removes `dir` and its descendants, waiting for killed processes to exit. Succeeds if it does not exist. */
 export async function removeGroup(dir: string, clock: Clock, signal: AbortSignal): Promise<void> {
   const endMs = clock.monotonicMs() + REMOVE_WAIT_MS;
   for (let stepMs = 1; ; stepMs = Math.min(stepMs * 2, REMOVE_STEP_MAX_MS)) {
@@ -123,7 +126,7 @@ export async function removeGroup(dir: string, clock: Clock, signal: AbortSignal
   }
 }
 
-/** False while the kernel says that the group is busy. */
+/** Returns false while the cgroup is busy. */
 function removed(dir: string): boolean {
   try {
     rmdirSync(dir);
@@ -132,6 +135,6 @@ function removed(dir: string): boolean {
     const code = errnoOf(error);
     if (code === "ENOENT") return true;
     if (code === "EBUSY" || code === "ENOTEMPTY") return false;
-    throw refused(dir, "removing it", error);
+    throw refused(dir, "rmdir", error);
   }
 }

@@ -1,4 +1,4 @@
-// Killing all of a cgroup's processes where the kernel has no single word for it, and waiting for one to stand still.
+// Kills all processes of a cgroup when cgroup.kill is not available, and waits for a cgroup to freeze.
 
 import { kill } from "node:process";
 import type { Clock } from "../../proto/base/clock.ts";
@@ -6,14 +6,15 @@ import { SwarmError } from "../../proto/base/errors.ts";
 import { errnoOf } from "./cgroup-files.ts";
 import type { Cgroup } from "./cgroup-types.ts";
 
-/** How often new processes are looked for. Each round kills what the last one missed; a process that forks faster is frozen by its caller. */
+/** Each round kills the processes that the previous one missed. The caller must freeze a process that forks faster. */
 const ROUNDS_MAX = 64;
 const FREEZE_WAIT_MS = 5_000;
 const FREEZE_STEP_MAX_MS = 20;
 
 /**
- * Sends SIGKILL to what `list` names, until it names nobody new. `between` runs after each round (a v1 group must be thawed
- * for its killed processes to end). Never signals this process, nor the id 0 that stands for a process of another namespace.
+ * Sends SIGKILL to the PIDs from `list` until no new ones appear. `between` runs after each round, because a v1 cgroup
+ * must be thawed before killed processes exit. Skips this process and PID 0, which stands for a process in another PID
+ * namespace.
  */
 export function killListed({
   list,
@@ -38,12 +39,12 @@ function killOne(pid: number): void {
   try {
     kill(pid, "SIGKILL");
   } catch (error) {
-    // It ended by itself in between.
+    // ESRCH means that the process has already exited.
     if (errnoOf(error) !== "ESRCH") throw error;
   }
 }
 
-/** Settles when `isFrozen` says so, asking again and again within a bound; on failure thaws and throws. */
+/** Polls until `isFrozen` returns true. On a timeout or error, it thaws the cgroup and throws. */
 export async function waitFrozen(options: {
   readonly path: string;
   readonly clock: Clock;
@@ -57,7 +58,7 @@ export async function waitFrozen(options: {
       if (options.clock.monotonicMs() >= endMs)
         throw new SwarmError(
           "DeadlineExceeded",
-          `the processes of cgroup ${options.path} could not be frozen within ${FREEZE_WAIT_MS / 1000} seconds`,
+          `timed out after ${FREEZE_WAIT_MS / 1000} seconds freezing cgroup ${options.path}`,
         );
       await options.clock.sleep(stepMs, options.signal);
     }
@@ -67,11 +68,11 @@ export async function waitFrozen(options: {
   }
 }
 
-/** Throws when this very process is inside: killing it would be the end of the one who asks. */
+/** Throws if the current process is in the cgroup, because it would kill itself. */
 export function refuseOwn(cgroup: Cgroup): void {
   if (cgroup.procs().includes(process.pid))
     throw new SwarmError(
       "FailedPrecondition",
-      `cgroup ${cgroup.path} holds this process itself; choose a cgroup parent of its own for containers`,
+      `cgroup ${cgroup.path} contains this process; use a separate cgroup parent for containers`,
     );
 }

@@ -1,18 +1,18 @@
-// Which cgroup hierarchies this machine mounts, read from /proc/self/mountinfo (proc_pid_mountinfo(5)).
+// Detects the host's cgroup hierarchies from /proc/self/mountinfo (see proc_pid_mountinfo(5)).
 
 import { readFileSync } from "node:fs";
 import { SwarmError } from "../../proto/base/errors.ts";
 import type { CgroupLayout } from "./cgroup-types.ts";
 
-/** Mount options of a v1 hierarchy that are not the names of its controllers. */
+/** The v1 mount options that are not controller names. */
 const MOUNT_FLAGS = /^(?:rw|ro|xattr|noprefix|clone_children|cpuset_v2_mode|favordynmods|release_agent=.*)$/;
 
-/** The layout of this machine. Throws FailedPrecondition when no cgroup hierarchy is mounted. */
+/** Throws FailedPrecondition if no cgroup hierarchy is mounted. */
 export function detectCgroups(): CgroupLayout {
   return parseCgroupMounts(readFileSync("/proc/self/mountinfo", "utf8"));
 }
 
-/** Reads the text of a mountinfo file. A controller counts where it is mounted first. */
+/** Parses a mountinfo file. If a controller is mounted more than once, the first mount is used. */
 export function parseCgroupMounts(mountinfo: string): CgroupLayout {
   const v1 = new Map<string, string>();
   let v2: string | undefined;

@@ -1,18 +1,18 @@
-// Reads the usage of one control group for who does so again and again, for every container. It leaves out what such a reader has no use
-// for, and can keep the files open: opening costs four times as much as reading. An open file does not hinder a group's removal.
+// Reads a cgroup's usage cheaply, for periodic sampling of every container. It skips files that sampling does not need
+// and can keep files open, because an open costs four times as much as a read. Open files do not block cgroup removal.
 
 import { closeSync, openSync, readSync } from "node:fs";
 import { readControl } from "./cgroup-files.ts";
 import type { ControlReader } from "./cgroup-usage.ts";
 
-/** Limits, peaks, failures, single CPUs and calls to disks: they read as 0. */
+/** Limits, peaks, failure counts, per-CPU usage and I/O counts are skipped and read as 0. */
 const LEFT_OUT: ReadonlySet<string> = new Set([
   ...["memory.limit_in_bytes", "memory.max_usage_in_bytes", "memory.failcnt", "cpuacct.usage_percpu"],
   ...["blkio.throttle.io_serviced_recursive", "memory.max", "memory.peak", "memory.events", "pids.max"],
 ]);
-/** Of some fifty in memory.stat, v1's and v2's. */
+/** The v1 and v2 keys that are needed out of about fifty in memory.stat. */
 const MEMORY_LINES = /^(?:total_rss|total_cache|total_inactive_file|anon|file|inactive_file) .*/gm;
-/** Well under a page: one read of a list in /proc ends with the last line that fits a page, which would look like the list's end. */
+/** Well under a page, because a read of a /proc list stops at the last line that fits in a page and looks like EOF. */
 const BUFFER = Buffer.allocUnsafeSlow(3_072);
 
 function briefly(read: ControlReader): ControlReader {
@@ -24,15 +24,15 @@ function briefly(read: ControlReader): ControlReader {
 
 export const readBriefly: ControlReader = briefly(readControl);
 
-/** The open files of one container. */
+/** Caches the open cgroup files of one container. */
 export class CgroupMeter {
-  /** By the file's name. */
+  /** Keyed by file name. */
   readonly #open = new Map<string, number>();
 
-  /** As `readBriefly`, with seven descriptors at most. */
+  /** Like `readBriefly`, but keeps up to seven descriptors open. */
   readonly read: ControlReader = briefly((dir, file) => this.tryRead(dir, file) ?? readControl(dir, file));
 
-  /** Undefined for a file that is long or cannot be read. */
+  /** Returns undefined if the file is too long for the buffer or cannot be read. */
   tryRead(dir: string, file: string): string | undefined {
     try {
       const fd = this.#open.get(file) ?? openSync(`${dir}/${file}`, "r");
@@ -40,7 +40,7 @@ export class CgroupMeter {
       const length = readSync(fd, BUFFER, 0, BUFFER.length, 0);
       return length < BUFFER.length ? BUFFER.toString("utf8", 0, length).trimEnd() : undefined;
     } catch {
-      // The plain way tells a file that is gone from one that is refused.
+      // The fallback, readControl, distinguishes a missing file from a real error.
       return undefined;
     }
   }

@@ -1,4 +1,4 @@
-// The shape of a container's control group, the same for cgroup v1, v2 and machines that mount both (hybrid).
+// The interface to a container's cgroup, shared by cgroup v1, v2 and hybrid hosts.
 
 import type { SpecDeviceRule, SpecResources } from "../container/runtime-spec.ts";
 import type { CgroupUsage, ControlReader } from "./cgroup-usage.ts";
@@ -9,55 +9,55 @@ export type CgroupVersion = "v1" | "v2" | "hybrid";
 export interface CgroupLayout {
   readonly version: CgroupVersion;
   /**
-   * v1: mount point by controller ("cpu", "memory", "name=systemd" ...); controllers mounted together share one. A group lives
-   * in all of them: the cgroup namespace of a container that is at the root of one would show it the machine's groups.
+   * The v1 mount point of each controller ("cpu", "memory", "name=systemd" and so on). Co-mounted controllers share
+   * one. A container gets a cgroup in every hierarchy, or its cgroup namespace would expose the host's cgroups.
    */
   readonly v1: ReadonlyMap<string, string>;
-  /** Mount point of the v2 hierarchy; on a hybrid machine it has no controllers of ours, but kills race-free. */
+  /** The v2 mount point. On a hybrid host it has none of our controllers, but provides race-free killing. */
   readonly v2: string | undefined;
 }
 
-/** Attaches the device rules to a v2 cgroup folder, in place of rules attached before. */
+/** Replaces the device rules of the v2 cgroup at `dir`. */
 export type DeviceFilter = (dir: string, rules: readonly SpecDeviceRule[]) => void;
 
-/** How whoever watches for kills by the kernel for lack of memory learns of them. */
+/** The files to watch for OOM kills. */
 export type OomSource =
   | { readonly kind: "v1"; readonly controlPath: string; readonly eventControlPath: string }
   | { readonly kind: "v2"; readonly eventsPath: string };
 
-/** One control group. All calls throw SwarmError. */
+/** One cgroup. All methods throw SwarmError. */
 export interface Cgroup {
-  /** As given to create: "/tsswarm/<id>". */
+  /** The path that was passed to create(), such as "/tsswarm/<id>". */
   readonly path: string;
-  /** The cgroup.procs of each v1 hierarchy: a process that writes "0" to all of them is inside. Empty on v2. */
+  /** The cgroup.procs file of each v1 hierarchy. A process joins by writing "0" to each. Empty on v2. */
   readonly joinPaths: readonly string[];
-  /** Folder in the v2 hierarchy, for CLONE_INTO_CGROUP. Present on v2 and on hybrid machines, there beside joinPaths. */
+  /** The v2 directory, for CLONE_INTO_CGROUP. On hybrid hosts it is used in addition to joinPaths. */
   readonly v2Dir: string | undefined;
-  /** Absent when the memory controller is. */
+  /** Undefined without the memory controller. */
   readonly oom: OomSource | undefined;
-  /** Sets what `resources` names and leaves the rest as it is. */
+  /** Sets the limits in `resources` and leaves the others unchanged. */
   update(resources: SpecResources): void;
-  /** Settles when every process stands still. "DeadlineExceeded" (and thawed again) when one cannot be stopped. */
+  /** Resolves when all processes are frozen. On a timeout, thaws them and rejects with DeadlineExceeded. */
   freeze(signal: AbortSignal): Promise<void>;
   thaw(): void;
   isFrozen(): boolean;
   usage(read?: ControlReader): CgroupUsage;
-  /** Sends SIGKILL to every process in it and below, frozen ones included. Does not wait for their end. */
+  /** Sends SIGKILL to all processes in the subtree, including frozen ones. Does not wait for them to exit. */
   kill(): void;
-  /** Removes it and what is below. Waits, within a bound, for dying processes; kills none. Already gone is fine. */
+  /** Removes the subtree if it exists. Waits a limited time for processes to exit, but does not kill them. */
   remove(signal: AbortSignal): Promise<void>;
-  /** Process ids in it and below. */
+  /** Returns the PIDs in the subtree. */
   procs(): readonly number[];
 }
 
 export interface CgroupDriver {
   readonly version: CgroupVersion;
-  /** Makes it under every hierarchy, parents included, with the limits set. Leaves nothing behind when it throws. */
+  /** Creates the cgroup and its parents in every hierarchy and sets its limits. Rolls back on failure. */
   create(path: string, resources: SpecResources): Cgroup;
-  /** One that was made before; undefined when no hierarchy has it. */
+  /** Returns an existing cgroup, or undefined if no hierarchy has it. */
   find(path: string): Cgroup | undefined;
-  /** Names of the groups right below `path`, sorted; empty when there is no such group. */
+  /** Returns the sorted names of the direct children of `path`, or an empty list if it does not exist. */
   children(path: string): readonly string[];
-  /** Kills everything in `path` and below and removes it. Gone already is fine. */
+  /** Kills all processes in the subtree and removes it. Succeeds if it does not exist. */
   removeTree(path: string, signal: AbortSignal): Promise<void>;
 }

@@ -1,4 +1,4 @@
-// What a control group has used, from the files of v1 or v2. What a machine does not count is 0 or empty.
+// Reads a cgroup's resource usage from its v1 or v2 files. Values that the host does not track are 0 or empty.
 
 import { processesIn, readControl } from "./cgroup-files.ts";
 
@@ -7,17 +7,17 @@ export interface CgroupUsage {
     readonly totalNs: number;
     readonly userNs: number;
     readonly kernelNs: number;
-    /** v1 alone. */
+    /** Only on v1. */
     readonly perCpuNs: readonly number[];
     readonly periods: number;
     readonly throttledPeriods: number;
     readonly throttledNs: number;
   };
   readonly memory: {
-    /** With the page cache. */
+    /** Includes the page cache. */
     readonly usedBytes: number;
     readonly peakBytes: number;
-    /** 0: unlimited. */
+    /** 0 means unlimited. */
     readonly limitBytes: number;
     /** How often the limit was hit. */
     readonly failures: number;
@@ -25,7 +25,7 @@ export interface CgroupUsage {
     readonly details: Readonly<Record<string, number>>;
   };
   readonly disks: readonly BlockUsage[];
-  /** A limit of 0 is none. */
+  /** A limit of 0 means unlimited. */
   readonly pids: { readonly current: number; readonly limit: number };
 }
 
@@ -40,12 +40,12 @@ export interface BlockUsage {
 
 export type ControlReader = typeof readControl;
 
-/** v1 writes "no limit" as the largest multiple of a page; nothing real is near it. */
+/** v1 reports "no limit" as the largest multiple of the page size, which is far above any real limit. */
 const UNLIMITED_FROM = 2 ** 60;
-/** USER_HZ is 100 on every architecture of ours. */
+/** USER_HZ is 100 on all supported architectures. */
 const TICK_NS = 10_000_000;
 
-/** `dirs`: the group's folder by controller. */
+/** `dirs` maps each controller to the cgroup's directory. */
 export function usageV1(dirs: ReadonlyMap<string, string>, read: ControlReader = readControl): CgroupUsage {
   const text = (file: string): string => {
     const dir = dirs.get(file.slice(0, file.indexOf(".")));
@@ -111,7 +111,7 @@ export function usageV2(dir: string, read: ControlReader = readControl): CgroupU
   };
 }
 
-/** "8:0 rbytes=1 wbytes=2 rios=3 wios=4" */
+/** Parses a line such as "8:0 rbytes=1 wbytes=2 rios=3 wios=4". */
 function diskV2(line: string): BlockUsage {
   const value = (key: string): number => Number(new RegExp(` ${key}=(\\d+)`).exec(line)?.[1] ?? 0);
   const bytes = { readBytes: value("rbytes"), writtenBytes: value("wbytes") };
@@ -129,7 +129,7 @@ function pidsOf(dir: string | undefined, read: ControlReader): CgroupUsage["pids
   return { current, limit: Number(read(dir, "pids.max")) || 0 };
 }
 
-/** Lines that end in a number, by what stands before it. */
+/** Parses lines that end in a number, keyed by the text before it. */
 function keyed(text: string): Record<string, number> {
   const values: Record<string, number> = {};
   for (const line of text.split("\n")) {

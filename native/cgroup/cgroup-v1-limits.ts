@@ -1,20 +1,20 @@
-// The resources of a runtime-spec document as values of v1 control files, and the order in which they must be written.
+// Writes OCI resource limits to cgroup v1 files in the order that the kernel requires.
 
 import { SwarmError } from "../../proto/base/errors.ts";
 import { readControl, readNumber, writeControl } from "./cgroup-files.ts";
 import type { CgroupLayout } from "./cgroup-types.ts";
 import type { SpecDeviceRule, SpecResources } from "../container/runtime-spec.ts";
 
-/** Throws FailedPrecondition when a limit is asked whose controller this machine does not mount. */
+/** Throws FailedPrecondition if a requested limit needs a controller that is not mounted. */
 export function checkV1({ cpu, memory, pids, devices }: SpecResources, layout: CgroupLayout): void {
-  const asked: readonly (readonly [string, boolean])[] = [
+  const requested: readonly (readonly [string, boolean])[] = [
     ["cpu", cpu?.shares !== undefined || cpu?.quota !== undefined || cpu?.period !== undefined],
     ["cpuset", cpu?.cpus !== undefined || cpu?.mems !== undefined],
     ["memory", memory !== undefined],
     ["pids", pids !== undefined],
     ["devices", devices !== undefined],
   ];
-  for (const [controller, wanted] of asked) {
+  for (const [controller, wanted] of requested) {
     if (wanted && !layout.v1.has(controller)) throw missingController(controller);
   }
 }
@@ -22,11 +22,11 @@ export function checkV1({ cpu, memory, pids, devices }: SpecResources, layout: C
 export function missingController(controller: string): SwarmError {
   return new SwarmError(
     "FailedPrecondition",
-    `this machine offers no cgroup controller ${controller}, so a limit of that kind cannot be held; enable it in the kernel (cgroup_enable=${controller}) or drop the limit`,
+    `cgroup controller ${controller} is not available on this host, so the limit cannot be enforced; ` +
+      `enable it in the kernel (cgroup_enable=${controller}) or remove the limit`,
   );
 }
 
-/** Writes what `resources` names into the folders of a group. */
 export function applyV1(dirs: ReadonlyMap<string, string>, resources: SpecResources): void {
   const dir = (controller: string): string => {
     const found = dirs.get(controller);
@@ -43,7 +43,9 @@ export function applyV1(dirs: ReadonlyMap<string, string>, resources: SpecResour
   if (pids !== undefined) writeControl(dir("pids"), "pids.max", pids.limit > 0 ? String(pids.limit) : "max");
 }
 
-/** The kernel refuses a period longer than the parent's share allows for the quota of the moment: the other order then works. */
+/**
+ * The kernel checks a new period against the current quota and the parent's share. If that fails, reverse the order.
+ */
 function setQuota(dir: string, cpu: NonNullable<SpecResources["cpu"]>): void {
   const steps = [
     ...(cpu.period === undefined ? [] : [["cpu.cfs_period_us", cpu.period] as const]),
@@ -57,10 +59,10 @@ function setQuota(dir: string, cpu: NonNullable<SpecResources["cpu"]>): void {
   }
 }
 
-/** memory.limit may never exceed memory plus swap, so that what grows is written from the outside in. */
+/** The memory limit may never exceed the memory+swap limit, so the latter is written first when it grows. */
 function setMemory(dir: string, memory: NonNullable<SpecResources["memory"]>): void {
   const limit = memory.limit === undefined ? [] : [["memory.limit_in_bytes", orUnlimited(memory.limit)] as const];
-  // Without swap accounting in the kernel there is no such file, and swap is not limited (as with Docker).
+  // Without swap accounting this file is missing and swap is unlimited, as in Docker.
   const accounted = readControl(dir, "memory.memsw.limit_in_bytes");
   const swap =
     memory.swap === undefined || accounted === undefined
@@ -79,12 +81,12 @@ function orUnlimited(bytes: number): string {
   return bytes > 0 ? String(bytes) : "-1";
 }
 
-/** A new v1 group allows what its parent allows: the rules are played in order on top of that. */
+/** A new v1 cgroup inherits its parent's device list, and the rules are applied on top of it in order. */
 function setDevices(dir: string, rules: readonly SpecDeviceRule[]): void {
   for (const rule of rules) {
     const type = rule.type ?? "a";
     const number = (value: number | undefined): string => (value === undefined || value < 0 ? "*" : String(value));
-    // "a" alone stands for everything, and the kernel reads no numbers after it.
+    // "a" means all devices, and the kernel ignores any numbers after it.
     const text = type === "a" ? "a" : `${type} ${number(rule.major)}:${number(rule.minor)} ${rule.access ?? "rwm"}`;
     writeControl(dir, rule.allow ? "devices.allow" : "devices.deny", text);
   }

@@ -1,5 +1,5 @@
-// Control groups where the controllers are mounted as v1 hierarchies. On a hybrid machine a group is made in the v2
-// hierarchy too: it holds no limits, but cgroup.kill ends all its processes in one stroke.
+// The cgroup v1 driver. On a hybrid host it also creates a v2 cgroup, which has no limits but provides cgroup.kill to
+// kill all processes atomically.
 
 import { existsSync, rmdirSync } from "node:fs";
 import { join } from "node:path";
@@ -24,7 +24,7 @@ import type { SpecResources } from "../container/runtime-spec.ts";
 export function v1Driver(layout: CgroupLayout, clock: Clock): CgroupDriver {
   const roots = [...new Set([...layout.v1.values(), ...(layout.v2 === undefined ? [] : [layout.v2])])];
 
-  /** The folders of `path` that are there. */
+  /** Opens `path` in the hierarchies where it exists. */
   const group = (path: string): V1Cgroup | undefined => {
     const all = [...layout.v1].map(([controller, root]) => [controller, join(root, path)] as const);
     const dirs = new Map(all.filter(([, dir]) => existsSync(dir)));
@@ -47,7 +47,7 @@ export function v1Driver(layout: CgroupLayout, clock: Clock): CgroupDriver {
           const dir = join(root, path);
           makeParents(root, path, dir === cpuset);
           if (!makeGroup(dir))
-            throw new SwarmError("AlreadyExists", `cgroup ${dir} is there already; remove its container first`);
+            throw new SwarmError("AlreadyExists", `cgroup ${dir} already exists; remove its container first`);
           created.push(dir);
           if (dir === cpuset) inheritCpuset(dir);
         }
@@ -79,7 +79,7 @@ class V1Cgroup implements Cgroup {
   readonly v2Dir: string | undefined;
   readonly joinPaths: readonly string[];
   readonly oom: OomSource | undefined;
-  /** Folder by controller. */
+  /** The cgroup's directory for each controller. */
   readonly #dirs: ReadonlyMap<string, string>;
   readonly #all: readonly string[];
   readonly #clock: Clock;
@@ -119,7 +119,7 @@ class V1Cgroup implements Cgroup {
       clock: this.#clock,
       signal,
       isFrozen: () => {
-        // Written each time: the kernel can stay at FREEZING when a process was forking, until it is told again.
+        // Write on every poll, because the kernel can stay in FREEZING if a process was forking.
         writeControl(dir, "freezer.state", "FROZEN");
         return readControl(dir, "freezer.state") === "FROZEN";
       },
@@ -147,7 +147,7 @@ class V1Cgroup implements Cgroup {
     killListed({
       list: () => this.procs(),
       between: () => {
-        // A frozen v1 process takes its SIGKILL only when thawed; one that was never frozen does not notice.
+        // On v1, a frozen process handles SIGKILL only after it is thawed.
         for (const dir of freezers === undefined ? [] : groupTree(freezers))
           if (readControl(dir, "freezer.self_freezing") === "1") writeControl(dir, "freezer.state", "THAWED");
       },
@@ -165,11 +165,13 @@ class V1Cgroup implements Cgroup {
   #freezer(): string {
     const dir = this.#dirs.get("freezer");
     if (dir !== undefined) return dir;
-    throw new SwarmError("FailedPrecondition", "pausing needs the cgroup controller freezer; mount it and try again");
+    throw new SwarmError(
+      "FailedPrecondition",
+      "pausing requires the freezer cgroup controller; mount it and try again",
+    );
   }
 }
 
-/** Makes every folder above the last one of `path`. */
 function makeParents(root: string, path: string, isCpuset: boolean): void {
   const parts = path.split("/").slice(1, -1);
   parts.forEach((_, index) => {
@@ -179,14 +181,14 @@ function makeParents(root: string, path: string, isCpuset: boolean): void {
   });
 }
 
-/** A new cpuset is empty and takes no process until it has processors and memory nodes. */
+/** A new cpuset is empty and accepts no processes until it has CPUs and memory nodes. */
 function inheritCpuset(dir: string): void {
   for (const file of ["cpuset.cpus", "cpuset.mems"]) {
     if (readControl(dir, file) === "") writeControl(dir, file, readControl(join(dir, ".."), file) ?? "");
   }
 }
 
-/** Takes back a group made a moment ago, which nobody can have entered. */
+/** Rolls back a cgroup that was just created and cannot contain processes yet. */
 function removeNew(dir: string): void {
   try {
     rmdirSync(dir);

@@ -1,26 +1,26 @@
-// The resources of a runtime-spec document as values of v2 control files.
+// Converts OCI resource limits to values for cgroup v2 files.
 
 import type { SpecResources } from "../container/runtime-spec.ts";
 
 export interface ControlValue {
   readonly file: string;
   readonly value: string;
-  /** Skipped where the kernel has no such file (swap accounting off). */
+  /** Skip the write if the file is missing, as it is without swap accounting. */
   readonly optional: boolean;
 }
 
-/** Controllers without which these limits cannot be held. Devices are a BPF program's and need none. */
+/** Returns the controllers that these limits require. Device rules use BPF and need none. */
 export function neededV2({ cpu, memory, pids }: SpecResources): readonly string[] {
-  const asked: readonly (readonly [string, boolean])[] = [
+  const requested: readonly (readonly [string, boolean])[] = [
     ["cpu", cpu?.shares !== undefined || cpu?.quota !== undefined || cpu?.period !== undefined],
     ["cpuset", cpu?.cpus !== undefined || cpu?.mems !== undefined],
     ["memory", memory !== undefined],
     ["pids", pids !== undefined],
   ];
-  return asked.filter(([, wanted]) => wanted).map(([controller]) => controller);
+  return requested.filter(([, wanted]) => wanted).map(([controller]) => controller);
 }
 
-/** What to write, in order. v2 has no swappiness per group and no switch for the OOM killer: they are left out, as Docker does. */
+/** Returns the writes in order. Like Docker, it ignores swappiness and disableOOMKiller, which v2 does not support. */
 export function valuesV2({ cpu, memory, pids }: SpecResources): readonly ControlValue[] {
   const values: ControlValue[] = [];
   const set = (file: string, value: string, optional = false): void => {
@@ -44,14 +44,14 @@ function orMax(value: number): string {
   return value > 0 ? String(value) : "max";
 }
 
-/** The document's swap is memory plus swap, as v1 counts; v2 counts swap alone. */
+/** OCI's swap limit is memory plus swap, as in v1. The v2 limit counts only swap. */
 function swapOnly(total: number, memoryLimit: number): string {
   return total > 0 ? String(Math.max(0, total - memoryLimit)) : "max";
 }
 
 /**
- * v1's cpu.shares (2 to 262144, usually 1024) as v2's cpu.weight (1 to 10000, usually 100): the curve that runc and crun
- * agreed on, which keeps both usual values and both ends.
+ * Converts v1 cpu.shares (2 to 262144, default 1024) to v2 cpu.weight (1 to 10000, default 100). It uses the same curve
+ * as runc and crun, which preserves the default, minimum and maximum.
  */
 export function weightOfShares(shares: number): number {
   if (shares <= 2) return 1;

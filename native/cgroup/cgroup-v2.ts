@@ -1,5 +1,5 @@
-// Control groups on a machine with the v2 hierarchy alone. Groups that hold groups hold no processes (the kernel's
-// no-internal-process rule): containers are leaves, and controllers are handed down from the root to their parent.
+// The cgroup v2 driver. Because of the kernel's "no internal processes" rule, containers are leaves, and controllers
+// are enabled in each ancestor from the root down.
 
 import { existsSync, rmdirSync } from "node:fs";
 import { join } from "node:path";
@@ -23,7 +23,7 @@ import { missingController } from "./cgroup-v1-limits.ts";
 import { neededV2, valuesV2 } from "./cgroup-v2-limits.ts";
 import type { SpecResources } from "../container/runtime-spec.ts";
 
-/** Handed down to every group of ours where the machine has them; io counts what containers read and write. */
+/** Enabled for all our cgroups if the host has them. The io controller is used only for stats. */
 const CONTROLLERS: readonly string[] = ["cpu", "memory", "pids", "cpuset", "io"];
 
 export function v2Driver(layout: CgroupLayout, clock: Clock, deviceFilter: DeviceFilter): CgroupDriver {
@@ -42,7 +42,7 @@ export function v2Driver(layout: CgroupLayout, clock: Clock, deviceFilter: Devic
       }
       const dir = join(root, path);
       if (!makeGroup(dir))
-        throw new SwarmError("AlreadyExists", `cgroup ${dir} is there already; remove its container first`);
+        throw new SwarmError("AlreadyExists", `cgroup ${dir} already exists; remove its container first`);
       try {
         const made = group(path);
         made.update(resources);
@@ -67,7 +67,7 @@ export function v2Driver(layout: CgroupLayout, clock: Clock, deviceFilter: Devic
   };
 }
 
-/** Lets the groups below `dir` use our controllers. Throws when one of `needed` is not to be had. */
+/** Enables our controllers for the children of `dir`. Throws if one in `needed` is unavailable. */
 function handDown(dir: string, needed: readonly string[]): void {
   const words = (file: string): readonly string[] => (readControl(dir, file) ?? "").split(" ");
   const offered = words("cgroup.controllers");
@@ -86,7 +86,7 @@ function handDown(dir: string, needed: readonly string[]): void {
       if (!(error instanceof SwarmError) || error.details["errno"] !== "EBUSY") throw error;
       throw new SwarmError(
         "FailedPrecondition",
-        `cgroup ${dir} holds processes, so that it cannot hand its controllers down; choose a cgroup parent without processes`,
+        `cannot enable controllers in cgroup ${dir} because it contains processes; use a cgroup parent without processes`,
         { cause: error },
       );
     }
@@ -147,7 +147,7 @@ class V2Cgroup implements Cgroup {
   }
 
   kill(): void {
-    // Before Linux 5.14 there is no cgroup.kill; a frozen v2 process takes its SIGKILL at once, so nothing needs thawing.
+    // cgroup.kill requires Linux 5.14. On v2, SIGKILL reaches frozen processes, so the fallback need not thaw.
     if (existsSync(join(this.v2Dir, "cgroup.kill"))) writeControl(this.v2Dir, "cgroup.kill", "1");
     else killListed({ list: () => this.procs(), between: () => undefined });
   }

@@ -1,5 +1,5 @@
-// The door to control groups: finds out what this machine mounts and hands out the driver for it. Everything but the v2
-// device filter is plain file access (kernel documentation: admin-guide/cgroup-v1, admin-guide/cgroup-v2).
+// Selects the cgroup driver for this host. Everything except the v2 device filter is plain file access (see
+// admin-guide/cgroup-v1 and admin-guide/cgroup-v2 in the kernel documentation).
 
 import { type Clock, systemClock } from "../../proto/base/clock.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
@@ -12,14 +12,14 @@ import { v2Driver } from "./cgroup-v2.ts";
 export type { Cgroup, CgroupDriver, CgroupLayout, CgroupVersion, DeviceFilter, OomSource } from "./cgroup-types.ts";
 
 export interface CgroupOptions {
-  /** Where the hierarchies are; this machine's own when absent. */
+  /** Defaults to the host's layout. */
   readonly layout?: CgroupLayout;
   readonly clock?: Clock;
-  /** How device rules reach a v2 group; through bpf(2) when absent. */
+  /** Applies device rules on v2. The default uses bpf(2). */
   readonly deviceFilter?: DeviceFilter;
 }
 
-/** The driver for this machine: v2 where it is alone, else the v1 controllers. Throws FailedPrecondition without cgroups. */
+/** Returns the v2 driver on a v2-only host, and otherwise the v1 driver. Throws FailedPrecondition without cgroups. */
 export function openCgroups(options: CgroupOptions = {}): CgroupDriver {
   const layout = options.layout ?? detectCgroups();
   const clock = options.clock ?? systemClock;
@@ -36,14 +36,14 @@ export function openCgroups(options: CgroupOptions = {}): CgroupDriver {
   };
 }
 
-/** A path that cannot leave its hierarchy nor mean its root. */
+/** Rejects a path that would escape the hierarchy or refer to its root. */
 function checked(path: string): string {
   const parts = path.split("/").slice(1);
   const clean = path.startsWith("/") && parts.every((part) => part !== "" && part !== "." && part !== "..");
   if (!clean || path.includes("\0") || path.length > 1024)
     throw new SwarmError(
       "InvalidArgument",
-      `${JSON.stringify(path.slice(0, 80))} is no cgroup path; write one like /tsswarm/web`,
+      `invalid cgroup path ${JSON.stringify(path.slice(0, 80))}: expected a path such as /tsswarm/web`,
     );
   return path;
 }

@@ -1,10 +1,9 @@
-// Which capabilities a container's processes hold, in the runtime specification's names ("CAP_CHOWN"), and as the bit sets
-// that the kernel takes.
+// Computes a container's capabilities as OCI names ("CAP_CHOWN") and maps them to the kernel's bit numbers.
 
 import { CAPABILITIES, capabilityName } from "../../proto/base/capabilities.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
 
-/** Docker's: what programs that were not written for containers commonly need. */
+/** Docker's default set. */
 export const DEFAULT_CAPABILITIES: readonly string[] = [
   "CAP_CHOWN",
   "CAP_DAC_OVERRIDE",
@@ -23,8 +22,9 @@ export const DEFAULT_CAPABILITIES: readonly string[] = [
 ];
 
 /**
- * The capabilities of a container, in the order of their bits, by Docker's rules: with "ALL" added, all but the dropped; with
- * "ALL" dropped, only the added; else the default set without the dropped and then with the added. Throws InvalidArgument.
+ * Returns the capabilities in bit order, using Docker's rules. Adding "ALL" gives all but the dropped ones, and
+ * dropping "ALL" gives only the added ones. Otherwise drops and then adds apply to the default set. Throws
+ * InvalidArgument.
  */
 export function containerCapabilities({
   add,
@@ -43,10 +43,10 @@ export function containerCapabilities({
   return CAPABILITIES.filter(isHeld).map((name) => `CAP_${name}`);
 }
 
-/** Number of a capability's bit: 0 for CAP_CHOWN. Throws InvalidArgument, also for "ALL". */
+/** Returns a capability's bit number, such as 0 for CAP_CHOWN. Throws InvalidArgument for unknown names and "ALL". */
 export function capabilityBit(text: string): number {
   const bit = CAPABILITIES.indexOf(known(text));
-  if (bit < 0) throw new SwarmError("InvalidArgument", "ALL is no single capability");
+  if (bit < 0) throw new SwarmError("InvalidArgument", "ALL is not a single capability");
   return bit;
 }
 
@@ -55,6 +55,6 @@ function known(text: string): string {
   if (name !== null) return name;
   throw new SwarmError(
     "InvalidArgument",
-    `there is no capability ${JSON.stringify(text.slice(0, 40))}; write one of ALL, ${CAPABILITIES.join(", ")}`,
+    `unknown capability ${JSON.stringify(text.slice(0, 40))}: must be one of ALL, ${CAPABILITIES.join(", ")}`,
   );
 }

@@ -1,5 +1,5 @@
-// Containers, as types.ts promises them: a shim per container, its socket, its exit record, its control group. Everything that
-// must survive the agent lies in the container's folder or runs in the shim; an object here is only a hold on it.
+// Implements ContainerRuntime with one shim per container. State that must survive an agent restart is in the
+// container's directory or in the shim, and the objects here are only handles.
 
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -23,18 +23,18 @@ import type { Adopted, AdoptOptions, Container, ContainerOptions, ContainerRunti
 
 export interface ContainerRuntimeOptions {
   readonly clock: Clock;
-  /** The shim's binary; beside this file when absent. */
+  /** The path of the shim binary. Defaults to the bundled one. */
   readonly shimPath?: string;
-  /** This machine's when absent. */
+  /** Defaults to the host's driver. */
   readonly cgroups?: CgroupDriver;
 }
 
-/** The longest path of a unix socket. In bytes. */
+/** The maximum length of a Unix socket path, in bytes. */
 const SOCKET_PATH_MAX = 107;
-/** For an answer of a shim, which is never busy. */
+/** The timeout for a shim's reply. A healthy shim replies immediately. */
 const ANSWER_MS = 10_000;
 
-/** Makes and finds containers on this machine. Throws NotFound when the shim was not built. */
+/** Throws NotFound if the shim has not been built. */
 export function openContainerRuntime(options: ContainerRuntimeOptions): ContainerRuntime {
   const binary = openShimBinary(options.shimPath ?? defaultShimPath());
   return new ShimRuntime({ binary, clock: options.clock, cgroups: options.cgroups ?? openCgroups() });
@@ -47,16 +47,16 @@ interface RuntimeParts {
 }
 
 class ShimRuntime implements ContainerRuntime {
-  readonly #parts: RuntimeParts;
-  /** Compiling a profile takes milliseconds, and containers share a few. */
+  readonly #deps: RuntimeParts;
+  /** Compiled filters are cached, because compiling takes milliseconds and most containers share a profile. */
   readonly #filters = new WeakMap<SpecSeccomp, Uint8Array>();
 
-  constructor(parts: RuntimeParts) {
-    this.#parts = parts;
+  constructor(deps: RuntimeParts) {
+    this.#deps = deps;
   }
 
   async create(options: ContainerOptions, signal: AbortSignal): Promise<Container> {
-    const { binary, cgroups, clock } = this.#parts;
+    const { binary, cgroups, clock } = this.#deps;
     const paths = containerPaths(options);
     const { spec } = options;
     const firstLine = await resumeLog(options.log.path);
@@ -68,7 +68,7 @@ class ShimRuntime implements ContainerRuntime {
       const plan = compilePlan({ ...options, ...paths, cgroup, filter, firstLine });
       writeFileSync(paths.planPath, plan, { mode: 0o600 });
       const { pid } = await spawnShim(binary, paths.planPath, signal);
-      // It was read, and holds the environment with whatever secrets are in it.
+      // The shim has read the plan, and its environment may contain secrets.
       rmSync(paths.planPath);
       const client = await ShimClient.connect(paths.socketPath, signal);
       return new ShimContainer({ id: options.id, pid, clock, cgroup, client, ...paths });
@@ -79,7 +79,7 @@ class ShimRuntime implements ContainerRuntime {
   }
 
   async adopt(options: AdoptOptions, signal: AbortSignal): Promise<Adopted> {
-    const { cgroups, clock } = this.#parts;
+    const { cgroups, clock } = this.#deps;
     const paths = containerPaths(options);
     const cgroup = cgroups.find(`${options.cgroupParent}/${options.id}`);
     const before = readExitFile(paths.exitPath);
@@ -89,7 +89,7 @@ class ShimRuntime implements ContainerRuntime {
     }
     const client = await connectOrNothing(paths.socketPath, signal);
     if (client === undefined) {
-      // It may have ended between the two looks.
+      // The container may have exited since the first check.
       const exit = readExitFile(paths.exitPath);
       await this.#undo(cgroup, paths);
       return exit === undefined ? { kind: "lost" } : { kind: "exited", exit };
@@ -122,9 +122,9 @@ class ShimRuntime implements ContainerRuntime {
     return filter;
   }
 
-  /** Takes away what a container that is no more, or never came to be, has outside of its folder. */
+  /** Removes the cgroup, plan and socket of a container that has exited or failed to be created. */
   async #undo(cgroup: Cgroup | undefined, paths: ContainerPaths): Promise<void> {
-    const { clock } = this.#parts;
+    const { clock } = this.#deps;
     cgroup?.kill();
     await withDeadline({ clock, ms: ANSWER_MS, what: "removing the container's cgroup" }, async (signal) =>
       cgroup?.remove(signal),
@@ -143,7 +143,6 @@ async function connectOrNothing(path: string, signal: AbortSignal): Promise<Shim
   }
 }
 
-/** Everything of one container that has a place. */
 export interface ContainerPaths extends OverlayFolders {
   readonly planPath: string;
   readonly exitPath: string;
@@ -152,14 +151,11 @@ export interface ContainerPaths extends OverlayFolders {
 
 function containerPaths({ id, dir, runDir }: Pick<ContainerOptions, "id" | "dir" | "runDir">): ContainerPaths {
   if (!/^[0-9a-f]{64}$/.test(id)) {
-    throw new SwarmError(
-      "InvalidArgument",
-      `"${id.slice(0, 80)}" is no container id: it must be 64 hexadecimal digits`,
-    );
+    throw new SwarmError("InvalidArgument", `invalid container ID "${id.slice(0, 80)}": must be 64 hexadecimal digits`);
   }
   const socketPath = join(runDir, id.slice(0, 12));
   if (Buffer.byteLength(socketPath) > SOCKET_PATH_MAX) {
-    throw new SwarmError("InvalidArgument", `the folder ${runDir} is too long for sockets; choose a shorter one`);
+    throw new SwarmError("InvalidArgument", `directory path ${runDir} is too long for Unix sockets; use a shorter one`);
   }
   return {
     planPath: join(dir, "plan"),

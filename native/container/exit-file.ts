@@ -1,10 +1,10 @@
-// Reads exit.json, which a shim writes when its container has ended.
+// Reads exit.json, which the shim writes when its container exits.
 
 import { readFileSync } from "node:fs";
 
 import type { ExitRecord } from "../types.ts";
 
-/** The record at `path`; undefined when there is none, or (after a crash of the machine) half of one. */
+/** Returns undefined if the file is missing, or incomplete after a host crash. */
 export function readExitFile(path: string): ExitRecord | undefined {
   let text: string;
   try {

@@ -1,5 +1,5 @@
-// Frames on a shim's socket, `u32 length | u8 type | u32 stream | payload`, as native/src/frames.h has them. Bytes in, frames
-// out; what they mean is the client's matter.
+// Encodes and decodes the frames on a shim's socket: `u32 length | u8 type | u32 stream | payload`. The format is
+// defined in native/src/frames.h.
 
 import { SwarmError } from "../../proto/base/errors.ts";
 
@@ -18,7 +18,7 @@ export const FRAME = {
   SHUTDOWN: 12,
 } as const;
 
-/** Largest payload of one stdin frame. In bytes. */
+/** The maximum payload of a stdin frame, in bytes. */
 export const FRAME_STDIN_MAX: number = 64 * 1024;
 
 const HEAD = 9;
@@ -38,7 +38,7 @@ export function encodeFrame(type: number, payload: Uint8Array = new Uint8Array()
   return frame;
 }
 
-/** The payload of RESIZE. */
+/** Encodes the payload of a RESIZE frame. */
 export function encodeSize(size: { readonly columns: number; readonly rows: number }): Buffer {
   const payload = Buffer.alloc(4);
   payload.writeUInt16LE(size.rows & 0xffff, 0);
@@ -46,12 +46,12 @@ export function encodeSize(size: { readonly columns: number; readonly rows: numb
   return payload;
 }
 
-/** Takes pieces as they come off the socket and gives whole frames. */
+/** Reassembles frames from socket reads. */
 export class FrameReader {
   #pieces: Buffer[] = [];
   #length = 0;
 
-  /** The frames that `piece` completes. Throws Internal when it is no frame. */
+  /** Returns the frames that `piece` completes. Throws Internal for an invalid frame. */
   take(piece: Buffer): Frame[] {
     this.#pieces.push(piece);
     this.#length += piece.length;
@@ -65,14 +65,14 @@ export class FrameReader {
     return frames;
   }
 
-  /** Length of the frame that has begun, head included; undefined before its length is there. */
+  /** The current frame's total length, or undefined until its header has arrived. */
   #wanted(): number | undefined {
     if (this.#length < HEAD) return undefined;
     const first = this.#pieces[0];
     const head = first !== undefined && first.length >= HEAD ? first : this.#joined();
     const length = head.readUInt32LE(0);
     if (length < HEAD - 4 || length > LENGTH_MAX)
-      throw new SwarmError("Internal", "the container's shim sent what is no frame");
+      throw new SwarmError("Internal", "invalid frame from the container's shim");
     return length + 4;
   }
 

@@ -1,15 +1,15 @@
-// Tells a follower of a log when to read again.
+// Tells a log follower when to read again.
 
 import { type FSWatcher, watch } from "node:fs";
 import { dirname } from "node:path";
 
 import type { Clock } from "../../proto/base/clock.ts";
 
-/** Longest wait between two looks: what the watch did not tell. */
+/** The polling interval, in case the watcher misses a change. */
 const LOOK_MS = 1000;
 const LOOK_UNWATCHED_MS = 200;
 
-/** Wakes whoever follows when something happens in the log's folder. */
+/** Watches the log's directory for changes. */
 export class Changes {
   readonly #clock: Clock;
   readonly #signal: AbortSignal;
@@ -26,7 +26,7 @@ export class Changes {
     });
   }
 
-  /** Settles at a change since the last wait, or after a while. Rejects with the signal's reason. */
+  /** Resolves on a change since the last wait, or after the polling interval. Rejects with the signal's reason. */
   wait(): Promise<void> {
     return new Promise((resolve, reject) => {
       const ms = this.#watcher === undefined ? LOOK_UNWATCHED_MS : LOOK_MS;
@@ -55,7 +55,7 @@ export class Changes {
   }
 }
 
-/** Machines bound the number of watches: without one, looking now and then does. */
+/** Returns undefined if the watch fails, for example at the host's inotify limit. Callers then rely on polling. */
 export function tryWatch(dir: string, onChange: () => void): FSWatcher | undefined {
   try {
     const watcher = watch(dir, { persistent: false }, onChange);

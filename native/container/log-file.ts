@@ -1,4 +1,4 @@
-// The files of a container's log: opens them while the shim rotates them, and reads their records forward or backward.
+// Opens a container's log files, even while the shim rotates them, and reads their records forward or backward.
 
 import { type FileHandle, open, stat } from "node:fs/promises";
 
@@ -16,11 +16,11 @@ export interface StoredLine {
   readonly offset: number;
 }
 
-/** One file, open. */
+/** An open log file. */
 export class LogFile {
   /** The number of its first line. */
   readonly first: number;
-  /** When it was opened. */
+  /** The size when the file was opened. */
   readonly sizeBytes: number;
   readonly #handle: FileHandle;
   readonly #inode: number;
@@ -34,12 +34,12 @@ export class LogFile {
     this.sizeBytes = options.sizeBytes;
   }
 
-  /** Another file is at `path` by now. */
+  /** Whether `path` now refers to a different file. */
   async replaced(path: string): Promise<boolean> {
     return (await inodeOf(path)) !== this.#inode;
   }
 
-  /** The next whole lines before offset `end`; undefined there, or at the end of what is written. */
+  /** Reads the next complete lines before offset `end`. Returns undefined at `end` or at the end of the file. */
   async read(end: number): Promise<StoredLine[] | undefined> {
     const chunk = await this.#chunk({ from: this.#position, to: Math.min(end, this.#position + CHUNK_BYTES) });
     if (chunk.length === 0) return undefined;
@@ -49,12 +49,12 @@ export class LogFile {
     return lines;
   }
 
-  /** The whole lines that it had when it was opened, the last one first. */
+  /** Yields the complete lines that the file had when it was opened, last first. */
   async *readBackward(): AsyncGenerator<StoredLine[], void, undefined> {
     for (let to = this.sizeBytes; to > 0;) {
       const from = Math.max(0, to - CHUNK_BYTES);
       const { lines } = split(await this.#chunk({ from, to }), from);
-      // The first one may begin before the chunk: the next chunk ends with it.
+      // The first line may start before this chunk, so the next chunk includes it.
       if (from > 0) lines.shift();
       to = lines[0]?.offset ?? from;
       yield lines.reverse();
@@ -71,7 +71,7 @@ export class LogFile {
   }
 }
 
-/** `offset`: of the bytes in their file. */
+/** `offset` is the position of `bytes` in the file. */
 function split(bytes: Buffer, offset: number): { readonly lines: StoredLine[]; readonly rest: Buffer } {
   const lines: StoredLine[] = [];
   let from = 0;
@@ -91,7 +91,7 @@ async function inodeOf(path: string): Promise<number | undefined> {
   }
 }
 
-/** A file is "empty" until its first line tells its number. */
+/** A file counts as "empty" until its first line, which gives the line number, is written. */
 async function openOne(path: string): Promise<LogFile | "missing" | "empty"> {
   let handle: FileHandle;
   try {
@@ -110,13 +110,13 @@ async function openOne(path: string): Promise<LogFile | "missing" | "empty"> {
   return "empty";
 }
 
-/** All files, the oldest first. The caller closes them. */
+/** Opens all log files, oldest first. The caller must close them. */
 export async function openAll(path: string): Promise<LogFile[]> {
   const files = new Map<number, LogFile>();
-  // From the newest: a file that is rotated meanwhile moves on in this direction, and is seen twice rather than missed.
+  // Go from newest to oldest, so that a file that is rotated concurrently is seen twice and not missed.
   for (let index = 0, missing = 0; index < ROTATED_MAX && missing < 2; index++) {
     const file = await openOne(index === 0 ? path : `${path}.${index}`);
-    // In the midst of a rotation one name is free.
+    // One name is missing in the middle of a rotation.
     missing = file === "missing" ? missing + 1 : 0;
     if (file === "missing" || file === "empty") continue;
     // After two rotations, a later name can hold a file that is newer than the first one opened.
@@ -127,7 +127,7 @@ export async function openAll(path: string): Promise<LogFile[]> {
   return [...files.values()].sort((left, right) => left.first - right.first);
 }
 
-/** The file that holds line `expected`, or the oldest after it. Undefined when nothing was written from there on. */
+/** Opens the oldest file that starts at or after line `expected`, if there is one. */
 export async function openFrom(path: string, expected: number): Promise<LogFile | undefined> {
   const files = await openAll(path);
   const wanted = files.find((file) => file.first >= expected);

@@ -1,5 +1,5 @@
-// Reads a container's log: over its rotated files from the oldest, on as it grows, and on again when the file is rotated under
-// the reader. Lines are numbered by the shim, so what rotation or a full disk took away is told as lost, never passed over.
+// Reads and follows a container's log across rotations, oldest line first. The shim numbers the lines, so lines dropped
+// by rotation or a full disk are reported as lost and never silently skipped.
 
 import type { Clock } from "../../proto/base/clock.ts";
 import { Changes } from "./log-changes.ts";
@@ -7,33 +7,33 @@ import { type LogFile, type StoredLine, closeAll, openAll, openFrom } from "./lo
 import { type LogLine, isNumberLine, parseLogLine } from "./log-line.ts";
 import { type Tail, findTail, isBefore } from "./log-tail.ts";
 
-/** Counted from 1, over all files of the log. */
+/** Lines are numbered from 1 across all files of the log. */
 export type NumberedLine = LogLine & { readonly number: number };
 
 export type LogLineRecord =
   | NumberedLine
-  /** So many lines are missing here. */
+  /** The number of lines that are missing at this point. */
   | { readonly kind: "lost"; readonly lines: number };
 
 export interface ReadLogsOptions {
-  /** The file written to; older ones are beside it as ".1", ".2" ... */
+  /** The current log file. Rotated files have the suffixes ".1", ".2" and so on. */
   readonly path: string;
-  /** Go on until `ended`. Without it, the log ends where it ended when the reading began. */
+  /** Keep reading until `ended` is true. Otherwise stop at the size that the log had when reading began. */
   readonly follow: boolean;
-  /** Only so many of the last lines that match; undefined: all. A line counts once, in parts or without a newline. */
+  /** Read only the last N matching lines. A line that is split or has no newline counts once. */
   readonly tail: number | undefined;
-  /** Unix time; 0: all. */
+  /** A Unix time, or 0 for no limit. */
   readonly sinceMs: number;
-  /** Unix time; absent or 0: no limit. */
+  /** A Unix time. Omit it or pass 0 for no limit. */
   readonly untilMs?: number;
   readonly stdout: boolean;
   readonly stderr: boolean;
   readonly clock: Clock;
-  /** True once nothing more will be written: the container's exit record is there, or the container is lost. */
+  /** True once nothing more will be written, because the container has exited or is lost. */
   ended(): boolean;
 }
 
-/** The lines in the order in which they were written. A log that does not exist (yet) is empty. Rejects with the signal's reason. */
+/** Yields lines in the order they were written. A missing log is empty. Rejects with the signal's reason. */
 export async function* readLogs(
   options: ReadLogsOptions,
   signal: AbortSignal,
@@ -43,7 +43,7 @@ export async function* readLogs(
   try {
     await reader.begin(signal);
     for (;;) {
-      // Asked before reading: what was written until then is read below.
+      // Check before reading, so that everything written before the end is still read below.
       const over = changes === undefined || options.ended() || options.clock.now() > untilMsOf(options);
       for (let batch = await reader.next(); batch !== undefined; batch = await reader.next()) {
         signal.throwIfAborted();
@@ -67,14 +67,14 @@ function untilMsOf({ untilMs = 0 }: Selection): number {
 export class LogReader {
   readonly #options: Selection;
   readonly #path: () => string;
-  /** The file being read, then those that were there at the beginning: they are open, so rotation cannot take them away. */
+  /** The current file, then the others that existed at the start. They stay open, so rotation cannot lose them. */
   #files: LogFile[] = [];
-  /** Number of the line expected next; 0 before the first. */
+  /** The number of the next expected line, or 0 before the first. */
   #expected = 0;
   #tail: Tail | undefined;
   #isOver = false;
 
-  /** `path` may change between two reads, to links of the same files. */
+  /** `path` may change between reads, as long as it refers to hardlinks of the same files. */
   constructor(options: Selection, path: () => string) {
     this.#options = options;
     this.#path = path;
@@ -85,14 +85,14 @@ export class LogReader {
     return this.#isOver;
   }
 
-  /** Begins with the file that holds this line, or else with the oldest. */
+  /** Starts at the file that contains this line, or else at the oldest file. */
   async beginNear(line: number): Promise<void> {
     const files = await openAll(this.#path());
     this.#expected = files.findLast((file) => file.first <= line)?.first ?? 0;
     await closeAll(files);
   }
 
-  /** Begins with the tail, or else with the oldest line. */
+  /** Starts at the tail if one was requested, or else at the oldest line. */
   async begin(signal: AbortSignal): Promise<void> {
     this.#files = await openAll(this.#path());
     const { tail: count } = this.#options;
@@ -103,14 +103,14 @@ export class LogReader {
     await closeAll(this.#files.splice(0, this.#files.filter(({ first }) => first < tail.start.file).length));
   }
 
-  /** The next records; undefined when all that is written was read. */
+  /** Returns the next records, or undefined if everything written so far has been read. */
   async next(): Promise<LogLineRecord[] | undefined> {
     const { follow } = this.#options;
     while (!this.#isOver) {
       const file = this.#files[0] ?? (follow ? await openFrom(this.#path(), this.#expected) : undefined);
       if (file === undefined) break;
       this.#files[0] = file;
-      // Looked at before reading: when it was replaced by then, nothing more is written to the one that is open.
+      // Check before reading: if the file was already rotated, nothing more will be written to it.
       const isComplete = !follow || (await file.replaced(this.#path()));
       const lines = await file.read(follow ? Infinity : file.sizeBytes);
       if (lines !== undefined) return this.#select(file, lines);
@@ -128,8 +128,8 @@ export class LogReader {
     const records: LogLineRecord[] = [];
     const tail = this.#tail;
     for (const { bytes, offset } of lines) {
-      const place = { file: file.first, offset };
-      const isSkipped = tail !== undefined && isBefore(place, tail.start);
+      const position = { file: file.first, offset };
+      const isSkipped = tail !== undefined && isBefore(position, tail.start);
       if (isSkipped && !isNumberLine(bytes)) {
         this.#expected++;
         continue;
@@ -143,10 +143,10 @@ export class LogReader {
       }
       const number = this.#expected++;
       if (line === undefined || !this.#matches(line)) continue;
-      if (tail !== undefined && isBefore(place, line.stderr ? tail.stderr : tail.stdout)) continue;
+      if (tail !== undefined && isBefore(position, line.stderr ? tail.stderr : tail.stdout)) continue;
       if (!this.#isLate(line)) records.push(Object.assign(line, { number }));
-      // A line has the time of its first byte, so a late one can precede one of the tail.
-      else if (tail === undefined || isBefore(tail.last, place)) {
+      // A line is timestamped at its first byte, so a late line can precede a line of the tail.
+      else if (tail === undefined || isBefore(tail.last, position)) {
         this.#isOver = true;
         break;
       }

@@ -1,5 +1,5 @@
-// Finds the last lines of a log by reading it backward. A long line is several records, and records of the other stream may lie
-// between them, so each stream has its own beginning.
+// Finds the last lines of a log by reading backward. A long line spans several records, which may be interleaved with
+// the other stream, so each stream has its own start position.
 
 import { LastLines } from "../../proto/base/last-lines.ts";
 import type { LogFile } from "./log-file.ts";
@@ -12,19 +12,19 @@ export interface Place {
 }
 
 export interface Tail {
-  /** No record of the tail lies before `start`, and none of a stream before that stream's place. */
+  /** The first record of the tail. `stdout` and `stderr` are the first record of each stream. */
   readonly start: Place;
   readonly stdout: Place;
   readonly stderr: Place;
-  /** Of its last record. */
+  /** The last record of the tail. */
   readonly last: Place;
 }
 
-export function isBefore(place: Place, other: Place): boolean {
-  return place.file === other.file ? place.offset < other.offset : place.file < other.file;
+export function isBefore(position: Place, other: Place): boolean {
+  return position.file === other.file ? position.offset < other.offset : position.file < other.file;
 }
 
-/** `files`: the oldest first. What is written after they were opened follows the tail. */
+/** `files` is ordered oldest first. Lines written after the files were opened come after the tail. */
 export async function findTail(
   files: readonly LogFile[],
   { count, matches }: { readonly count: number; readonly matches: (line: LogLine) => boolean },
@@ -37,7 +37,7 @@ export async function findTail(
     for await (const lines of file.readBackward()) {
       signal.throwIfAborted();
       for (const { bytes, offset } of lines) {
-        // Not the file's size: its last record may be half written.
+        // The file size is not used, because the last record may be incomplete.
         tail ??= emptyAt({ file: file.first, offset: offset + bytes.length + 1 });
         if (lastLines.isComplete) return tail;
         const line = parseLogLine(bytes);

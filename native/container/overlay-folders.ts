@@ -1,4 +1,4 @@
-// The writable layer in a container's folder, and what it takes to mount it, for the first time or again.
+// Locates a container's overlayfs upper and work directories and prepares them for mounting or remounting.
 
 import { mkdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
@@ -12,10 +12,10 @@ export function overlayFolders(dir: string): OverlayFolders {
   return { upperDir: join(dir, "upper"), workDir: join(dir, "work") };
 }
 
-/** Nothing may be using them. */
+/** The directories must not be in use. */
 export function readyOverlay({ upperDir, workDir }: OverlayFolders): void {
   mkdirSync(upperDir, { recursive: true, mode: 0o755 });
   mkdirSync(workDir, { recursive: true, mode: 0o700 });
-  // A volatile mount leaves this mark, and the kernel refuses the next while it is there.
+  // A volatile mount leaves this marker, and the kernel rejects the next mount while it exists.
   rmSync(join(workDir, "work", "incompat"), { recursive: true, force: true });
 }

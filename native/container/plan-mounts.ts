@@ -1,5 +1,5 @@
-// The mounts of a runtime specification as plan records: options taken apart into mount attributes, propagation and what the
-// file system itself reads; the devices and links every container finds in /dev; the control group hierarchies.
+// Converts OCI mounts to plan records, splitting their options into mount attributes, propagation and file system data.
+// Also adds the default devices and symlinks in /dev and the cgroup mounts.
 
 import { readFileSync } from "node:fs";
 
@@ -7,7 +7,7 @@ import { SwarmError } from "../../proto/base/errors.ts";
 import type { PlanWriter } from "./plan-records.ts";
 import type { SpecDevice, SpecMount } from "./runtime-spec.ts";
 
-/** MOUNT_ATTR_* of linux/mount.h; 0 for options that say the default. */
+/** MOUNT_ATTR_* from linux/mount.h. Options that select the default map to 0. */
 const ATTRIBUTES: Readonly<Record<string, number>> = {
   ro: 0x1,
   rro: 0x1,
@@ -34,7 +34,7 @@ const MS_SLAVE = 1 << 19;
 const MS_SHARED = 1 << 20;
 const MS_REC = 1 << 14;
 
-/** Propagation by option; the shim asks for it on each mount of the tree with the recursive forms. */
+/** The propagation flag for each option. The shim applies it recursively. */
 const PROPAGATION: Readonly<Record<string, number>> = {
   private: MS_PRIVATE,
   rprivate: MS_PRIVATE,
@@ -46,7 +46,7 @@ const PROPAGATION: Readonly<Record<string, number>> = {
   runbindable: MS_UNBINDABLE,
 };
 
-/** Before a path in the source of a bind, which is then all that is mounted. */
+/** The bind option that mounts only a path inside the source. */
 const SUBPATH = "subpath=";
 
 interface MountOptions {
@@ -54,7 +54,7 @@ interface MountOptions {
   readonly propagation: number;
   readonly bind: boolean;
   readonly recursive: boolean;
-  /** For the file system: "size=64m". */
+  /** File system options, such as "size=64m". */
   readonly data: readonly string[];
 }
 
@@ -77,14 +77,14 @@ function parseOptions(mount: SpecMount): MountOptions {
   return { attributes, propagation, bind, recursive, data };
 }
 
-/** Value of PLAN_ROOT_PROPAGATION for a specification's rootfsPropagation. */
+/** Converts OCI's rootfsPropagation to the value of PLAN_ROOT_PROPAGATION. */
 export function rootPropagation(name: string): number {
   const flag = PROPAGATION[name];
-  if (flag === undefined) throw new SwarmError("InvalidArgument", `there is no mount propagation "${name}"`);
+  if (flag === undefined) throw new SwarmError("InvalidArgument", `unknown mount propagation "${name}"`);
   return flag | (name.startsWith("r") ? MS_REC : 0);
 }
 
-/** Adds the mounts in their order, and to a fresh /dev what belongs there. */
+/** Adds the mounts in order, and populates /dev if it is a new tmpfs. */
 export function addMounts(plan: PlanWriter, mounts: readonly SpecMount[], devices: readonly SpecDevice[]): void {
   let dev = false;
   for (const mount of mounts) {
@@ -129,7 +129,7 @@ function addFilesystem(plan: PlanWriter, mount: SpecMount, options: MountOptions
   plan.add("MOUNT", type, mount.source ?? type, mount.destination, options.attributes, ...options.data);
 }
 
-/** What this machine mounts, seen from the container's cgroup namespace. */
+/** Mounts the same hierarchies as the host, as seen from the container's cgroup namespace. */
 function addCgroups(plan: PlanWriter, mount: SpecMount, options: MountOptions): void {
   const hierarchies = readFileSync("/proc/self/cgroup", "utf8").trim().split("\n");
   const named = hierarchies.map((line) => line.split(":")[1] ?? "").filter((controllers) => controllers !== "");
@@ -140,9 +140,9 @@ function addCgroups(plan: PlanWriter, mount: SpecMount, options: MountOptions): 
   plan.add("MOUNT", "tmpfs", "cgroup", mount.destination, options.attributes & ~1, "mode=755", "size=65536");
   for (const controllers of named) {
     const name = controllers.startsWith("name=");
-    const folder = `${mount.destination}/${name ? controllers.slice(5) : controllers}`;
+    const directory = `${mount.destination}/${name ? controllers.slice(5) : controllers}`;
     const wanted = name ? ["none", controllers] : controllers.split(",");
-    plan.add("MOUNT", "cgroup", "cgroup", folder, options.attributes, ...wanted);
+    plan.add("MOUNT", "cgroup", "cgroup", directory, options.attributes, ...wanted);
   }
 }
 
@@ -161,7 +161,7 @@ function standardDevices(given: readonly SpecDevice[]): SpecDevice[] {
   }).filter((device) => !given.some(({ path }) => path === device.path));
 }
 
-/** S_IF* by the specification's letter. */
+/** The S_IF* bits for each OCI device type. */
 const TYPE_BITS: Readonly<Record<SpecDevice["type"], number>> = { c: 0o020000, u: 0o020000, b: 0o060000, p: 0o010000 };
 
 function addDevices(plan: PlanWriter, devices: readonly SpecDevice[]): void {

@@ -1,5 +1,4 @@
-// The records of a shim plan and how they are written. The numbers are those of native/src/plan.h (a test compares them);
-// which records a container needs is plan.ts's matter.
+// Encodes the records of a shim plan. The opcodes must match native/src/plan.h, which a test checks.
 
 import { SwarmError } from "../../proto/base/errors.ts";
 
@@ -48,30 +47,29 @@ export const PLAN_OP = {
 
 export type PlanOp = keyof typeof PLAN_OP;
 
-/** Longest plan the shim takes. */
+/** The largest plan that the shim accepts. */
 export const PLAN_BYTES_MAX: number = 4 * 1024 * 1024;
 
 const HEAD = Buffer.from("tsswarm1", "latin1");
 
-/** Collects records in their order. */
 export class PlanWriter {
   readonly #parts: Buffer[] = [HEAD];
 
-  /** A record of text fields. Throws InvalidArgument for a field with a NUL, which would end it early. */
+  /** Adds a record of text fields. Throws InvalidArgument if a field contains a NUL, which would truncate it. */
   add(op: PlanOp, ...fields: readonly (string | number | bigint)[]): this {
     const text = fields.map(String);
     for (const field of text) {
       if (field.includes("\0")) {
         throw new SwarmError(
           "InvalidArgument",
-          `${op.toLowerCase()} ${JSON.stringify(field.slice(0, 80))} holds a NUL byte`,
+          `${op.toLowerCase()} ${JSON.stringify(field.slice(0, 80))} contains a NUL byte`,
         );
       }
     }
     return this.bytes(op, Buffer.from(text.map((field) => `${field}\0`).join("")));
   }
 
-  /** A record of raw bytes. */
+  /** Adds a record of raw bytes. */
   bytes(op: PlanOp, payload: Uint8Array): this {
     const head = Buffer.alloc(8);
     head.writeUInt32LE(PLAN_OP[op], 0);
@@ -80,14 +78,11 @@ export class PlanWriter {
     return this;
   }
 
-  /** The plan. Throws ResourceExhausted when it is larger than the shim takes. */
+  /** Returns the plan. Throws ResourceExhausted if it is too large for the shim. */
   finish(): Buffer {
     const plan = Buffer.concat(this.#parts);
     if (plan.length > PLAN_BYTES_MAX) {
-      throw new SwarmError(
-        "ResourceExhausted",
-        "the container's arguments, environment and mounts are more than 4 MiB",
-      );
+      throw new SwarmError("ResourceExhausted", "the container's arguments, environment and mounts exceed 4 MiB");
     }
     return plan;
   }

@@ -1,5 +1,4 @@
-// A runtime specification compiled to the shim's plan: every decision is taken here or before, the shim only does it.
-// Knows nothing of sockets, processes or the agent.
+// Compiles an OCI runtime spec to a plan, the list of steps that the shim executes. The shim makes no decisions itself.
 
 import { SwarmError } from "../../proto/base/errors.ts";
 import { capabilityBit } from "./capabilities.ts";
@@ -9,27 +8,27 @@ import { PlanWriter } from "./plan-records.ts";
 import type { NamespaceType, RuntimeSpec, SpecMount, SpecProcess } from "./runtime-spec.ts";
 import type { ExecOptions, LogOptions } from "../types.ts";
 
-/** An annotation of the specification: "true" keeps standard input open for attach. */
+/** If this spec annotation is "true", stdin stays open for attach. */
 export const STDIN_ANNOTATION = "tsswarm.stdin";
 
 export interface PlanOptions {
   readonly spec: RuntimeSpec;
-  /** Topmost first; empty: `spec.root.path` is the root as it is. */
+  /** Topmost first. If empty, `spec.root.path` is used directly as the root. */
   readonly layers: readonly string[];
   readonly upperDir: string;
   readonly workDir: string;
   readonly log: LogOptions;
-  /** Number of the next line of the log; 1 when absent. */
+  /** The number of the next log line. Defaults to 1. */
   readonly firstLine?: number;
   readonly isDurable?: boolean;
   readonly exitPath: string;
   readonly socketPath: string;
   readonly cgroup: Pick<Cgroup, "joinPaths" | "v2Dir" | "oom">;
-  /** struct sock_filter[]; undefined: no filter. */
+  /** An array of struct sock_filter, or undefined for no seccomp filter. */
   readonly filter: Uint8Array | undefined;
 }
 
-/** The plan of a container. Throws InvalidArgument for what the shim cannot do. */
+/** Throws InvalidArgument if the spec uses a feature that the shim does not support. */
 export function compilePlan(options: PlanOptions): Buffer {
   const plan = new PlanWriter();
   addSurroundings(plan, options);
@@ -44,7 +43,7 @@ export function compilePlan(options: PlanOptions): Buffer {
   return plan.finish();
 }
 
-/** The plan of a command in a running container: only what differs from the container's own process. */
+/** An exec plan contains only the settings that differ from the container's main process. */
 export function compileExecPlan(options: ExecOptions, cgroupDir?: string): Buffer {
   const plan = new PlanWriter();
   if (options.tty) plan.add("TTY", options.size?.rows ?? 24, options.size?.columns ?? 80);
@@ -60,7 +59,7 @@ export function compileExecPlan(options: ExecOptions, cgroupDir?: string): Buffe
   return plan.finish();
 }
 
-/** CLONE_NEW* of linux/sched.h. */
+/** CLONE_NEW* from linux/sched.h. */
 const CLONE: Readonly<Record<NamespaceType, number>> = {
   mount: 0x00020000,
   cgroup: 0x02000000,
@@ -84,7 +83,7 @@ function addSurroundings(plan: PlanWriter, options: PlanOptions): void {
     } else plan.add("NAMESPACE_PATH", CLONE[type], path);
   }
   if ((flags & CLONE.mount) === 0)
-    throw new SwarmError("InvalidArgument", "a container needs a mount namespace of its own");
+    throw new SwarmError("InvalidArgument", "a container requires its own mount namespace");
   plan.add("NAMESPACES", flags);
   const { cgroup, log } = options;
   if (cgroup.v2Dir !== undefined) plan.add("CGROUP_DIR", cgroup.v2Dir);
@@ -118,19 +117,19 @@ function addRoot(plan: PlanWriter, { spec, layers, upperDir, workDir }: PlanOpti
   }
 }
 
-/** In the root itself, below all mounts: the list of them where programs look for it, and Docker's sign that this is a container. */
+/** Creates /etc/mtab and Docker's /.dockerenv marker in the root file system, before any mounts. */
 function addMarks(plan: PlanWriter, mounts: readonly SpecMount[]): void {
   const isCovered = (path: string): boolean => mounts.some((mount) => mount.destination === path);
-  // What the image has in the place stays.
+  // The shim keeps an existing file from the image.
   if (!isCovered("/etc/mtab")) plan.add("SYMLINK", "/proc/mounts", "/etc/mtab");
   if (!isCovered("/.dockerenv")) plan.add("DEVICE", "/.dockerenv", S_IFREG | 0o755, 0, 0, 0, 0);
 }
 
-/** "net.ipv4.ip_forward", or with slashes where a name holds dots ("net/ipv4/conf/eth0.100/forwarding"). */
+/** `name` is like "net.ipv4.ip_forward", or uses slashes if a part has dots ("net/ipv4/conf/eth0.100/forwarding"). */
 function addSysctl(plan: PlanWriter, name: string, value: string): void {
   const path = name.includes("/") ? name : name.replaceAll(".", "/");
   if (!/^[a-z0-9]+(?:\/[\w.*-]+)+$/i.test(path) || path.split("/").includes("..")) {
-    throw new SwarmError("InvalidArgument", `"${name}" is no name of a sysctl`);
+    throw new SwarmError("InvalidArgument", `invalid sysctl name "${name}"`);
   }
   plan.add("SYSCTL", path, value);
 }
@@ -139,7 +138,7 @@ function workingDirectory(process: SpecProcess): string {
   return process.cwd === "" ? "/" : process.cwd;
 }
 
-/** RLIMIT_* of asm-generic/resource.h. */
+/** RLIMIT_* from asm-generic/resource.h. */
 const RLIMITS: readonly string[] = [
   "CPU",
   "FSIZE",
@@ -164,7 +163,7 @@ const UNLIMITED = 0xffff_ffff_ffff_ffffn;
 function addProcess(plan: PlanWriter, process: SpecProcess, filter: Uint8Array | undefined): void {
   for (const { type, soft, hard } of process.rlimits ?? []) {
     const number = RLIMITS.indexOf(type.replace(/^RLIMIT_/, ""));
-    if (number < 0) throw new SwarmError("InvalidArgument", `there is no resource limit "${type}"`);
+    if (number < 0) throw new SwarmError("InvalidArgument", `unknown resource limit "${type}"`);
     plan.add("RLIMIT", number, limit(soft), limit(hard));
   }
   plan.add("OOM_SCORE", process.oomScoreAdj ?? 0);

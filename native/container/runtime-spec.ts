@@ -1,4 +1,4 @@
-// The part of the OCI runtime specification (config.json, 1.0.2) that we write and read, as types.
+// Types for the subset of the OCI runtime specification (config.json, 1.0.2) that tsswarm uses.
 
 export interface RuntimeSpec {
   readonly ociVersion: string;
@@ -22,7 +22,10 @@ export interface SpecProcess {
     readonly gid: number;
     readonly umask?: number;
     readonly additionalGids?: readonly number[];
-    /** name|uid[:group|gid], looked up in the container's own files; wins over uid and gid (the specification's Windows field, used as runc and crun do not forbid). */
+    /**
+     * name|uid[:group|gid], resolved in the container's passwd and group files. It overrides uid and gid. The
+     * specification defines this field for Windows, but runc and crun do not reject it.
+     */
     readonly username?: string;
   };
   readonly capabilities?: {
@@ -39,7 +42,9 @@ export interface SpecProcess {
 
 export interface SpecMount {
   readonly destination: string;
-  /** Ours alone is "borrowed": what the mount namespace at the path `source` has at the same destination. */
+  /**
+   * The type "borrowed" is our extension. It copies the mount at `destination` from the mount namespace at `source`.
+   */
   readonly type?: string;
   readonly source?: string;
   readonly options?: readonly string[];
@@ -47,7 +52,7 @@ export interface SpecMount {
 
 export interface SpecLinux {
   readonly namespaces: readonly { readonly type: NamespaceType; readonly path?: string }[];
-  /** Absolute below every hierarchy: "/tsswarm/<id>". */
+  /** An absolute path within each hierarchy, such as "/tsswarm/<id>". */
   readonly cgroupsPath: string;
   readonly resources?: SpecResources;
   readonly sysctl?: Readonly<Record<string, string>>;

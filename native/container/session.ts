@@ -1,5 +1,6 @@
-// An exec or an attach: one connection to the shim of its own, so that a slow reader slows nobody else. Output is read off the
-// socket only as fast as the streams are read; input goes in pieces, each acknowledged once the process's pipe took it.
+// An exec or attach session. Each has its own shim connection, so a slow reader does not affect others. Output is read
+// from the socket only as fast as it is consumed, and each input chunk is acknowledged once it is in the process's
+// pipe.
 
 import { Readable } from "node:stream";
 
@@ -9,19 +10,19 @@ import { FRAME, FRAME_STDIN_MAX, type Frame, encodeSize } from "./frames.ts";
 import { ShimConnection, connectShim, resultError } from "./shim-connection.ts";
 import type { ExecSession } from "../types.ts";
 
-/** Bytes of one stream that wait for their reader in the agent. */
+/** The number of bytes that the agent buffers per stream. */
 const STREAM_BYTES = 64 * 1024;
 
 interface SessionOptions {
   readonly path: string;
   readonly open: { readonly type: number; readonly payload: Uint8Array };
-  /** Standard input may be written. */
+  /** Whether stdin is writable. */
   readonly stdin: boolean;
-  /** Who is in it is called when the container has ended. */
+  /** Callbacks that run when the container exits. */
   readonly atEnd: Set<() => void>;
 }
 
-/** Opens a session: settles when the shim said yes (an exec's command runs by then), rejects with what it said. */
+/** Resolves when the shim accepts the session, by which time an exec's command is running. Rejects with its error. */
 export async function openSession(options: SessionOptions, signal: AbortSignal): Promise<ExecSession> {
   const session = new ShimSession(await connectShim(options.path, signal), options);
   try {
@@ -48,7 +49,7 @@ class ShimSession implements ExecSession {
   #taken: PromiseWithResolvers<undefined> | undefined;
   #writes: Promise<void> = Promise.resolve();
   #inputEnded = false;
-  /** What is left to come is no more than the shim's queue, and is taken whether or not it is read. */
+  /** Set when the container has exited. The remaining output is limited to the shim's queue, so backpressure stops. */
   #takesRest = false;
 
   constructor(socket: ConstructorParameters<typeof ShimConnection>[0], options: SessionOptions) {
@@ -139,7 +140,7 @@ class ShimSession implements ExecSession {
     }
   }
 
-  /** A stream that asks for more when it is no longer full; the socket flows while neither is. */
+  /** Creates an output stream. The socket is paused while either stream is full. */
   #stream(): Readable {
     const stream: Readable = new Readable({
       highWaterMark: STREAM_BYTES,
@@ -164,6 +165,6 @@ class ShimSession implements ExecSession {
 function cut(): SwarmError {
   return new SwarmError(
     "Unavailable",
-    "the session was cut off: its output was not read fast enough, or the container's shim ended",
+    "the session was disconnected: its output was not read fast enough, or the container's shim exited",
   );
 }

@@ -1,4 +1,5 @@
-// The control connection to a container's shim: its state, start, signals, the end. Requests are answered in order.
+// The control connection to a container's shim, for state, start, signals and shutdown. Replies arrive in request
+// order.
 
 import { abortable } from "../../proto/base/abort.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
@@ -32,12 +33,12 @@ export class ShimClient {
     });
   }
 
-  /** Rejects Unavailable when no shim listens at `path`. */
+  /** Rejects with Unavailable if no shim is listening at `path`. */
   static async connect(path: string, signal: AbortSignal): Promise<ShimClient> {
     return new ShimClient(await connectShim(path, signal));
   }
 
-  /** Settles once the container has ended (its exit record is written by then) or the connection is gone. */
+  /** Resolves when the container has exited and its exit record is written, or when the connection closes. */
   get over(): Promise<undefined> {
     return this.#over.promise;
   }
@@ -47,27 +48,27 @@ export class ShimClient {
   }
 
   async state(signal: AbortSignal): Promise<ShimState> {
-    const text = (await this.#ask(FRAME.STATE, undefined, signal)).toString("latin1");
+    const text = (await this.#request(FRAME.STATE, undefined, signal)).toString("latin1");
     const [status, pid, startedAtMs, oomKills] = text.split(" ");
     if (status !== "created" && status !== "running" && status !== "stopped") {
-      throw new SwarmError("Internal", `the container's shim told a state that is none: ${text.slice(0, 80)}`);
+      throw new SwarmError("Internal", `invalid state from the container's shim: ${text.slice(0, 80)}`);
     }
     return { status, pid: Number(pid), startedAtMs: Number(startedAtMs), oomKills: Number(oomKills) };
   }
 
-  /** Settles when the program runs; rejects with what kept it from running. */
+  /** Resolves when the process is running, or rejects with the reason that it could not start. */
   async start(signal: AbortSignal): Promise<void> {
-    const error = resultError(await this.#ask(FRAME.START, undefined, signal));
+    const error = resultError(await this.#request(FRAME.START, undefined, signal));
     if (error !== undefined) throw error;
   }
 
-  /** Sends a signal to the first process. False: it has ended. */
+  /** Signals the container's init process. Returns false if it has already exited. */
   async kill(signalNumber: number, signal: AbortSignal): Promise<boolean> {
     const payload = Buffer.alloc(4);
     payload.writeUInt32LE(signalNumber);
-    const errno = (await this.#ask(FRAME.KILL, payload, signal)).readUInt32LE(0);
+    const errno = (await this.#request(FRAME.KILL, payload, signal)).readUInt32LE(0);
     if (errno !== 0 && errno !== ESRCH) {
-      throw new SwarmError("InvalidArgument", `signal ${signalNumber} cannot be sent (errno ${errno})`);
+      throw new SwarmError("InvalidArgument", `cannot send signal ${signalNumber} (errno ${errno})`);
     }
     return errno === 0;
   }
@@ -76,7 +77,7 @@ export class ShimClient {
     this.#connection.send(FRAME.RESIZE, encodeSize(size));
   }
 
-  /** Kills the container if it runs and ends the shim; settles when it is gone. */
+  /** Kills the container if it is running, and resolves when the shim has exited. */
   async shutdown(signal: AbortSignal): Promise<void> {
     this.#connection.send(FRAME.SHUTDOWN);
     await abortable(this.#closing.promise, signal);
@@ -86,7 +87,7 @@ export class ShimClient {
     this.#connection.close();
   }
 
-  #ask(type: number, payload: Uint8Array | undefined, signal: AbortSignal): Promise<Buffer> {
+  #request(type: number, payload: Uint8Array | undefined, signal: AbortSignal): Promise<Buffer> {
     if (this.#connection.closed) return Promise.reject(gone());
     const { promise, resolve, reject } = Promise.withResolvers<Buffer>();
     const queue = this.#waiting.get(type) ?? [];
@@ -109,5 +110,5 @@ export class ShimClient {
 }
 
 function gone(): SwarmError {
-  return new SwarmError("Unavailable", "the container's shim has ended");
+  return new SwarmError("Unavailable", "the container's shim has exited");
 }

@@ -1,4 +1,4 @@
-// One connection to a shim's socket: sends frames, hands out those that come, tells when it is over. No meaning in here.
+// A connection to a shim's socket. It sends and receives frames without interpreting them.
 
 import { type Socket, connect } from "node:net";
 
@@ -7,7 +7,7 @@ import { type Frame, FrameReader, encodeFrame } from "./frames.ts";
 
 export interface ConnectionEvents {
   onFrame(frame: Frame): void;
-  /** Once, whoever ended it. No frame comes afterwards. */
+  /** Called once, whichever side closed the connection. No frames follow. */
   onClose(): void;
 }
 
@@ -25,7 +25,7 @@ export class ShimConnection {
         socket.destroy(error instanceof Error ? error : undefined);
       }
     });
-    // "close" follows and says all there is to say.
+    // A "close" event always follows, and handles the failure.
     socket.on("error", () => undefined);
     socket.on("close", () => {
       this.#closed = true;
@@ -55,7 +55,7 @@ export class ShimConnection {
   }
 }
 
-/** Connects to the shim. Rejects Unavailable when no shim listens there. */
+/** Rejects with Unavailable if no shim is listening at `path`. */
 export function connectShim(path: string, signal: AbortSignal): Promise<Socket> {
   return new Promise((resolve, reject) => {
     const socket = connect(path);
@@ -73,7 +73,7 @@ export function connectShim(path: string, signal: AbortSignal): Promise<Socket> 
       settle();
       socket.destroy();
       reject(
-        new SwarmError("Unavailable", `the container's shim does not answer: ${errorText(error)}`, { cause: error }),
+        new SwarmError("Unavailable", `cannot connect to the container's shim: ${errorText(error)}`, { cause: error }),
       );
     };
     const abort = (): void => {
@@ -89,7 +89,7 @@ export function connectShim(path: string, signal: AbortSignal): Promise<Socket> 
   });
 }
 
-/** The error in the answer to a start or an exec: `u8 exit code | sentence`. The exit code is also in `details.exitCode`. */
+/** Decodes the error in a start or exec reply (`u8 exit code | message`) and sets `details.exitCode`. */
 export function resultError(payload: Buffer): SwarmError | undefined {
   const code = payload.readUInt8(0);
   if (code === 0) return undefined;

@@ -1,4 +1,4 @@
-// One made container: a hold on its shim and its control group.
+// A handle to a created container's shim and cgroup.
 
 import { rmSync } from "node:fs";
 
@@ -20,14 +20,14 @@ export interface ShimContainerOptions {
   readonly id: string;
   readonly pid: number;
   readonly clock: Clock;
-  /** Gone already for one that was adopted while somebody took its group away. */
+  /** Undefined if the cgroup had already been removed when the container was adopted. */
   readonly cgroup: Cgroup | undefined;
   readonly client: ShimClient;
   readonly exitPath: string;
   readonly socketPath: string;
 }
 
-/** How often a connection that broke off without an end of the container is made again. */
+/** The limit on reconnects when the connection drops before the container has exited. */
 const RECONNECTS_MAX = 5;
 const ANSWER_MS = 10_000;
 const SHUTDOWN_MS = 15_000;
@@ -37,7 +37,7 @@ export class ShimContainer implements Container {
   readonly pid: number;
   readonly #options: ShimContainerOptions;
   readonly #ended: Promise<ExitRecord>;
-  /** Called when nothing more is written: sessions then take what is left, so that the shim can go. */
+  /** Called when the container exits, so that sessions drain their output and the shim can exit. */
   readonly #atEnd = new Set<() => void>();
   #client: ShimClient;
   #released = false;
@@ -50,7 +50,7 @@ export class ShimContainer implements Container {
     this.#ended = this.#watch().finally(() => {
       for (const call of this.#atEnd) call();
     });
-    // Whoever waits gets it; nobody waiting is no failure.
+    // Callers of wait() get the rejection. It must not be reported as unhandled if there are none.
     this.#ended.catch(() => undefined);
   }
 
@@ -62,7 +62,7 @@ export class ShimContainer implements Container {
     try {
       await this.#client.kill(signalNumber, signal);
     } catch (error) {
-      // The shim left because the container ended.
+      // Unavailable means that the shim exited with the container.
       if (!isSwarmError(error, "Unavailable")) throw error;
     }
   }
@@ -128,7 +128,7 @@ export class ShimContainer implements Container {
     this.#released = true;
     cgroup?.kill();
     await withDeadline(
-      { clock, ms: SHUTDOWN_MS, what: `ending the shim of container ${this.id}`, parent: signal },
+      { clock, ms: SHUTDOWN_MS, what: `stopping the shim of container ${this.id}`, parent: signal },
       (bounded) => this.#endShim(bounded),
     );
     await cgroup?.remove(signal);
@@ -153,13 +153,13 @@ export class ShimContainer implements Container {
     await client.shutdown(signal);
   }
 
-  /** Follows the container to its end, over as many connections as it takes. */
+  /** Waits for the container to exit, reconnecting to the shim if needed. */
   async #watch(): Promise<ExitRecord> {
     for (let tries = 0; tries <= RECONNECTS_MAX; tries++) {
       await this.#client.over;
       const exit = readExitFile(this.#options.exitPath);
       if (exit !== undefined) return exit;
-      if (this.#released) throw new SwarmError("Cancelled", `the hold on container ${this.id} was let go`);
+      if (this.#released) throw new SwarmError("Cancelled", `the handle to container ${this.id} was closed`);
       try {
         this.#client = await ShimClient.connect(this.#options.socketPath, new AbortController().signal);
       } catch (error) {
@@ -171,13 +171,13 @@ export class ShimContainer implements Container {
     }
     throw new SwarmError(
       "Unavailable",
-      `container ${this.id} is lost: its shim ended without a record of how the container did`,
+      `container ${this.id} was lost: its shim exited without writing an exit record`,
     );
   }
 
   #cgroup(): Cgroup {
     const { cgroup } = this.#options;
-    if (cgroup === undefined) throw new SwarmError("NotFound", `container ${this.id} has no cgroup any more`);
+    if (cgroup === undefined) throw new SwarmError("NotFound", `container ${this.id} no longer has a cgroup`);
     return cgroup;
   }
 }

@@ -1,5 +1,5 @@
-// Starts a shim from a read-only detached mount of the binary, so that nothing inside a container can ever write to it
-// (CVE-2019-5736). Says when the container is made; what then runs is nobody's child.
+// Starts a shim from a detached read-only mount of its binary, so that a container cannot overwrite it (CVE-2019-5736).
+// The shim daemonizes and reports when the container has been created.
 
 import { closeSync } from "node:fs";
 
@@ -8,7 +8,7 @@ import { SwarmError } from "../../proto/base/errors.ts";
 import { check, libc } from "../ffi.ts";
 import { readAll, reap, startProgram } from "../launch.ts";
 
-// By number: the C library has functions for them since glibc 2.36 alone.
+// Called through syscall(2) because glibc has wrappers only since 2.36.
 const openTree = libc<(number: number, dir: number, path: string, flags: number) => number>(
   "long syscall(long number, long dir, const char *path, long flags)",
 );
@@ -25,14 +25,14 @@ const OPEN_TREE_CLONE = 1;
 const O_CLOEXEC = 0o2000000;
 const MOUNT_ATTR_RDONLY = 1n;
 
-/** The shim's binary, held open. */
+/** An open handle to the shim binary. */
 export interface ShimBinary {
-  /** Path that executes it. */
+  /** The path to execute. */
   readonly path: string;
   close(): void;
 }
 
-/** Opens the binary on a read-only mount of its own. Throws NotFound when it was not built. */
+/** Opens the binary on its own read-only mount. Throws NotFound if it has not been built. */
 export function openShimBinary(path: string): ShimBinary {
   const tree = check(
     openTree(SYS_OPEN_TREE, AT_FDCWD, path, OPEN_TREE_CLONE | O_CLOEXEC),
@@ -53,14 +53,14 @@ export function openShimBinary(path: string): ShimBinary {
 }
 
 export interface MadeContainer {
-  /** Of the container's first process. */
+  /** The PID of the container's init process. */
   readonly pid: number;
   readonly shimPid: number;
 }
 
 /**
- * Runs the shim on a plan and settles when the container waits at its barrier. Rejects FailedPrecondition with the shim's
- * sentence. After an abort the shim finds the pipe closed and takes the container down again.
+ * Runs the shim and resolves when the container is created and waiting to be started. Rejects with FailedPrecondition
+ * and the shim's message. After an abort, the shim sees the closed pipe and destroys the container.
  */
 export async function spawnShim(binary: ShimBinary, planPath: string, signal: AbortSignal): Promise<MadeContainer> {
   signal.throwIfAborted();
@@ -68,7 +68,7 @@ export async function spawnShim(binary: ShimBinary, planPath: string, signal: Ab
   try {
     return parseReady(await abortable(readAll(output, signal), signal));
   } finally {
-    // The launcher forked and left long before the shim could say anything.
+    // The launcher exits right after forking, long before the shim reports.
     reap(pid);
   }
 }
@@ -77,5 +77,5 @@ function parseReady(text: string): MadeContainer {
   const ready = /^R (\d+) (\d+)\n$/.exec(text);
   if (ready !== null) return { pid: Number(ready[1]), shimPid: Number(ready[2]) };
   if (text.startsWith("E ")) throw new SwarmError("FailedPrecondition", text.slice(2).trim());
-  throw new SwarmError("Unavailable", "the container's shim ended before the container was made");
+  throw new SwarmError("Unavailable", "the container's shim exited before the container was created");
 }

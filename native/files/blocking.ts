@@ -1,4 +1,5 @@
-// What the Workers of other modules may use of layers and archives. Names are byte strings. Much of it blocks: not for the main thread.
+// Layer and tar functions for other modules' Workers. Names are byte strings. Many of these block, so do not use them
+// on the main thread.
 
 export { hidesLower } from "../archive/held-entry.ts";
 export { LayerApplier, cleanPath } from "../archive/layer-applier.ts";

@@ -1,6 +1,6 @@
-// Files that are being copied into a container and are not whole yet. Where the file system allows it they have no name, and vanish
-// with the process. Elsewhere (NFS, overlayfs before Linux 6.10) a note says which name the next daemon has to remove. Blocking: for a
-// Worker.
+// Temporary files for copies into a container. They use O_TMPFILE where possible, so they disappear if the process
+// dies. Elsewhere (NFS, and overlayfs before Linux 6.10), a note file records the name for the next daemon to remove.
+// Blocks, so use it only in a Worker.
 
 import { closeSync, constants, openSync, readFileSync, rmSync, writeSync } from "node:fs";
 import { threadId } from "node:worker_threads";
@@ -26,12 +26,12 @@ export class Drafts implements Disposable {
   readonly #notePath: string | undefined;
   #note: number | undefined;
 
-  /** `notePath` is a file of the machine; undefined: no note is kept. */
+  /** `notePath` is a host path. If it is undefined, no note is written. */
   constructor(notePath: string | undefined) {
     this.#notePath = notePath;
   }
 
-  /** A name for the next draft, in the folder whose path has these parts. The draft before it is gone. */
+  /** Returns a temporary name in the directory with these path components. The previous file must be gone. */
   name(folder: readonly string[]): string {
     const name = `.tsswarm-${process.pid}-${threadId}-${count++}`;
     if (this.#notePath === undefined) return name;
@@ -39,7 +39,7 @@ export class Drafts implements Disposable {
       this.#note ??= openSync(this.#notePath, "w", 0o600);
       writeSync(this.#note, `${[...folder, name].join("/")}\0`, 0, "latin1");
     } catch (error) {
-      // The copy may go to another disk, which has room.
+      // The copy may be going to another disk that still has space.
       if (!isDiskFull(error)) throw error;
     }
     return name;
@@ -51,7 +51,7 @@ export class Drafts implements Disposable {
   }
 }
 
-/** Undefined where the file system has no unnamed files. */
+/** Returns undefined if the file system does not support O_TMPFILE. */
 export function openUnnamed(dir: DirFd): number | undefined {
   try {
     return openSync(pathIn(dir, "."), O_TMPFILE | constants.O_WRONLY, 0o600);
@@ -62,10 +62,10 @@ export function openUnnamed(dir: DirFd): number | undefined {
 }
 
 export function giveName(fd: number, { dir, name }: { readonly dir: DirFd; readonly name: string }): void {
-  check(linkat(AT_FDCWD, `/proc/self/fd/${fd}`, dir, name, AT_SYMLINK_FOLLOW), "cannot name a copied file");
+  check(linkat(AT_FDCWD, `/proc/self/fd/${fd}`, dir, name, AT_SYMLINK_FOLLOW), "cannot link a copied file");
 }
 
-/** Removes the draft that a note names, if it is still there. */
+/** Removes the temporary file recorded in a note, if it still exists. */
 export function removeNotedDraft(root: DirFd, notePath: string): void {
   const parts = readFileSync(notePath, "latin1").split("\0", 1).join("").split("/");
   const name = parts.pop() ?? "";

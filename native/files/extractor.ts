@@ -1,5 +1,6 @@
-// Unpacks an archive into a container's root, whose programs may be at work in the same folders. Neither they nor the archive lead out of
-// that root. A file takes its name when all of it is there, so an upload that breaks off leaves the old one. Blocking: for a Worker.
+// Extracts an archive into the root of a container that may be running. Neither the archive nor the container's
+// processes can redirect a write outside that root. Files are renamed into place when complete, so an interrupted
+// upload keeps the old file. Blocks, so use it only in a Worker.
 
 import { chmodSync, closeSync, ftruncateSync, openSync, renameSync, rmdirSync, unlinkSync, writeSync } from "node:fs";
 import { posix } from "node:path";
@@ -24,33 +25,33 @@ import type { Owner } from "./root-owner.ts";
 import { type Folder, findFolder, needFolder, resolved } from "./root-paths.ts";
 
 export interface ExtractOptions {
-  /** Parts of the path of the directory that it goes to. */
+  /** The path components of the destination directory. */
   readonly into: readonly string[];
-  /** Of all that is unpacked; undefined: as the archive says. */
+  /** The owner of all extracted files. If undefined, the archive's owners are used. */
   readonly owner: Owner | undefined;
-  /** No directory takes the place of a file, nor the other way round. */
+  /** Reject replacing a directory with a non-directory, and the reverse. */
   readonly keepsKinds: boolean;
   readonly drafts: Drafts;
 }
 
-/** The entry that is being unpacked. */
+/** The entry being extracted. */
 interface Current {
   readonly entry: TarEntry;
   readonly dir: Folder;
-  /** Of the path of `dir`. */
+  /** The path components of `dir`. */
   readonly dirParts: readonly string[];
   readonly name: string;
-  /** What it is called until it is whole. */
+  /** The temporary name, used until the entry is complete. */
   draft?: string;
   fd?: number;
-  /** `fd` is a file that has no name yet. */
+  /** `fd` is an O_TMPFILE file that has not been linked yet. */
   isUnnamed?: boolean;
 }
 
 export class Extractor implements TarSink, Disposable {
   readonly #root: DirFd;
   readonly #options: ExtractOptions;
-  /** Times of directories are set last, since every file put into one changes it. */
+  /** Directory mtimes are set last, because creating a file changes its parent's mtime. */
   readonly #times = new Map<string, bigint>();
   #current: Current | undefined;
 
@@ -63,11 +64,11 @@ export class Extractor implements TarSink, Disposable {
     const parts = this.#partsOf(entry.path);
     const name = parts.at(-1);
     if (name === undefined || parts.length === this.#options.into.length) {
-      if (entry.kind !== "directory") throw refused(entry, "would replace the directory that it is copied into");
+      if (entry.kind !== "directory") throw refused(entry, "would replace the destination directory");
       return;
     }
     const dirParts = parts.slice(0, -1);
-    const current: Current = { entry, name, dirParts, dir: this.#folder(dirParts) };
+    const current: Current = { entry, name, dirParts, dir: this.#directory(dirParts) };
     this.#current = current;
     if (entry.kind === "directory") this.#times.set(parts.join("/"), entry.mtimeNs);
     using old = holdEntry(current.dir.fd, name);
@@ -80,7 +81,7 @@ export class Extractor implements TarSink, Disposable {
     }
     if (old?.stat.isDirectory() === true && entry.kind === "directory") return;
     if (old === undefined || !isMountPoint(current.dir.fd, name)) this.#make(current);
-    // A file that is bound there can only be written in place.
+    // A bind-mounted file can only be written in place.
     else if (entry.kind === "file" && old.stat.isFile()) current.fd = openSync(old.path, "w");
     else throw mounted(name);
   }
@@ -98,18 +99,18 @@ export class Extractor implements TarSink, Disposable {
     const { draft } = this.#current;
     if (fd !== undefined && entry.sparse) ftruncateSync(fd, entry.sizeBytes);
     if (entry.kind === "directory" || (draft !== undefined && entry.kind !== "hardlink"))
-      this.#setFacts(dir.fd, draft ?? name, entry);
+      this.#setMetadata(dir.fd, draft ?? name, entry);
     if (draft !== undefined) {
       using old = holdEntry(dir.fd, name);
       if (old?.stat.isDirectory() === true) remove(dir.fd, name);
       renameSync(pathIn(dir.fd, draft), pathIn(dir.fd, name));
-      // The draft of a hard link stays where the name meant that file already.
+      // rename(2) leaves the temporary link in place if both names already refer to the same file.
       if (entry.kind !== "hardlink") delete this.#current.draft;
     }
     this[Symbol.dispose]();
   }
 
-  /** After the last entry. */
+  /** Sets the directory mtimes. Call it after the last entry. */
   finish(): void {
     for (const [path, mtimeNs] of this.#times) {
       using dir = findFolder(this.#root, [path]);
@@ -117,7 +118,7 @@ export class Extractor implements TarSink, Disposable {
     }
   }
 
-  /** Lets go of the current entry, and takes away what there is of it when it is not whole. */
+  /** Closes the current entry and removes it if it is incomplete. */
   [Symbol.dispose](): void {
     const current = this.#current;
     this.#current = undefined;
@@ -148,7 +149,7 @@ export class Extractor implements TarSink, Disposable {
       const parts = this.#partsOf(entry.linkPath);
       using from = findFolder(this.#root, parts.slice(0, -1));
       if (from === undefined || makeHardlink({ dir: from.fd, name: parts.at(-1) ?? "." }, { dir, name }) !== "made")
-        throw refused(entry, `is a hard link to ${shownName(entry.linkPath)}, which is no file there`);
+        throw refused(entry, `is a hard link to ${shownName(entry.linkPath)}, which is missing or is a directory`);
     } else makeNode(dir, { name, kind: entry.kind, major: entry.deviceMajor, minor: entry.deviceMinor });
   }
 
@@ -156,8 +157,8 @@ export class Extractor implements TarSink, Disposable {
     return (current.draft = this.#options.drafts.name(current.dirParts));
   }
 
-  /** The owner first: its change takes setuid and capabilities away. */
-  #setFacts(dir: DirFd, name: string, entry: TarEntry): void {
+  /** Sets the owner first, because chown clears setuid and file capabilities. */
+  #setMetadata(dir: DirFd, name: string, entry: TarEntry): void {
     const { gid, uid } = this.#options.owner ?? entry;
     setOwnerAndMode(dir, { name, uid, gid, mode: undefined });
     setMode(dir, name, entry.mode);
@@ -168,13 +169,12 @@ export class Extractor implements TarSink, Disposable {
   }
 
   #partsOf(path: string): readonly string[] {
-    if (/^\.\.(?:\/|$)/.test(posix.normalize(path)))
-      throw refused({ path }, "is outside of the directory that it is copied into");
+    if (/^\.\.(?:\/|$)/.test(posix.normalize(path))) throw refused({ path }, "is outside the destination directory");
     return [...this.#options.into, ...cleanPath(path)];
   }
 
-  /** Made with its parents where it is missing. */
-  #folder(parts: readonly string[]): Folder {
+  /** Opens a directory, creating it and its parents if needed. */
+  #directory(parts: readonly string[]): Folder {
     const found = findFolder(this.#root, parts);
     if (found !== undefined) return found;
     const real = resolved(this.#root, parts);
@@ -186,13 +186,13 @@ export class Extractor implements TarSink, Disposable {
   }
 }
 
-/** By its name, chmod would follow a link that came meanwhile, to a file of the machine. */
+/** Uses a handle, because chmod by name could follow a newly created symlink to a host file. */
 function setMode(dir: DirFd, name: string, mode: number): void {
   using held = holdEntry(dir, name);
   if (held?.stat.isSymbolicLink() === false) chmodSync(held.path, mode);
 }
 
-/** With all below it, up to mounts: the kernel guards only those of the caller's own namespace. */
+/** Removes recursively but stops at mount points, which the kernel protects only in the caller's own namespace. */
 function remove(dir: DirFd, name: string, depth = 0): void {
   using held = holdEntry(dir, name);
   if (held === undefined) return;
@@ -204,9 +204,9 @@ function remove(dir: DirFd, name: string, depth = 0): void {
 }
 
 function mounted(name: string): SwarmError {
-  return new SwarmError("InvalidArgument", `cannot replace ${shownName(name)}: something is mounted there`);
+  return new SwarmError("InvalidArgument", `cannot replace ${shownName(name)}: it is a mount point`);
 }
 
 function refused({ path }: Pick<TarEntry, "path">, why: string): SwarmError {
-  return new SwarmError("InvalidArgument", `the archive's entry ${shownName(path)} ${why}`);
+  return new SwarmError("InvalidArgument", `archive entry ${shownName(path)} ${why}`);
 }

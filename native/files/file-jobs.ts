@@ -1,5 +1,5 @@
-// What can be done with a container's files. Each job is a generator that does a bounded piece of work per step, so that one Worker
-// takes turns among many, and none waits for the client of another. Blocking: for a Worker.
+// Operations on a container's files. Each job is a generator that does a limited amount of work per step, so one Worker
+// can interleave many jobs and a slow client does not delay the others. Blocks, so use it only in a Worker.
 
 import { mkdirSync } from "node:fs";
 import { cleanPath } from "../archive/layer-applier.ts";
@@ -17,73 +17,76 @@ const STEP_BYTES = 512 * 1024;
 const STEP_CHANGES = 1000;
 
 interface InRoot {
-  /** A folder of a RootView. */
+  /** One of the directories of a RootView. */
   readonly root: string;
   readonly path: string;
 }
 
 interface WritableLayer {
-  /** The container's folder. */
+  /** The container's directory. */
   readonly dir: string;
-  /** Of its image, topmost first. */
+  /** The image's layers, topmost first. */
   readonly layers: readonly string[];
 }
 
 export interface FileJobs {
-  stat(asked: InRoot): Generator<PathFacts>;
-  /** A tar of the path, which is called by its last part there. */
-  pack(asked: InRoot): Generator<Uint8Array>;
-  /** A tar of all. */
-  packRoot(asked: Pick<InRoot, "root">): Generator<Uint8Array>;
-  /** Is given a piece of a tar at each step but the first, and nothing at its end. An empty `user`: owners are the archive's. */
+  stat(request: InRoot): Generator<PathFacts>;
+  /** Packs the path as a tar, named after its last component. */
+  pack(request: InRoot): Generator<Uint8Array>;
+  /** Packs the whole root as a tar. */
+  packRoot(request: Pick<InRoot, "root">): Generator<Uint8Array>;
+  /**
+   * Each step after the first takes a chunk of the tar, or undefined at the end. If `user` is empty, the archive's
+   * owners are used.
+   */
   unpack(
-    asked: InRoot & { readonly user: string; readonly keepsKinds: boolean; readonly note: string | undefined },
+    request: InRoot & { readonly user: string; readonly keepsKinds: boolean; readonly note: string | undefined },
   ): Generator<undefined, void, Uint8Array | undefined>;
-  /** Removes the unfinished file that the note of an interrupted `unpack` names. */
-  removeDraft(asked: Pick<InRoot, "root"> & { readonly note: string }): Generator<undefined>;
-  changes(asked: WritableLayer): Generator<readonly FileChange[]>;
-  /** The tar of an image layer that makes those changes. */
-  packLayer(asked: WritableLayer): Generator<Uint8Array>;
-  /** The same for a step of a build: without the root's own entry, and without what was made for its mounts. */
+  /** Removes the temporary file recorded in the note of an interrupted `unpack`. */
+  removeDraft(request: Pick<InRoot, "root"> & { readonly note: string }): Generator<undefined>;
+  changes(request: WritableLayer): Generator<readonly FileChange[]>;
+  /** Packs the container's changes as an image layer. */
+  packLayer(request: WritableLayer): Generator<Uint8Array>;
+  /** Like packLayer, for a build step. It omits the root entry and the mount point stubs. */
   packStep(
-    asked: WritableLayer & { readonly mountPoints: readonly string[]; readonly latestS: number | undefined },
+    request: WritableLayer & { readonly mountPoints: readonly string[]; readonly latestS: number | undefined },
   ): Generator<Uint8Array>;
 }
 
 export const FILE_JOBS: FileJobs = {
-  *stat(asked) {
-    using root = rootAt(asked.root);
-    yield factsOf(root.fd, toBytes(asked.path));
+  *stat(request) {
+    using root = rootAt(request.root);
+    yield factsOf(root.fd, toBytes(request.path));
   },
 
-  *pack(asked) {
-    const { above, called, name } = placeOf(toBytes(asked.path));
-    using root = rootAt(asked.root);
+  *pack(request) {
+    const { above, called, name } = placeOf(toBytes(request.path));
+    using root = rootAt(request.root);
     using dir = needFolder(root.fd, above);
     yield* gathered(new TreePacker({ isLayer: false }).pack(dir.fd, { name, path: called }));
   },
 
-  *packRoot(asked) {
-    using root = rootAt(asked.root);
+  *packRoot(request) {
+    using root = rootAt(request.root);
     yield* gathered(new TreePacker({ isLayer: false }).pack(root.fd, { name: ".", path: "" }));
   },
 
-  *unpack(asked) {
-    const into = cleanPath(toBytes(asked.path));
-    using root = rootAt(asked.root);
+  *unpack(request) {
+    const into = cleanPath(toBytes(request.path));
+    using root = rootAt(request.root);
     needFolder(root.fd, into)[Symbol.dispose]();
-    const owner = asked.user === "" ? undefined : ownerOf(root.fd, asked.user);
-    using drafts = new Drafts(asked.note);
-    using extractor = new Extractor(root.fd, { into, owner, drafts, keepsKinds: asked.keepsKinds });
+    const owner = request.user === "" ? undefined : ownerOf(root.fd, request.user);
+    using drafts = new Drafts(request.note);
+    using extractor = new Extractor(root.fd, { into, owner, drafts, keepsKinds: request.keepsKinds });
     const reader = new TarReader(extractor);
     for (let piece = yield; piece !== undefined; piece = yield) reader.push(piece);
     reader.finish();
     extractor.finish();
   },
 
-  *removeDraft(asked) {
-    using root = rootAt(asked.root);
-    removeNotedDraft(root.fd, asked.note);
+  *removeDraft(request) {
+    using root = rootAt(request.root);
+    removeNotedDraft(root.fd, request.note);
     yield;
   },
 
@@ -108,14 +111,14 @@ export const FILE_JOBS: FileJobs = {
   },
 };
 
-/** A container that was never started has none yet. */
+/** Creates the upper directory if needed, because a container that never started has none. */
 function upperOf(dir: string): ReturnType<typeof rootAt> {
   const { upperDir } = overlayFolders(dir);
   mkdirSync(upperDir, { recursive: true, mode: 0o755 });
   return rootAt(upperDir);
 }
 
-/** Each is valid until the next is asked for. */
+/** Regroups chunks into steps of STEP_BYTES. Each is valid until the next is requested. */
 export function* gathered(pieces: Iterable<Uint8Array>): Generator<Uint8Array> {
   const step = new Uint8Array(STEP_BYTES);
   let filled = 0;

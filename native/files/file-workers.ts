@@ -1,5 +1,5 @@
-// Runs the jobs of file-jobs.ts in a few Workers, which are started on demand and ended when they have had nothing to do for a while.
-// A job has one step under way at most, so a slow client keeps one piece waiting and no thread.
+// Runs the jobs of file-jobs.ts in a small pool of Workers that start on demand and stop when idle. A job has at most
+// one step in flight, so a slow client holds one chunk and never a thread.
 
 import { Worker } from "node:worker_threads";
 import type { Clock } from "../../proto/base/clock.ts";
@@ -15,7 +15,7 @@ type Asked<Job extends Name> = Parameters<FileJobs[Job]>[0];
 type Yielded<Job extends Name> = ReturnType<FileJobs[Job]> extends Iterable<infer Value> ? Value : never;
 
 export type Step = { readonly id: number } & (
-  | { readonly kind: "begin"; readonly name: Name; readonly asked: unknown }
+  | { readonly kind: "begin"; readonly name: Name; readonly request: unknown }
   | { readonly kind: "next"; readonly input: Uint8Array | undefined }
   | { readonly kind: "end" }
 );
@@ -26,10 +26,10 @@ export type StepAnswer =
 
 interface Thread {
   readonly worker: Worker;
-  /** Steps are answered in their order. */
+  /** Replies arrive in request order. */
   readonly waiting: PromiseWithResolvers<IteratorResult<unknown>>[];
   jobs: number;
-  stayAwake?: () => void;
+  cancelIdle?: () => void;
 }
 
 export class FileWorkers {
@@ -41,25 +41,27 @@ export class FileWorkers {
     this.#clock = clock;
   }
 
-  /** What the job yields; what `next` is given goes to it. It has let go of every file when this has ended, or was returned from. */
+  /**
+   * Runs a job, forwarding its values and the arguments of `next`. Its files are closed when the generator finishes.
+   */
   async *run<Job extends Name>(
     name: Job,
-    asked: Asked<Job>,
+    request: Asked<Job>,
   ): AsyncGenerator<Yielded<Job>, void, Uint8Array | undefined> {
     const id = this.#ids++;
     const thread = this.#choose();
-    thread.stayAwake?.();
+    thread.cancelIdle?.();
     thread.jobs++;
     try {
-      for (let step = await this.#ask(thread, { id, kind: "begin", name, asked }); step.done !== true;) {
+      for (let step = await this.#send(thread, { id, kind: "begin", name, request }); step.done !== true;) {
         const input = yield step.value as Yielded<Job>;
         freePieces(step.value instanceof Uint8Array ? step.value.length : (input?.length ?? 0));
-        step = await this.#ask(thread, { id, kind: "next", input });
+        step = await this.#send(thread, { id, kind: "next", input });
       }
     } finally {
-      await this.#ask(thread, { id, kind: "end" }).finally(() => {
+      await this.#send(thread, { id, kind: "end" }).finally(() => {
         if (--thread.jobs === 0 && this.#threads.has(thread))
-          thread.stayAwake = this.#clock.after(IDLE_MS, () => this.#end(thread));
+          thread.cancelIdle = this.#clock.after(IDLE_MS, () => this.#end(thread));
       });
     }
   }
@@ -71,7 +73,7 @@ export class FileWorkers {
     return least !== undefined && (least.jobs === 0 || this.#threads.size === WORKERS_MAX) ? least : this.#start();
   }
 
-  #ask(thread: Thread, step: Step): Promise<IteratorResult<unknown>> {
+  #send(thread: Thread, step: Step): Promise<IteratorResult<unknown>> {
     if (!this.#threads.has(thread)) return Promise.reject(ended());
     const answer = Promise.withResolvers<IteratorResult<unknown>>();
     thread.waiting.push(answer);
@@ -80,7 +82,7 @@ export class FileWorkers {
   }
 
   #start(): Thread {
-    // The bundle keeps the Worker beside the programs, compiled.
+    // In the bundle, the compiled Worker is next to the entry points.
     const file = import.meta.url.endsWith(".ts") ? "./files-worker.ts" : "./files-worker.js";
     const worker = new Worker(new URL(file, import.meta.url), { name: "files", execArgv: [] });
     const thread: Thread = { worker, waiting: [], jobs: 0 };
@@ -102,5 +104,5 @@ export class FileWorkers {
 }
 
 function ended(cause?: unknown): SwarmError {
-  return new SwarmError("Internal", "The thread that copies files ended.", { cause });
+  return new SwarmError("Internal", "the file worker thread exited", { cause });
 }

@@ -1,4 +1,4 @@
-// The Worker that reads and writes containers' files: it takes the steps of jobs that file-workers.ts asks for, and answers each.
+// The Worker that reads and writes containers' files. It runs the job steps that file-workers.ts requests.
 
 import { constants } from "node:os";
 import { parentPort } from "node:worker_threads";
@@ -22,8 +22,8 @@ port.on("message", (step: Step) => {
 });
 
 function take(step: Step): IteratorResult<unknown> {
-  if (step.kind === "begin") jobs.set(step.id, FILE_JOBS[step.name](step.asked as never));
-  const job = defined(jobs.get(step.id), "a job that was begun");
+  if (step.kind === "begin") jobs.set(step.id, FILE_JOBS[step.name](step.request as never));
+  const job = defined(jobs.get(step.id), "a started job");
   if (step.kind === "end") {
     jobs.delete(step.id);
     return job.return();
@@ -33,12 +33,12 @@ function take(step: Step): IteratorResult<unknown> {
   return job.next(input);
 }
 
-/** The texts of node:fs name descriptors, which tell nobody anything. */
+/** Replaces node:fs messages, whose /proc/self/fd paths mean nothing to users. */
 function known(error: unknown): SwarmError {
   if (isSwarmError(error)) return error;
   const { code, syscall } = error as NodeJS.ErrnoException;
   const errno = Object.entries(constants.errno).find(([name]) => name === code)?.[1];
   return errno === undefined
     ? new SwarmError("Internal", errorText(error))
-    : errnoError(errno, `cannot ${syscall ?? "use"} a file of the container`);
+    : errnoError(errno, `cannot ${syscall ?? "use"} a file in the container`);
 }

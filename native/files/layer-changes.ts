@@ -1,5 +1,5 @@
-// What a writable layer changes of the image below it, from the folders of both: nothing is mounted, and of the image only that is
-// looked at which the layer touches. Blocking: for a Worker.
+// Computes the diff between a writable layer and its image from their directories, without mounting them. Only paths
+// that the layer touches are read in the image. Blocks, so use it only in a Worker.
 
 import { lstatSync, readdirSync } from "node:fs";
 import { type HeldEntry, hidesLower, holdEntry, namesIn } from "../archive/held-entry.ts";
@@ -8,23 +8,23 @@ import { folderBelow } from "../archive/layers-below.ts";
 import { toBytes, toText } from "./root-paths.ts";
 
 export interface FileChange {
-  /** Absolute in the container. */
+  /** An absolute path in the container. */
   readonly path: string;
   readonly kind: "changed" | "added" | "deleted";
 }
 
 interface Level {
-  /** Of the directory, with a slash at its end but none at its start. */
+  /** The directory's path, with a trailing slash and no leading slash. */
   readonly prefix: string;
   readonly depth: number;
-  /** The folders that the image's directory of that path is made of, topmost first. */
+  /** The lower directories that are merged at this path, topmost first. */
   readonly below: readonly string[];
-  /** Nothing of those shows through. */
+  /** The lower directories are hidden. */
   readonly isOpaque: boolean;
   readonly without: ReadonlySet<string>;
 }
 
-/** Parents before what is in them. `layers`: topmost first. */
+/** Yields parents before their children. `layers` is ordered topmost first. */
 export function changesOf(upper: DirFd, layers: readonly string[]): Iterable<FileChange> {
   return walk(upper, {
     prefix: "",
@@ -37,7 +37,7 @@ export function changesOf(upper: DirFd, layers: readonly string[]): Iterable<Fil
 
 function* walk(dir: DirFd, level: Level): Generator<FileChange> {
   const hidden = level.isOpaque
-    ? level.below.flatMap((folder) => readdirSync(Buffer.from(folder, "latin1"), "latin1"))
+    ? level.below.flatMap((directory) => readdirSync(Buffer.from(directory, "latin1"), "latin1"))
     : [];
   for (const name of new Set([...namesIn(dir, level.depth), ...hidden])) {
     const inner = level.prefix + name;
@@ -56,10 +56,13 @@ function* walk(dir: DirFd, level: Level): Generator<FileChange> {
   }
 }
 
-/** As overlayfs would: the folders of a directory, none for a file, undefined where the image has nothing of that name. */
-export function lookUp(folders: readonly string[], name: string): readonly string[] | undefined {
+/**
+ * Looks up a name as overlayfs does. Returns the merged directories, an empty list for a file, or undefined if the name
+ * does not exist.
+ */
+export function lookUp(directories: readonly string[], name: string): readonly string[] | undefined {
   const found: string[] = [];
-  for (const path of folders.map((folder) => `${folder}/${name}`)) {
+  for (const path of directories.map((directory) => `${directory}/${name}`)) {
     const stat = lstatSync(Buffer.from(path, "latin1"), { bigint: true, throwIfNoEntry: false });
     if (stat === undefined) continue;
     if (hidesLower(stat)) break;
@@ -70,7 +73,7 @@ export function lookUp(folders: readonly string[], name: string): readonly strin
   return found.length > 0 ? found : undefined;
 }
 
-/** The paths that are in the layer only because every container has a mount or a mark there. */
+/** Returns the paths that are in the layer only as standard mount points or marker files. */
 export function scaffolding(upper: DirFd, layers: readonly string[]): ReadonlySet<string> {
   const paths = blanks(upper, [".dockerenv", "dev", "proc", "sys"]);
   using etc = holdEntry(upper, "etc");

@@ -1,5 +1,5 @@
-// What is in a writable layer only because something was mounted there: the empty file or directory, and the directories above it that
-// hold nothing else. Blocking: for a Worker.
+// Finds the entries that are in a writable layer only because they were mount points: empty files or directories, and
+// parent directories that contain nothing else. Blocks, so use it only in a Worker.
 
 import { lstatSync, readlinkSync } from "node:fs";
 import { holdEntry, namesIn } from "../archive/held-entry.ts";
@@ -10,7 +10,7 @@ import { toBytes } from "./root-paths.ts";
 const LINKS_MAX = 40;
 const MADE = { mode: 0o40755n, uid: 0n, gid: 0n };
 
-/** With the scaffolding of every container. `layers`: topmost first. */
+/** Includes the stubs that every container has. `layers` is ordered topmost first. */
 export function mountStubs(
   upper: DirFd,
   layers: readonly string[],
@@ -26,7 +26,7 @@ export function mountStubs(
     if (!held.stat.isDirectory()) return;
     visit(held.fd, rest, lower ?? [], `${path}/`);
     const was = lower?.[0] === undefined ? MADE : lstatSync(Buffer.from(lower[0], "latin1"), { bigint: true });
-    const isSame = (["mode", "uid", "gid"] as const).every((fact) => held.stat[fact] === was[fact]);
+    const isSame = (["mode", "uid", "gid"] as const).every((field) => held.stat[field] === was[field]);
     const hides = lower !== undefined && xattrsOf(dir, name).has(OPAQUE_ATTRIBUTE);
     if (isSame && !hides && namesIn(held.fd, 0).every((child) => stubs.has(`${path}/${child}`))) stubs.add(path);
   };
@@ -34,27 +34,27 @@ export function mountStubs(
   return stubs;
 }
 
-/** The parts of a path with the image's links followed, as /var/run leads to /run. */
+/** Resolves the image's symlinks in a path, such as /var/run to /run, and returns the components. */
 function resolved(roots: readonly string[], path: string): readonly string[] {
-  const way: { readonly name: string; readonly folders: readonly string[] }[] = [];
+  const walked: { readonly name: string; readonly directories: readonly string[] }[] = [];
   const ahead = path.split("/");
   for (let links = 0, name = ahead.shift(); name !== undefined; name = ahead.shift()) {
-    if (name === "..") way.pop();
+    if (name === "..") walked.pop();
     if (["", ".", ".."].includes(name)) continue;
-    const folders = way.at(-1)?.folders ?? roots;
-    const target = links < LINKS_MAX ? linkIn(folders, name) : undefined;
-    if (target === undefined) way.push({ name, folders: lookUp(folders, name) ?? [] });
+    const directories = walked.at(-1)?.directories ?? roots;
+    const target = links < LINKS_MAX ? linkIn(directories, name) : undefined;
+    if (target === undefined) walked.push({ name, directories: lookUp(directories, name) ?? [] });
     else {
       links++;
-      if (target.startsWith("/")) way.length = 0;
+      if (target.startsWith("/")) walked.length = 0;
       ahead.unshift(...target.split("/"));
     }
   }
-  return way.map(({ name }) => name);
+  return walked.map(({ name }) => name);
 }
 
-function linkIn(folders: readonly string[], name: string): string | undefined {
-  for (const path of folders.map((folder) => Buffer.from(`${folder}/${name}`, "latin1"))) {
+function linkIn(directories: readonly string[], name: string): string | undefined {
+  for (const path of directories.map((directory) => Buffer.from(`${directory}/${name}`, "latin1"))) {
     const stat = lstatSync(path, { throwIfNoEntry: false });
     if (stat !== undefined) return stat.isSymbolicLink() ? readlinkSync(path, "latin1") : undefined;
   }

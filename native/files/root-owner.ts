@@ -1,4 +1,5 @@
-// Who a container's user is by its own /etc/passwd and /etc/group. Blocking: for a Worker.
+// Resolves a user to a UID and GID using the container's /etc/passwd and /etc/group. Blocks, so use it only in a
+// Worker.
 
 import { readFileSync } from "node:fs";
 import { SwarmError } from "../../proto/base/errors.ts";
@@ -13,7 +14,7 @@ export interface Owner {
   readonly gid: number;
 }
 
-/** `user`: name|uid[:group|gid]. */
+/** `user` has the form name|uid[:group|gid]. */
 export function ownerOf(root: DirFd, user: string): Owner {
   const [name = "", group = ""] = user.split(":");
   const account = lineOf(root, "passwd", name || "0");

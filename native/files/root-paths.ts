@@ -1,5 +1,5 @@
-// Paths in a container's root, resolved as a program in there would have it: no link and no ".." leads out. Paths are byte strings.
-// Blocking: for a Worker.
+// Resolves paths inside a container's root, so that neither symlinks nor ".." can escape it. Paths are byte strings.
+// Blocks, so use it only in a Worker.
 
 import { SwarmError } from "../../proto/base/errors.ts";
 import { holdEntry } from "../archive/held-entry.ts";
@@ -7,7 +7,7 @@ import { cleanPath } from "../archive/layer-applier.ts";
 import { close, type DirFd, openInRoot, openRoot, readLink } from "../archive/layer-files.ts";
 import { shownName } from "../archive/tar-entry.ts";
 
-/** As many as the kernel follows. */
+/** The same limit as the kernel's. */
 const LINKS_MAX = 40;
 
 export interface Folder extends Disposable {
@@ -17,10 +17,10 @@ export interface Folder extends Disposable {
 export interface PathFacts {
   readonly name: string;
   readonly sizeBytes: number;
-  /** st_mode, with the kind. */
+  /** st_mode, including the file type. */
   readonly mode: number;
   readonly modifiedAtMs: number;
-  /** Of a link: the absolute path that it comes to, which need not exist. Otherwise empty. */
+  /** For a symlink, the resolved absolute path, which need not exist. Otherwise empty. */
   readonly linkTarget: string;
 }
 
@@ -36,12 +36,12 @@ function folder(fd: DirFd): Folder {
   return { fd, [Symbol.dispose]: () => close(fd) };
 }
 
-/** `path` is one of the machine's, and text. */
+/** `path` is a host path and an ordinary string, not a byte string. */
 export function rootAt(path: string): Folder {
   return folder(openRoot(path));
 }
 
-/** Undefined where it is missing or no directory. */
+/** Returns undefined if the path is missing or not a directory. */
 export function findFolder(root: DirFd, parts: readonly string[]): Folder | undefined {
   const fd = openInRoot(root, parts.join("/"));
   return typeof fd === "string" ? undefined : folder(fd);
@@ -56,8 +56,8 @@ export function needFolder(root: DirFd, parts: readonly string[]): Folder {
 }
 
 /**
- * Which entry of which directory a path means, and what an archive calls it. A link is itself, unless a slash follows it; "dir/." is
- * what is in the directory.
+ * Splits a path into its parent directory, entry name and name in an archive. A symlink is followed only if it has a
+ * trailing slash, and "dir/." means the directory's contents.
  */
 export function placeOf(path: string): {
   readonly above: readonly string[];
@@ -85,7 +85,7 @@ export function factsOf(root: DirFd, path: string): PathFacts {
   };
 }
 
-/** The same path without links, as far as it exists. */
+/** Resolves the symlinks in a path, as far as the path exists. */
 export function resolved(root: DirFd, parts: readonly string[]): readonly string[] {
   const done: string[] = [];
   const left = parts.toReversed();
@@ -106,7 +106,7 @@ export function resolved(root: DirFd, parts: readonly string[]): readonly string
 }
 
 function missing(path: string): SwarmError {
-  return new SwarmError("NotFound", `there is no ${shownName(path)}`);
+  return new SwarmError("NotFound", `${shownName(path)} does not exist`);
 }
 
 function looping(path: string): SwarmError {

@@ -1,5 +1,5 @@
-// A container's root as folders that the daemon can open, whether or not the container runs. A process of ours holds the mounts in a
-// namespace of its own (native/src/view.h): nothing is mounted on the machine, and nothing stays when the daemon dies.
+// Gives the daemon access to the root of a running or stopped container. A helper process holds the mounts in its own
+// namespace (native/src/view.h), so nothing is mounted on the host and nothing is left if the daemon dies.
 
 import { mkdir, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -14,23 +14,23 @@ import { openShimBinary } from "../container/spawn.ts";
 import { readAll, reapIfEnded, startProgram } from "../launch.ts";
 import { defaultShimPath } from "../programs.ts";
 
-/** What lies in these folders is hostile, and is for the jobs of file-jobs.ts alone. */
+/** The contents are untrusted. Access them only through the jobs in file-jobs.ts. */
 export interface RootView {
-  /** With volumes and binds. */
+  /** The root with volumes and bind mounts. */
   readonly whole: string;
-  /** The image and the writable layer alone. */
+  /** The root with only the image and the writable layer. */
   readonly bare: string;
-  /** Once. */
+  /** Call this only once. */
   close(): Promise<void>;
 }
 
 export interface StoppedRoot {
-  /** The container's folder. */
+  /** The container's directory. */
   readonly dir: string;
   /** Topmost first. */
   readonly layers: readonly string[];
   readonly mounts: readonly SpecMount[];
-  /** Made where it is missing. */
+  /** Created if it is missing. */
   readonly workingDir: string;
   readonly isReadOnly: boolean;
 }
@@ -38,12 +38,12 @@ export interface StoppedRoot {
 const REAP_MS_MAX = 1000;
 const NEVER = new AbortController().signal;
 
-/** It outlasts process `pid`. */
+/** The view remains valid after process `pid` exits. */
 export function viewRunning(pid: number, clock: Clock, signal: AbortSignal): Promise<RootView> {
   return show(["view-running", `/proc/${pid}/ns/mnt`], clock, signal);
 }
 
-/** Nothing else may mount the writable layer until it is closed. */
+/** Nothing else may mount the writable layer until the view is closed. */
 export async function viewStopped(root: StoppedRoot, clock: Clock, signal: AbortSignal): Promise<RootView> {
   const [target, planPath] = [join(root.dir, "rootfs"), join(root.dir, "plan")];
   const folders = overlayFolders(root.dir);
@@ -68,9 +68,9 @@ async function show(args: readonly string[], clock: Clock, signal: AbortSignal):
     for (let ms = 1; !reapIfEnded(pid); ms = Math.min(ms + 1, REAP_MS_MAX)) await clock.sleep(ms, NEVER);
   };
   try {
-    const said = (await readAll(output, signal)).trim();
+    const reply = (await readAll(output, signal)).trim();
     signal.throwIfAborted();
-    if (said !== "ok") throw new SwarmError("FailedPrecondition", `the container's files cannot be opened: ${said}`);
+    if (reply !== "ok") throw new SwarmError("FailedPrecondition", `cannot open the container's files: ${reply}`);
     return { whole: `/proc/${pid}/root/.`, bare: `/proc/${pid}/cwd/.`, close };
   } catch (error) {
     await close();

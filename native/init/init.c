@@ -1,5 +1,6 @@
-/* tsswarm-init -- PROGRAM ARGUMENT...: process 1 of a container that asked for one. Runs the program, passes it every
- * signal, reaps what others leave behind, and ends as the program did: with its code, or 128 and the signal's number.
+/*
+ * tsswarm-init -- PROGRAM ARGUMENT...: PID 1 of a container that runs with --init. It starts the program, forwards
+ * signals and reaps orphans. It exits with the program's exit code, or 128 plus the signal number.
  */
 #define _GNU_SOURCE
 #include <errno.h>
@@ -13,7 +14,9 @@
 
 enum { EXIT_USAGE = 125, EXIT_NOT_EXECUTABLE = 126, EXIT_NOT_FOUND = 127 };
 
-/* In the new process: a group of its own, in front of the terminal if there is one, with signals as they were. */
+/*
+ * Runs in the child. Creates a process group, makes it the terminal's foreground group and restores the signal mask.
+ */
 static void run_program(char **argv, const sigset_t *before) {
     setpgid(0, 0);
     signal(SIGTTOU, SIG_IGN);
@@ -27,7 +30,7 @@ static void run_program(char **argv, const sigset_t *before) {
     _exit(failure == ENOENT ? EXIT_NOT_FOUND : EXIT_NOT_EXECUTABLE);
 }
 
-/* Reaps all that has ended; true with the program's status once it is among them. */
+/* Reaps all exited children. Returns true and sets `status` if the program was one of them. */
 static bool reap(pid_t program, int *status) {
     int each;
     pid_t pid;
@@ -49,7 +52,7 @@ int main(int argc, char **argv) {
         fprintf(stderr, "usage: tsswarm-init -- PROGRAM [ARGUMENT...]\n");
         return EXIT_USAGE;
     }
-    /* All but those that say this program itself is broken. */
+    /* Block all signals except those that report a fault in this process. */
     sigfillset(&all);
     static const int faults[] = {SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGTRAP, SIGABRT};
     for (size_t i = 0; i < sizeof faults / sizeof faults[0]; i++)

@@ -1,4 +1,4 @@
-// The actions of a profile as the numbers that a filter returns (linux/seccomp.h, SECCOMP_RET_*).
+// Maps profile actions to filter return values (SECCOMP_RET_* in linux/seccomp.h).
 
 import { constants } from "node:os";
 import type { SeccompAction, SpecSeccomp } from "../container/runtime-spec.ts";

@@ -1,4 +1,4 @@
-// Comparisons of a call's arguments. Arguments are 64 bits wide and BPF compares 32, so that each is compared in two halves.
+// Compiles conditions on system call arguments. Arguments are 64-bit and BPF is 32-bit, so each is compared in halves.
 
 import { SwarmError } from "../../proto/base/errors.ts";
 import { never } from "../../proto/base/assert.ts";
@@ -19,8 +19,8 @@ import type { SeccompArg, SpecSeccomp } from "../container/runtime-spec.ts";
 const ARGS = 6;
 
 /**
- * Code that ends with the rule's verdict when all its arguments fit and else goes on behind the block. Conditions on one and
- * the same argument are alternatives, as runc has it.
+ * Emits code that returns the rule's verdict if all arguments match, and otherwise falls through. As in runc, the
+ * conditions are alternatives if an argument appears more than once.
  */
 export function ruleBlock(rule: SpecSeccomp["syscalls"][number]): Block {
   const args = rule.args ?? [];
@@ -29,15 +29,18 @@ export function ruleBlock(rule: SpecSeccomp["syscalls"][number]): Block {
   return groups.flatMap((group) => group.reduceRight<Block>(before, verdict(ruleVerdict(rule))));
 }
 
-/** `rest` behind the comparison; when it fails, all of `rest` is skipped. */
+/** Prepends a comparison that skips `rest` if it fails. */
 function before(rest: Block, arg: SeccompArg): Block {
   return [...comparison(arg, rest.length), ...rest];
 }
 
-/** Falls through when it holds, and else skips `miss` instructions behind it. */
+/** Falls through on a match, and otherwise skips the `miss` instructions that follow. */
 function comparison(arg: SeccompArg, miss: number): Block {
   if (!Number.isInteger(arg.index) || arg.index < 0 || arg.index >= ARGS)
-    throw new SwarmError("InvalidArgument", `system calls have arguments 0 to ${ARGS - 1}, not ${arg.index}`);
+    throw new SwarmError(
+      "InvalidArgument",
+      `invalid system call argument index ${arg.index}: must be 0 to ${ARGS - 1}`,
+    );
   const low = load(ARGS_OFFSET + 8 * arg.index);
   const high = load(ARGS_OFFSET + 8 * arg.index + 4);
   const value = halves(arg.value);
@@ -57,7 +60,7 @@ function comparison(arg: SeccompArg, miss: number): Block {
     }
     case "SCMP_CMP_GT":
     case "SCMP_CMP_GE":
-      // A greater upper half decides for, a smaller one against; an equal one leaves it to the lower half.
+      // The upper half decides unless it is equal, in which case the lower half does.
       return [
         high,
         jump(JUMP_GREATER, { value: value.high, yes: 3, no: 0 }),
@@ -79,7 +82,7 @@ function comparison(arg: SeccompArg, miss: number): Block {
   }
 }
 
-/** A number up to 2^53 as two unsigned halves. */
+/** Splits a safe integer into two unsigned 32-bit halves. */
 function halves(value: number): { readonly low: number; readonly high: number } {
   if (!Number.isSafeInteger(value) || value < 0)
     throw new SwarmError("InvalidArgument", `${value} in a seccomp rule is not a whole number from 0 to 2^53 - 1`);

@@ -1,4 +1,4 @@
-// The few instructions of classic BPF that a seccomp filter is made of (linux/filter.h, linux/seccomp.h), and their bytes.
+// Builds and encodes the classic BPF instructions that seccomp filters use (linux/filter.h, linux/seccomp.h).
 
 export const LOAD = 0x20;
 export const AND = 0x54;
@@ -16,7 +16,7 @@ export const ARGS_OFFSET = 16;
 export interface Instruction {
   readonly code: number;
   readonly value: number;
-  /** Instructions to skip when a comparison holds, and when not; at most 255. */
+  /** The number of instructions to skip if the comparison is true (`yes`) or false (`no`), at most 255. */
   readonly yes: number;
   readonly no: number;
 }
@@ -34,12 +34,12 @@ export function jump(
   return { code, ...rest };
 }
 
-/** Ends the program with what the kernel shall do (SECCOMP_RET_*). */
+/** Returns a SECCOMP_RET_* value to the kernel. */
 export function verdict(result: number): Block {
   return [{ code: RETURN, value: result, yes: 0, no: 0 }];
 }
 
-/** struct sock_filter, little-endian as both of our machines are: u16 code, u8 jt, u8 jf, u32 k. */
+/** Encodes struct sock_filter (u16 code, u8 jt, u8 jf, u32 k). Both supported architectures are little-endian. */
 export function encode(program: Block): Uint8Array {
   const bytes = new DataView(new ArrayBuffer(program.length * 8));
   program.forEach(({ code, value, yes, no }, index) => {

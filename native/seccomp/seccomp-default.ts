@@ -1,6 +1,6 @@
-// The system calls a container may make unless it says otherwise: the rules of Docker's default profile, as a table by
-// purpose. What is not listed is refused with EPERM. Some things are stricter than Docker's newest: the kernel's key rings are
-// shared by the containers of a machine, so that keyctl, add_key and request_key stay refused.
+// The system calls that containers may use by default: the rules of Docker's default profile, grouped by purpose.
+// Anything else fails with EPERM. Some rules are stricter than Docker's latest. For example, keyctl, add_key and
+// request_key stay blocked because all containers on a host share the kernel keyrings.
 
 /** Allowed with any arguments. */
 export const ALLOWED: readonly string[] = words(`
@@ -53,13 +53,13 @@ export const ALLOWED: readonly string[] = words(`
   process_vm_readv process_vm_writev ptrace
 `);
 
-/** Allowed on one kind of machine only (named as Node names it). */
+/** Allowed only on one architecture, keyed by `process.arch`. */
 export const ALLOWED_ON: Readonly<Record<string, readonly string[]>> = {
   x64: words("arch_prctl modify_ldt"),
   arm64: words("arm_fadvise64_64 sync_file_range2 breakpoint cacheflush set_tls"),
 };
 
-/** Allowed besides to who holds the capability: what the kernel lets it do there is then its own affair. */
+/** Also allowed if the process has the capability. The kernel's own permission checks still apply. */
 export const ALLOWED_WITH: Readonly<Record<string, readonly string[]>> = {
   CAP_DAC_READ_SEARCH: words("open_by_handle_at"),
   CAP_SYS_ADMIN: words(`
@@ -81,16 +81,17 @@ export const ALLOWED_WITH: Readonly<Record<string, readonly string[]>> = {
   CAP_PERFMON: words("perf_event_open"),
 };
 
-/** Execution domains that change nothing but what uname says or how addresses are laid out; the last one only asks. */
+/** The personalities that affect only uname output or address space layout. The last value is a query. */
 export const PERSONALITIES: readonly number[] = [0x0, 0x8, 0x20000, 0x20008, 0xffffffff];
 
-/** Every CLONE_NEW* flag that clone(2) takes in its first argument: without CAP_SYS_ADMIN no new namespaces. */
+/** All CLONE_NEW* flags in clone(2)'s first argument. Creating namespaces requires CAP_SYS_ADMIN. */
 export const CLONE_NAMESPACES = 0x7e020000;
 
 /**
- * Kinds of sockets (AF_*, linux/socket.h): all below the first number, and these. Missing are AF_ALG, by which a container could
- * write what others read (CVE-2026-31431), AF_VSOCK, which reaches the hypervisor past every network namespace, and kinds that kernels
- * no longer have. 32-bit programs may ask by socketcall instead, whose arguments no filter sees.
+ * The allowed socket families (AF_* in linux/socket.h) are those below SOCKETS_BELOW and those in SOCKETS. This
+ * excludes AF_ALG, which lets a container modify data that others read (CVE-2026-31431), AF_VSOCK, which reaches the
+ * hypervisor from any network namespace, and obsolete families. 32-bit programs can still use socketcall, whose
+ * arguments a filter cannot inspect.
  */
 export const SOCKETS_BELOW = 12;
 export const SOCKETS: readonly number[] = [

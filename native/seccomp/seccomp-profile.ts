@@ -1,5 +1,5 @@
-// Reads a seccomp profile as people write them for Docker: that of the runtime specification, with rules that hold only on some
-// machines, kernels or with some capabilities.
+// Parses a seccomp profile in Docker's format, which extends the OCI format with rules that apply only to certain
+// architectures, kernel versions or capabilities.
 
 import { release } from "node:os";
 import { SwarmError, errorText } from "../../proto/base/errors.ts";
@@ -14,7 +14,7 @@ const OPERATORS = (["EQ", "NE", "LT", "LE", "GT", "GE", "MASKED_EQ"] as const).m
   (name) => `SCMP_CMP_${name}` as const,
 );
 
-/** The rules that hold for a process with these capabilities here. Throws InvalidArgument. */
+/** Returns the rules that apply on this host to a process with these capabilities. Throws InvalidArgument. */
 export function readSeccompProfile(
   json: string,
   { capabilities }: { readonly capabilities: readonly string[] },
@@ -43,12 +43,12 @@ function readRule(rule: Fields): SpecSeccomp["syscalls"] {
     return { ...values, op: oneOf(arg, "op", OPERATORS) };
   });
   if (args.length === 0) return [plain];
-  // Where an argument is named twice, any of the conditions will do; otherwise all must.
+  // If an argument appears twice, any condition may match. Otherwise all must match.
   const isAny = new Set(args.map(({ index }) => index)).size < args.length;
   return isAny ? args.map((arg) => ({ ...plain, args: [arg] })) : [{ ...plain, args }];
 }
 
-/** The machine's own, and those of its others that the profile names. */
+/** Returns the native architecture, plus any compatible ones that the profile lists. */
 function architectures(profile: Fields): readonly string[] {
   const named = [
     ...texts(profile, "architectures"),
@@ -59,7 +59,7 @@ function architectures(profile: Fields): readonly string[] {
     .filter((name, index) => index === 0 || named.includes(name));
 }
 
-/** Whether each is met. */
+/** Returns whether each condition is met. */
 function conditions(value: unknown, capabilities: readonly string[]): readonly boolean[] {
   const filter = fields(value ?? {}, "includes and excludes");
   const arches = texts(filter, "arches");
@@ -115,10 +115,10 @@ function fields(value: unknown, what: string): Fields {
 
 function parse(json: string): unknown {
   try {
-    // Which takes a byte order mark away too.
+    // trim() also removes a byte order mark.
     return JSON.parse(json.trim());
   } catch (error) {
-    return refuse(`it is no JSON: ${errorText(error)}`);
+    return refuse(`not valid JSON: ${errorText(error)}`);
   }
 }
 

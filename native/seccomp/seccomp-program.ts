@@ -1,6 +1,6 @@
-// From a profile to instructions: per architecture a binary search over the call's number, at whose leaves stand the verdicts
-// and the comparisons of arguments. Blocks are built from their ends, each whole in itself and entered at its first
-// instruction, so that all jumps are forward and their lengths known.
+// Compiles a profile to BPF. Each architecture gets a binary search on the system call number, with verdicts and
+// argument comparisons at the leaves. Blocks are self-contained and built back to front, so every jump is forward and
+// has a known length.
 
 import { SwarmError } from "../../proto/base/errors.ts";
 import {
@@ -20,40 +20,39 @@ import { type Verdict, defaultVerdict, ruleVerdict } from "./seccomp-actions.ts"
 import type { SpecSeccomp } from "../container/runtime-spec.ts";
 import { type SyscallTable, syscallTables } from "./seccomp-syscalls.ts";
 
-/** What seccomp(2) takes (BPF_MAXINSNS). */
+/** The kernel's limit, BPF_MAXINSNS. */
 const INSTRUCTIONS_MAX = 4096;
 const KILL_PROCESS = 0x80000000;
 const FAIL_ENOSYS = 0x00050000 | 38;
-/** Set in the numbers of x32 calls, which share x86_64's architecture. */
+/** Set in x32 system call numbers, which share the x86_64 architecture value. */
 const X32_BIT = 0x40000000;
 
-/** Where calls begin that only 32-bit ARM has; others count up from 0. */
+/** The start of 32-bit ARM's private system calls. All others are numbered from 0. */
 const PRIVATE_OF_ARM = 0xf0000;
 
 type Rule = SpecSeccomp["syscalls"][number];
 
-/** What happens to the calls from `first` up to the next leaf's. */
+/** The code for the system calls from `first` up to the next leaf. */
 interface Leaf {
   readonly first: number;
   readonly block: Block;
 }
 
-/** The whole program for a machine as bytes. Throws InvalidArgument. */
+/** Returns the encoded program for an architecture. Throws InvalidArgument. */
 export function assemble(profile: SpecSeccomp, machine: string): Uint8Array {
   const tables = syscallTables(machine);
-  if (tables.length === 0)
-    throw new SwarmError("InvalidArgument", `system calls cannot be filtered on ${machine} machines`);
+  if (tables.length === 0) throw new SwarmError("InvalidArgument", `seccomp is not supported on ${machine}`);
   const wanted = tables.filter((table) => profile.architectures?.includes(table.architecture) ?? true);
   const program = wanted.reduceRight<Block>((rest, table) => {
     const own = [load(NUMBER_OFFSET), ...x32Guard(table), ...search(leaves(profile, table))];
-    // "Is it this architecture" falls through to its block, or jumps behind it, by a long jump since blocks are long.
+    // Enter the block if the architecture matches. Skipping it needs a long jump, because blocks are large.
     return [jump(JUMP_EQUAL, { value: table.auditArch, yes: 1, no: 0 }), farJump(own.length), ...own, ...rest];
   }, verdict(KILL_PROCESS));
   const whole = [load(ARCH_OFFSET), ...program];
   if (whole.length > INSTRUCTIONS_MAX)
     throw new SwarmError(
       "InvalidArgument",
-      `the seccomp profile needs ${whole.length} instructions and the kernel takes ${INSTRUCTIONS_MAX}; write fewer rules`,
+      `the seccomp profile needs ${whole.length} instructions but the kernel allows ${INSTRUCTIONS_MAX}; use fewer rules`,
     );
   return encode(whole);
 }
@@ -62,13 +61,13 @@ function farJump(distance: number): Block[number] {
   return { code: JUMP_ALWAYS, value: distance, yes: 0, no: 0 };
 }
 
-/** Any number with the x32 bit, -1 included, is no call that we know. */
+/** Fails any number that has the x32 bit set, including -1. */
 function x32Guard(table: SyscallTable): Block {
   if (table.architecture !== "SCMP_ARCH_X86_64") return [];
   return [jump(JUMP_GREATER_EQUAL, { value: X32_BIT, yes: 0, no: 1 }), ...verdict(FAIL_ENOSYS)];
 }
 
-/** Neighbours in the order of their numbers, with the default for calls that the profile does not list, equal ones joined. */
+/** Returns the leaves in number order. Unlisted calls get the default verdict, and equal neighbors are merged. */
 function leaves(profile: SpecSeccomp, table: SyscallTable): readonly Leaf[] {
   const fallback = defaultVerdict(profile);
   const unknown = profile.defaultAction === "SCMP_ACT_ERRNO" ? FAIL_ENOSYS : fallback;
@@ -83,7 +82,7 @@ function leaves(profile: SpecSeccomp, table: SyscallTable): readonly Leaf[] {
   let next = 0;
   for (const number of [...new Set(table.numbers.values())].sort((a, b) => a - b)) {
     const rules = byNumber.get(number) ?? [];
-    // The profile could not know it: as a kernel without it would say.
+    // The profile cannot have known these numbers, so answer like a kernel that does not implement them.
     if (number > next) put(next, verdict(unknown), unknown);
     next = number + 1;
     if (rules.length === 0) {
@@ -100,14 +99,14 @@ function leaves(profile: SpecSeccomp, table: SyscallTable): readonly Leaf[] {
   return found;
 }
 
-/** Rules that say nothing else than the default are left out, as libseccomp does. */
+/** Like libseccomp, this drops rules whose verdict is the default. */
 function rulesByNumber(profile: SpecSeccomp, table: SyscallTable): ReadonlyMap<number, readonly Rule[]> {
   const byNumber = new Map<number, Rule[]>();
   for (const rule of profile.syscalls) {
     if (ruleVerdict(rule) === defaultVerdict(profile)) continue;
     for (const name of rule.names) {
       const number = table.numbers.get(name);
-      // Names that this architecture does not have, or that are newer than this table, cannot be called by their name here.
+      // Skip names that this architecture lacks or that are newer than the table.
       if (number === undefined) continue;
       const rules = byNumber.get(number) ?? [];
       rules.push(rule);

@@ -1,5 +1,5 @@
-// Numbers of system calls on arm64 and 32-bit arm, as the kernel's headers give them (asm-generic/unistd.h, arch/arm/tools/syscall.tbl). A number stands before the
-// first name of a run of consecutive ones. seccomp-syscalls.ts reads these texts.
+// System call numbers for arm64 and 32-bit ARM, from the kernel's asm-generic/unistd.h and arch/arm/tools/syscall.tbl.
+// Each number starts a run of consecutively numbered names. seccomp-syscalls.ts parses these tables.
 
 /** 64-bit programs. */
 export const ARM64 = `
@@ -31,7 +31,7 @@ export const ARM64 = `
   pkey_alloc pkey_free statx io_pgetevents rseq kexec_file_load
 `;
 
-/** 32-bit programs; the last three are arm's private calls. */
+/** 32-bit programs. The last three are ARM's private calls. */
 export const ARM = `
   0 restart_syscall exit fork read write open close
   8 creat link unlink execve chdir

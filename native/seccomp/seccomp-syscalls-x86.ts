@@ -1,5 +1,5 @@
-// Numbers of system calls on x86_64 and i386, as the kernel's headers give them (arch/x86/entry/syscalls). A number stands before the
-// first name of a run of consecutive ones. seccomp-syscalls.ts reads these texts.
+// System call numbers for x86_64 and i386, from the kernel's arch/x86/entry/syscalls. Each number starts a run of
+// consecutively numbered names. seccomp-syscalls.ts parses these tables.
 
 /** 64-bit programs. */
 export const X86_64 = `

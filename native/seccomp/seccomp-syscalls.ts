@@ -1,9 +1,9 @@
-// System calls by name, for each machine architecture whose programs we filter.
+// Maps system call names to numbers for each supported architecture.
 
 import { ARM, ARM64 } from "./seccomp-syscalls-arm.ts";
 import { I386, X86_64 } from "./seccomp-syscalls-x86.ts";
 
-/** Every architecture counts alike from here on (Linux 5.1 to 6.18). */
+/** These calls (Linux 5.1 to 6.18) have the same numbers on all architectures. */
 const SINCE_2019 = `
   424 pidfd_send_signal io_uring_setup io_uring_enter io_uring_register open_tree move_mount fsopen fsconfig fsmount
   fspick pidfd_open clone3 close_range openat2 pidfd_getfd faccessat2 process_madvise epoll_pwait2 mount_setattr
@@ -13,7 +13,7 @@ const SINCE_2019 = `
   removexattrat open_tree_attr file_getattr file_setattr
 `;
 
-/** The 64-bit times of 32-bit architectures. */
+/** The 64-bit time calls of 32-bit architectures. */
 const TIME_64 = `
   403 clock_gettime64 clock_settime64 clock_adjtime64 clock_getres_time64 clock_nanosleep_time64 timer_gettime64
   timer_settime64 timerfd_gettime64 timerfd_settime64 utimensat_time64 pselect6_time64 ppoll_time64
@@ -22,14 +22,14 @@ const TIME_64 = `
 `;
 
 export interface SyscallTable {
-  /** The runtime specification's name. */
+  /** The OCI name. */
   readonly architecture: string;
-  /** AUDIT_ARCH_* (linux/audit.h), which the filter compares with. */
+  /** The AUDIT_ARCH_* value (linux/audit.h) that the filter checks. */
   readonly auditArch: number;
   readonly numbers: ReadonlyMap<string, number>;
 }
 
-/** Reads "0 read write 7 poll": a number, then the names of that and the following ones. */
+/** Parses a table such as "0 read write 7 poll", where each number starts a run of consecutively numbered names. */
 function read(...texts: readonly string[]): ReadonlyMap<string, number> {
   const numbers = new Map<string, number>();
   let next = 0;
@@ -43,7 +43,7 @@ function read(...texts: readonly string[]): ReadonlyMap<string, number> {
   return numbers;
 }
 
-/** The tables of a machine (named as Node names it): its own, then that of its 32-bit programs. Empty for an unknown machine. */
+/** Returns the native table and then the 32-bit table for a `process.arch`, or nothing if it is unsupported. */
 export function syscallTables(machine: string): readonly SyscallTable[] {
   return TABLES[machine] ?? [];
 }

@@ -1,5 +1,5 @@
-// The filter of system calls: Docker's default profile as a runtime-spec document, and any such document as the classic BPF
-// program that seccomp(2) takes. Nobody else decides what a container may call; the shim only loads what is made here.
+// Builds Docker's default seccomp profile in OCI format, and compiles any OCI profile to the classic BPF program that
+// seccomp(2) takes. All system call policy is decided here, and the shim only loads the result.
 
 import { constants } from "node:os";
 import { assemble } from "./seccomp-program.ts";
@@ -17,18 +17,20 @@ import { syscallTables } from "./seccomp-syscalls.ts";
 
 type Rule = SpecSeccomp["syscalls"][number];
 
-/** Profiles by machine and capabilities; few differ, since few services ask for capabilities of their own. */
+/**
+ * Profiles are cached by architecture and capabilities. Few services change capabilities, so there are few variants.
+ */
 const PROFILES_MAX = 64;
 const profiles = new Map<string, SpecSeccomp>();
 
 export interface SeccompOptions {
-  /** As `process.arch` names it; this machine's when absent. */
+  /** A `process.arch` value. Defaults to the host's. */
   readonly machine?: string;
 }
 
 /**
- * Docker's default profile for a process with these capabilities ("CAP_..."). The same capabilities give the same object, so
- * that its program is compiled once.
+ * Returns Docker's default profile for a process with these capabilities ("CAP_..."). Equal capabilities return the
+ * same object, so that it is compiled only once.
  */
 export function defaultSeccomp(options: SeccompOptions & { readonly capabilities: readonly string[] }): SpecSeccomp {
   const machine = options.machine ?? process.arch;
@@ -63,7 +65,7 @@ function buildDefault(machine: string, held: readonly string[]): SpecSeccomp {
         ? []
         : [
             allow(["clone"], [{ index: 0, value: CLONE_NAMESPACES, valueTwo: 0, op: "SCMP_CMP_MASKED_EQ" }]),
-            // The flags of clone3 are behind a pointer, out of a filter's sight. ENOSYS makes C libraries fall back to clone.
+            // A filter cannot inspect clone3's flags, which are behind a pointer. ENOSYS makes libc fall back to clone.
             { names: ["clone3"], action: "SCMP_ACT_ERRNO", errnoRet: constants.errno.ENOSYS } as const,
           ]),
     ],
@@ -73,11 +75,13 @@ function buildDefault(machine: string, held: readonly string[]): SpecSeccomp {
 const programs = new WeakMap<SpecSeccomp, Map<string, Uint8Array>>();
 
 /**
- * The profile as an array of struct sock_filter for this machine and its 32-bit programs. Where a profile fails what it does not
- * list, calls that are newer than the newest it lists fail with ENOSYS, so that programs fall back to older ones. A rule without arguments beats
- * rules with arguments for the same call; among those the first that fits decides. Processes of an architecture that the
- * profile leaves out are killed; calls of the x32 kind fail with ENOSYS, whatever the profile says. Kept per profile object,
- * which must not change. Throws InvalidArgument when the profile asks for what a filter cannot do or gets too long.
+ * Compiles a profile to an array of struct sock_filter for the native and 32-bit architectures.
+ * - If the default action is an errno, calls newer than any in the profile fail with ENOSYS, so that programs fall back
+ *   to older ones.
+ * - A rule without arguments overrides rules with arguments. Among those, the first match wins.
+ * - Processes of an architecture that the profile omits are killed, and x32 calls always fail with ENOSYS.
+ * The result is cached per profile object, which must not be modified. Throws InvalidArgument if the profile cannot be
+ * expressed as a filter or is too long.
  */
 export function compileSeccomp(profile: SpecSeccomp, options: SeccompOptions = {}): Uint8Array {
   const machine = options.machine ?? process.arch;

@@ -1,4 +1,4 @@
-/* A queue of bytes that gives its memory back when it is empty. */
+/* A byte queue that frees its memory when it becomes empty. */
 #ifndef TSSWARM_BUFFER_H
 #define TSSWARM_BUFFER_H
 
@@ -9,11 +9,10 @@ struct buffer {
     size_t start, end, capacity;
 };
 
-/* Bytes in it. */
 size_t buffer_length(const struct buffer *buffer);
-/* The first of them. */
+/* Returns a pointer to the first queued byte. */
 char *buffer_bytes(const struct buffer *buffer);
-/* Room for `length` more at the answer; NULL without memory. buffer_added says how much of it was used. */
+/* Reserves `length` bytes at the end, or returns NULL if out of memory. Commit the used part with buffer_added. */
 char *buffer_room(struct buffer *buffer, size_t length);
 void buffer_added(struct buffer *buffer, size_t length);
 void buffer_take(struct buffer *buffer, size_t length);

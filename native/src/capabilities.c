@@ -11,7 +11,7 @@ int capabilities_bound(const struct capabilities *sets, struct error *err) {
     for (int capability = 0; capability < 64; capability++) {
         if ((sets->bounding >> capability & 1) != 0 || prctl(PR_CAPBSET_DROP, capability, 0, 0, 0) == 0)
             continue;
-        /* EINVAL: the kernel knows no capability of that number, nor any above it. */
+        /* EINVAL means that this number is past the kernel's last capability. */
         if (errno == EINVAL)
             break;
         return error_make(err, errno, "dropping capability %d", capability);
@@ -20,7 +20,7 @@ int capabilities_bound(const struct capabilities *sets, struct error *err) {
 }
 
 int capabilities_apply(const struct capabilities *sets, struct error *err) {
-    /* A capability this process does not have itself cannot be given; the others still count. */
+    /* Capabilities that this process lacks cannot be granted, so they are left out. */
     struct __user_cap_header_struct head = {_LINUX_CAPABILITY_VERSION_3, 0};
     struct __user_cap_data_struct have[2], want[2];
     if (syscall(SYS_capget, &head, have) < 0)

@@ -1,4 +1,4 @@
-/* Capabilities, as 64-bit sets. */
+/* Applies capability sets, given as 64-bit masks. */
 #ifndef TSSWARM_CAPABILITIES_H
 #define TSSWARM_CAPABILITIES_H
 
@@ -10,9 +10,9 @@ struct capabilities {
     uint64_t bounding, effective, permitted, inheritable, ambient;
 };
 
-/* While still root: gives up for good what is not in the bounding set. */
+/* Permanently drops capabilities outside the bounding set. Call it while still root. */
 int capabilities_bound(const struct capabilities *sets, struct error *err);
-/* After the change of user (with PR_SET_KEEPCAPS): the other sets. */
+/* Applies the other sets. Call it after changing user with PR_SET_KEEPCAPS. */
 int capabilities_apply(const struct capabilities *sets, struct error *err);
 
 #endif

@@ -28,17 +28,17 @@ static void fail(const struct child *child, int code, const struct error *err) {
     _exit(code);
 }
 
-/* Makes the terminal and hands its master end to the shim; the slave, or -1. */
+/* Creates the terminal and sends its master to the shim. Returns the slave, or -1. */
 static int make_terminal(const struct child *child, int root, struct error *err) {
     int master, slave;
     if (terminal_open(root, &master, &slave, err) < 0)
         return -1;
-    /* Before the program can ask for it: the shim hears of the terminal only while the program starts. */
+    /* Set the size now, because the program may query it before the shim has received the master. */
     terminal_resize(master, child->rows, child->columns);
     if (root >= 0 && mount_console(root, slave, err) < 0)
         return -1;
     if (sync_send_fd(child->sync, SYNC_TERMINAL, master) < 0)
-        return error_make(err, errno, "handing over the terminal");
+        return error_make(err, errno, "sending the terminal to the shim");
     close(master);
     return slave;
 }
@@ -74,7 +74,7 @@ static int join_paths(const struct plan *plan, struct error *err) {
     return 0;
 }
 
-/* Waits until this process is in its cgroups. Only then the namespace: its root is where its maker stands. */
+/* Waits until this process is in its cgroups, then unshares the cgroup namespace, which is rooted at those cgroups. */
 static int enter_cgroups(const struct child *child, const struct plan *plan, struct error *err) {
     struct record record;
     if (sync_await(child->sync, SYNC_GO) < 0)
@@ -85,7 +85,7 @@ static int enter_cgroups(const struct child *child, const struct plan *plan, str
     return 0;
 }
 
-/* Whether the root shows cgroup hierarchies, which must be mounted from inside the cgroup namespace. */
+/* Whether the plan mounts cgroup hierarchies, which must be done from inside the cgroup namespace. */
 static bool shows_cgroups(const struct plan *plan) {
     struct record record;
     for (size_t at = 0; plan_next(plan, &at, &record);)
@@ -94,7 +94,7 @@ static bool shows_cgroups(const struct plan *plan) {
     return false;
 }
 
-/* Entering a v1 cgroup takes the kernel some 10 ms: meanwhile the root is built, where nothing speaks against it. */
+/* Joining a v1 cgroup takes about 10 ms, so the root is built concurrently when possible. */
 static int set_up_container(const struct child *child, const struct plan *plan, int *slave, struct error *err) {
     bool cgroups_first = shows_cgroups(plan);
     if (join_paths(plan, err) < 0 || (cgroups_first && enter_cgroups(child, plan, err) < 0))
@@ -118,7 +118,7 @@ void child_run_container(const struct child *child, const struct plan *plan) {
     become_program(child, &process, slave);
 }
 
-/* The namespaces the container has of its own or by path. */
+/* Returns the clone flags of all namespaces that the container created or joined. */
 static int namespaces_of(const struct plan *plan) {
     struct record record;
     uint64_t flags = 0;
@@ -128,7 +128,7 @@ static int namespaces_of(const struct plan *plan) {
     return (int)flags;
 }
 
-/* In the namespaces and, with v2, in the cgroup; the shim's child. */
+/* Runs in the exec process, a child of the shim that is already in the namespaces and the v2 cgroup. */
 static void run_execed(const struct child *child, const struct plan *container, const struct plan *plan, int pidfd)
     __attribute__((noreturn));
 
@@ -139,15 +139,14 @@ static void run_execed(const struct child *child, const struct plan *container, 
     prctl(PR_SET_PDEATHSIG, SIGKILL);
     if (sync_await(child->sync, SYNC_GO) < 0)
         _exit(EXIT_SETUP);
-    /* Cloned into the cgroup first: the other way round is ENOENT where cgroup2 is mounted with nsdelegate. */
+    /* Join the cgroup namespace after the cgroup. The reverse fails with ENOENT if cgroup2 uses nsdelegate. */
     if ((namespaces_of(container) & CLONE_NEWCGROUP) != 0 && setns(pidfd, CLONE_NEWCGROUP) < 0) {
         error_make(&err, errno, "joining the container's cgroup namespace");
         fail(child, EXIT_SETUP, &err);
     }
     process_init(&process);
     if ((child->tty && process_name_terminal(&process, &err) < 0) || process_read(&process, container, &err) < 0 ||
-        process_read(&process, plan, &err) < 0 ||
-        (child->tty && (slave = make_terminal(child, -1, &err)) < 0))
+        process_read(&process, plan, &err) < 0 || (child->tty && (slave = make_terminal(child, -1, &err)) < 0))
         fail(child, EXIT_SETUP, &err);
     become_program(child, &process, slave);
 }
@@ -155,7 +154,7 @@ static void run_execed(const struct child *child, const struct plan *container, 
 void child_run_exec(const struct child *child, const struct plan *container, const struct plan *plan, int pidfd) {
     struct error err;
     struct record record;
-    /* A sibling, not a child: the shim waits for it itself. */
+    /* CLONE_PARENT makes the process a child of the shim, so that the shim can reap it. */
     struct clone_args args = {.flags = CLONE_PARENT};
     if (plan_find(plan, PLAN_CGROUP_DIR, &record) || plan_find(container, PLAN_CGROUP_DIR, &record)) {
         int cgroup = open(record_text(&record, 0), O_PATH | O_DIRECTORY | O_CLOEXEC);
@@ -174,7 +173,7 @@ void child_run_exec(const struct child *child, const struct plan *container, con
     if (pid == 0)
         run_execed(child, container, plan, pidfd);
     if (pid < 0) {
-        error_make(&err, errno, "a new process in the container");
+        error_make(&err, errno, "creating a process in the container");
         fail(child, EXIT_SETUP, &err);
     }
     sync_send_pid(child->sync, (pid_t)pid);

@@ -1,4 +1,6 @@
-/* The two children of a shim on their way to a program: the container's first process, and an exec. Neither returns. */
+/*
+ * The code that runs in the shim's children before execve: the container's init and execs. Neither function returns.
+ */
 #ifndef TSSWARM_CHILD_H
 #define TSSWARM_CHILD_H
 
@@ -8,15 +10,15 @@
 
 struct child {
     int sync;
-    int stdio[3]; /* -1 each with a terminal */
+    int stdio[3]; /* all -1 with a terminal */
     bool tty;
-    unsigned short rows, columns; /* of the terminal */
+    unsigned short rows, columns; /* terminal size */
 };
 
-/* In its new namespaces: builds the root, waits for the start, becomes the program. */
+/* Runs in the new namespaces. Builds the root, waits for the start signal and executes the program. */
 void child_run_container(const struct child *child, const struct plan *plan) __attribute__((noreturn));
 
-/* In a fork of the shim: joins the namespaces of the process behind `pidfd`, has a child of the shim's there. */
+/* Runs in a helper forked from the shim. Joins the namespaces of `pidfd` and creates the exec process there. */
 void child_run_exec(const struct child *child, const struct plan *container, const struct plan *plan, int pidfd)
     __attribute__((noreturn));
 

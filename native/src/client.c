@@ -10,7 +10,7 @@
 
 #define RECEIVE_BYTES (64u << 10)
 
-void client_cut(struct client *client) {
+void client_drop(struct client *client) {
     close_fd(&client->fd);
     buffer_free(&client->in);
     buffer_free(&client->out);
@@ -29,11 +29,11 @@ void client_flush(struct client *client) {
         if (sent < 0 && errno == EAGAIN)
             return;
         if (sent < 0) {
-            client_cut(client);
+            client_drop(client);
             return;
         }
         buffer_take(&client->out, (size_t)sent);
-        client->took_ms = monotonic_ms();
+        client->read_ms = monotonic_ms();
     }
 }
 
@@ -41,17 +41,17 @@ void client_send(struct client *client, enum frame_type type, uint32_t stream, c
     if (client->gone)
         return;
     if (!client_is_behind(client))
-        client->took_ms = monotonic_ms();
-    size_t max = client->patience_ms > 0 ? CLIENT_PATIENT_QUEUE_MAX : CLIENT_QUEUE_MAX;
+        client->read_ms = monotonic_ms();
+    size_t max = client->stall_ms > 0 ? CLIENT_BLOCKING_QUEUE_MAX : CLIENT_QUEUE_MAX;
     char *room = NULL;
     if (buffer_length(&client->out) + length + FRAME_HEAD <= max)
         room = buffer_room(&client->out, length + FRAME_HEAD);
     if (room == NULL) {
-        client_cut(client);
+        client_drop(client);
         return;
     }
-    uint32_t whole = (uint32_t)(length + FRAME_HEAD - 4);
-    memcpy(room, &whole, 4);
+    uint32_t size = (uint32_t)(length + FRAME_HEAD - 4);
+    memcpy(room, &size, 4);
     room[4] = (char)type;
     memcpy(room + 5, &stream, 4);
     if (length > 0)
@@ -80,19 +80,19 @@ bool client_receive(struct client *client) {
 
 int client_peek(const struct client *client, struct frame *frame) {
     size_t have = buffer_length(&client->in);
-    uint32_t whole;
+    uint32_t size;
     if (have < FRAME_HEAD)
         return 0;
     const char *bytes = buffer_bytes(&client->in);
-    memcpy(&whole, bytes, 4);
-    if (whole < FRAME_HEAD - 4 || whole > FRAME_BYTES_MAX)
+    memcpy(&size, bytes, 4);
+    if (size < FRAME_HEAD - 4 || size > FRAME_BYTES_MAX)
         return -1;
-    if (have < 4 + (size_t)whole)
+    if (have < 4 + (size_t)size)
         return 0;
     frame->type = (uint8_t)bytes[4];
     memcpy(&frame->stream, bytes + 5, 4);
     frame->payload = bytes + FRAME_HEAD;
-    frame->length = whole - (FRAME_HEAD - 4);
+    frame->length = size - (FRAME_HEAD - 4);
     return 1;
 }
 

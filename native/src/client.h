@@ -1,4 +1,4 @@
-/* A connection to the shim's socket: frames in, frames out through a bounded queue. */
+/* A client connection to the shim's socket, with a size-limited output queue. */
 #ifndef TSSWARM_CLIENT_H
 #define TSSWARM_CLIENT_H
 
@@ -9,11 +9,11 @@
 #include "buffer.h"
 #include "frames.h"
 
-/* What may wait for a slow reader before it is cut off. */
+/* A client is disconnected if its queue would exceed this size. */
 #define CLIENT_QUEUE_MAX (1u << 20)
-/* The same for one that is waited for: above CLIENT_QUEUE_HIGH comes only what an ended container left in its pipes. */
-#define CLIENT_PATIENT_QUEUE_MAX (10u << 20)
-/* Above this the output that a reader is waited for with is left in its pipe. */
+/* The limit for clients with backpressure. It leaves room to drain the pipes of an exited container. */
+#define CLIENT_BLOCKING_QUEUE_MAX (10u << 20)
+/* Above this size backpressure applies, and output is left in the process's pipe. */
 #define CLIENT_QUEUE_HIGH (256u << 10)
 
 struct proc;
@@ -21,14 +21,14 @@ struct proc;
 struct client {
     struct client *next;
     int fd;
-    bool gone;         /* closed; to be freed */
-    bool starting;     /* waits for the answer to FRAME_START */
-    struct proc *proc; /* of a session, until it is done; NULL for a control connection */
+    bool gone;         /* closed, and waiting to be freed */
+    bool starting;     /* waiting for the reply to FRAME_START */
+    struct proc *proc; /* the session's process until it exits; NULL for a control connection */
     bool session;
-    uint32_t patience_ms; /* of an attach: how long the container waits while it takes nothing */
-    int64_t took_ms;      /* monotonic: when it last took something, or was not behind */
+    uint32_t stall_ms; /* attach only: how long a stalled client may block the container */
+    int64_t read_ms;   /* monotonic time when it last read data or was caught up */
     struct buffer in, out;
-    struct buffer stdin_bytes; /* taken from it, not yet by the process */
+    struct buffer stdin_bytes; /* received, but not yet written to the process */
 };
 
 struct frame {
@@ -38,18 +38,18 @@ struct frame {
     uint32_t length;
 };
 
-/* Queues a frame and sends what goes. Cuts the client off when its queue is full. */
+/* Queues a frame and sends as much as possible. Disconnects the client if its queue is full. */
 void client_send(struct client *client, enum frame_type type, uint32_t stream, const void *payload, size_t length);
-/* Payload of one byte, 0 or the exit code, and a sentence. */
+/* Sends a result: one byte (0 or the exit code) followed by an error message. */
 void client_send_result(struct client *client, enum frame_type type, int code, const char *failure);
-/* Whether it has so much to read that a process which waits for it is read no further. */
+/* Whether the queue is long enough to apply backpressure. */
 bool client_is_behind(const struct client *client);
 void client_flush(struct client *client);
-/* Reads what is there; false when nothing more comes. */
+/* Reads the available data. Returns false at EOF or on an error. */
 bool client_receive(struct client *client);
-/* The next whole frame: 1, 0 when there is none yet, -1 when what came is no frame. client_next drops it. */
+/* Returns 1 for a complete frame, 0 if more data is needed and -1 for an invalid frame. client_next consumes it. */
 int client_peek(const struct client *client, struct frame *frame);
 void client_next(struct client *client, const struct frame *frame);
-void client_cut(struct client *client);
+void client_drop(struct client *client);
 
 #endif

@@ -1,13 +1,13 @@
-/* Device nodes and the links beside them. */
+/* Creates device nodes and symlinks in the container's root. */
 #ifndef TSSWARM_DEVICES_H
 #define TSSWARM_DEVICES_H
 
 #include "error.h"
 #include "plan.h"
 
-/* PLAN_DEVICE; one that exists is replaced. */
+/* PLAN_DEVICE. Replaces an existing entry. */
 int device_make(int root, const struct record *record, struct error *err);
-/* PLAN_SYMLINK; one that exists is left. */
+/* PLAN_SYMLINK. Keeps an existing entry. */
 int device_symlink(int root, const struct record *record, struct error *err);
 
 #endif

@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
-const char *error_words(int status) {
+const char *error_describe(int status) {
     static char words[128];
     snprintf(words, sizeof words, "%s", strerror(status));
     words[0] = (char)tolower((unsigned char)words[0]);
@@ -21,7 +21,7 @@ int error_make(struct error *err, int status, const char *format, ...) {
     if (length < 0)
         length = 0;
     if (status != 0 && (size_t)length < sizeof err->text)
-        snprintf(err->text + length, sizeof err->text - (size_t)length, ": %s", error_words(status));
+        snprintf(err->text + length, sizeof err->text - (size_t)length, ": %s", error_describe(status));
     return -1;
 }
 

@@ -10,8 +10,7 @@
 
 #include "util.h"
 
-/* As the inside of a JSON string; control characters and what is not ASCII become "?", which no sentence of ours holds.
- */
+/* Escapes text for a JSON string. Control and non-ASCII characters become "?". */
 static void quote(char *out, size_t size, const char *text) {
     size_t length = 0;
     for (; *text != '\0' && length + 3 < size; text++) {

@@ -1,4 +1,4 @@
-/* exit.json: how the container ended, and the durable truth about it. */
+/* Writes exit.json, the durable record of how the container exited. */
 #ifndef TSSWARM_EXIT_RECORD_H
 #define TSSWARM_EXIT_RECORD_H
 
@@ -11,10 +11,10 @@ struct exit_record {
     int code, signal;
     bool oom_killed;
     int64_t started_ms, exited_ms;
-    const char *failure; /* what kept it from running, or "" */
+    const char *failure; /* why it could not start, or "" */
 };
 
-/* Whole or not at all: written beside, flushed to disk, renamed. */
+/* Writes atomically, with a temporary file, fdatasync and rename. */
 int exit_record_write(const char *path, const struct exit_record *record, struct error *err);
 
 #endif

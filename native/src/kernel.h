@@ -1,4 +1,4 @@
-/* System calls the C library has no function for. */
+/* System calls that have no C library wrapper. */
 #ifndef TSSWARM_KERNEL_H
 #define TSSWARM_KERNEL_H
 

@@ -30,7 +30,7 @@ int log_open(struct log *log, const char *path, uint64_t bytes_max, unsigned int
     return 0;
 }
 
-/* Writes the batch; what does not go is cut off again, so that no line is torn, and the next line tells its number. */
+/* Writes the batch. A failed write is truncated so that no partial line remains, and a "# N" line is written next. */
 static void flush_batch(struct log *log) {
     if (log->batch_length == 0 || log->fd < 0)
         return;
@@ -55,7 +55,7 @@ static void rotate(struct log *log) {
         snprintf(to, sizeof to, "%s.%u", log->path, i);
         rename(from, to);
     }
-    /* With one file only, readers keep the old one open and see that it was replaced. */
+    /* With a single log file, readers keep the unlinked file open and detect the replacement. */
     unlink(log->path);
     int old = log->fd;
     if (open_file(log, 0) < 0) {
@@ -95,14 +95,14 @@ static void emit(struct log *log, int stream, char ending, const char *data, siz
     log->next_line++;
 }
 
-/* Emits the line that was begun. */
-static void emit_begun(struct log *log, int stream, char ending) {
+/* Emits the buffered partial line. */
+static void emit_partial(struct log *log, int stream, char ending) {
     struct log_line *line = &log->lines[stream - 1];
     emit(log, stream, ending, line->data, line->length, line->at_us);
     line->length = 0;
 }
 
-/* Adds to the line that was begun. Returns how many bytes found room. */
+/* Appends to the buffered partial line. Returns the number of bytes that fit. */
 static size_t begin(struct log_line *line, const char *data, size_t length, int64_t at_us) {
     if (line->data == NULL && (line->data = malloc(LOG_LINE_MAX)) == NULL)
         return length;
@@ -128,13 +128,13 @@ void log_write(struct log *log, int stream, const char *data, size_t length) {
         } else {
             size_t taken = part == 0 ? 0 : begin(line, data, part, at_us);
             if (taken < part || (newline == NULL && line->length == LOG_LINE_MAX)) {
-                emit_begun(log, stream, 'P');
+                emit_partial(log, stream, 'P');
                 data += taken;
                 length -= taken;
                 continue;
             }
             if (newline != NULL)
-                emit_begun(log, stream, 'F');
+                emit_partial(log, stream, 'F');
         }
         size_t used = part + (newline != NULL);
         data += used;
@@ -152,6 +152,6 @@ void log_write(struct log *log, int stream, const char *data, size_t length) {
 void log_finish(struct log *log) {
     for (int stream = 1; stream <= 2; stream++)
         if (log->lines[stream - 1].length > 0)
-            emit_begun(log, stream, 'P');
+            emit_partial(log, stream, 'P');
     flush_batch(log);
 }

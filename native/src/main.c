@@ -1,6 +1,10 @@
-/* tsswarm-shim PLAN: makes the container the plan describes, holds it, records how it ended. Says on standard output
- * "R PID SHIM_PID" once it is made, or "E sentence". The first process only forks: the shim is nobody's child.
- * tsswarm-shim view-running NAMESPACE, view-stopped PLAN: see view.h. Says "ok" and waits, or says a sentence. */
+/*
+ * tsswarm-shim PLAN
+ *   Creates the container, supervises it and records its exit. Prints "R PID SHIM_PID" once it is created, or "E
+ *   message". The shim daemonizes, so it is not a child of the agent.
+ * tsswarm-shim view-running NAMESPACE, tsswarm-shim view-stopped PLAN
+ *   See view.h. Prints "ok" and waits, or prints an error message.
+ */
 #define _GNU_SOURCE
 #include <errno.h>
 #include <fcntl.h>
@@ -68,7 +72,7 @@ static int block_signals(struct shim *shim, struct error *err) {
     return shim->signals < 0 ? error_make(err, errno, "signal descriptor") : 0;
 }
 
-/* Standard output becomes the ready pipe, then all three streams are /dev/null. */
+/* Keeps stdout as the ready pipe, then redirects all three standard streams to /dev/null. */
 static int detach(struct shim *shim, struct error *err) {
     shim->ready = fcntl(1, F_DUPFD_CLOEXEC, 3);
     cleanup_close int null = open("/dev/null", O_RDWR | O_CLOEXEC);
@@ -77,8 +81,7 @@ static int detach(struct shim *shim, struct error *err) {
     close_all_but(&shim->ready, 1);
     null = -1;
     setsid();
-    /* Orphans of a container that shares our pid namespace come to us; nobody may look into us; memory is given back.
-     */
+    /* Reap the orphans of a container that shares our PID namespace, block ptrace and return freed memory promptly. */
     prctl(PR_SET_CHILD_SUBREAPER, 1);
     prctl(PR_SET_DUMPABLE, 0);
     prctl(PR_SET_NAME, "tsswarm-shim");
@@ -87,7 +90,7 @@ static int detach(struct shim *shim, struct error *err) {
     return chdir("/") < 0 ? error_make(err, errno, "/") : 0;
 }
 
-/* Rather the container than its shim when memory runs out; not allowed everywhere, and then it is as it is. */
+/* Makes the OOM killer prefer the container to its shim. Some hosts do not allow this, so errors are ignored. */
 static void survive_oom(void) {
     struct error ignored;
     write_file("/proc/self/oom_score_adj", "-998", &ignored);
@@ -103,7 +106,7 @@ static int set_up(struct shim *shim, const char *plan, struct error *err) {
     return proc_spawn_container(&shim->container, &shim->plan, err);
 }
 
-static int show_files(bool running, const char *path) {
+static int run_view(bool running, const char *path) {
     static struct plan plan;
     struct error err;
     prctl(PR_SET_PDEATHSIG, SIGKILL);
@@ -112,7 +115,7 @@ static int show_files(bool running, const char *path) {
     umask(022);
     bool failed =
         running ? view_running(path, &err) < 0 : load_plan(&plan, path, &err) < 0 || view_stopped(&plan, &err) < 0;
-    /* Nobody hears it when the daemon died before its death could be asked for. */
+    /* The write fails if the daemon died before PR_SET_PDEATHSIG was set. */
     if (dprintf(1, "%s\n", failed ? err.text : "ok") < 0 || failed)
         return 1;
     close(1);
@@ -125,7 +128,7 @@ int main(int argc, char **argv) {
     static struct shim shim = {.listener = -1, .ready = -1, .root = -1, .signals = -1};
     struct error err;
     if (argc == 3 && strncmp(argv[1], "view-", 5) == 0)
-        return show_files(strcmp(argv[1], "view-running") == 0, argv[2]);
+        return run_view(strcmp(argv[1], "view-running") == 0, argv[2]);
     if (argc != 2) {
         fprintf(stderr, "usage: tsswarm-shim PLAN\n");
         return 2;

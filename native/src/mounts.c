@@ -25,7 +25,7 @@ static int attach(int tree, int target, const char *path, struct error *err) {
     return error_make(err, errno, "mounting on %s", path);
 }
 
-/* Gives "key=value" or "flag" to a file system being made. */
+/* Passes a "key=value" or "flag" option to fsconfig. */
 static int configure(int fs, const char *option) {
     char key[64];
     const char *equals = strchr(option, '=');
@@ -41,7 +41,7 @@ static int configure(int fs, const char *option) {
     return fsconfig(fs, FSCONFIG_SET_STRING, key, equals + 1, 0);
 }
 
-/* A detached mount of a new file system; options are the record's fields from `first` on. */
+/* Creates a detached mount of a new file system. The options are the record's fields starting at `first`. */
 static int make_filesystem(const struct record *record, unsigned int first, unsigned int attributes,
                            struct error *err) {
     const char *type = record_text(record, 0), *source = record_text(record, 1), *option;
@@ -54,9 +54,9 @@ static int make_filesystem(const struct record *record, unsigned int first, unsi
         if (configure(fs, option) < 0)
             return error_make(err, errno, "option %s of a %s mount", option, type);
     if (fsconfig(fs, FSCONFIG_CMD_CREATE, NULL, NULL, 0) < 0)
-        return error_make(err, errno, "making a %s mount", type);
+        return error_make(err, errno, "creating a %s mount", type);
     int tree = fsmount(fs, FSMOUNT_CLOEXEC, attributes);
-    return tree < 0 ? error_make(err, errno, "making a %s mount", type) : tree;
+    return tree < 0 ? error_make(err, errno, "creating a %s mount", type) : tree;
 }
 
 int mount_filesystem(int root, const struct record *record, struct error *err) {
@@ -68,14 +68,14 @@ int mount_filesystem(int root, const struct record *record, struct error *err) {
     return target < 0 ? -1 : attach(tree, target, path, err);
 }
 
-/* A path in the source of a bind. What lies there may be hostile: no link leads out of it. */
+/* Opens a subpath of a bind source. The contents are untrusted, so symlinks must not escape the source. */
 static int open_below(const char *source, const char *below, struct error *err) {
-    cleanup_close int folder = open(source, O_PATH | O_DIRECTORY | O_CLOEXEC);
-    if (folder < 0)
+    cleanup_close int dir = open(source, O_PATH | O_DIRECTORY | O_CLOEXEC);
+    if (dir < 0)
         return error_make(err, errno, "bind source %s", source);
-    int found = sys_openat2(folder, below, O_PATH | O_CLOEXEC, RESOLVE_BENEATH | RESOLVE_NO_MAGICLINKS);
+    int found = sys_openat2(dir, below, O_PATH | O_CLOEXEC, RESOLVE_BENEATH | RESOLVE_NO_MAGICLINKS);
     if (found < 0 && errno == EXDEV)
-        return error_make(err, 0, "%s leads out of the volume", below);
+        return error_make(err, 0, "%s is outside the volume", below);
     return found < 0 ? error_make(err, errno, "%s in the volume", below) : found;
 }
 
@@ -113,13 +113,13 @@ int mount_bind(int root, const struct record *record, int source, struct error *
     return target < 0 ? -1 : attach(tree, target, path, err);
 }
 
-/* A mount can be copied only from within its namespace. */
+/* A mount can be cloned only from inside its own namespace. */
 int mount_borrowed(int root, const struct record *record, struct error *err) {
     const char *path = record_text(record, 1);
     cleanup_close int own = open("/proc/self/ns/mnt", O_RDONLY | O_CLOEXEC);
     cleanup_close int here = open("/", O_PATH | O_DIRECTORY | O_CLOEXEC);
     if (own < 0 || here < 0)
-        return error_make(err, errno, "opening the own mount namespace");
+        return error_make(err, errno, "opening the current mount namespace");
     if (separate_join(record_text(record, 0), CLONE_NEWNS, err) < 0)
         return -1;
     cleanup_close int found = sys_openat2(AT_FDCWD, path, O_PATH | O_CLOEXEC, RESOLVE_NO_SYMLINKS);
@@ -127,21 +127,21 @@ int mount_borrowed(int root, const struct record *record, struct error *err) {
     if (tree < 0)
         return error_make(err, errno, "%s of the other container", path);
     if (setns(own, CLONE_NEWNS) < 0 || fchdir(here) < 0 || chroot(".") < 0)
-        return error_make(err, errno, "returning to the own mount namespace");
+        return error_make(err, errno, "returning to the original mount namespace");
     cleanup_close int target = resolve_path(root, path, RESOLVE_MAKE_DIRECTORY, err);
     return target < 0 ? -1 : attach(tree, target, path, err);
 }
 
-/* A detached copy of the host's /dev/null, which must really be the null device. */
+/* Clones the host's /dev/null as a detached mount, and verifies that it is the null device. */
 static int clone_null(int null, struct error *err) {
     int tree = open_tree(null, "", OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC | AT_EMPTY_PATH);
     struct stat st;
     if (tree < 0)
-        return error_make(err, errno, "copying /dev/null");
+        return error_make(err, errno, "cloning the /dev/null mount");
     if (fstat(tree, &st) == 0 && S_ISCHR(st.st_mode) && st.st_rdev == makedev(1, 3))
         return tree;
     close(tree);
-    return error_make(err, 0, "/dev/null of this machine is not the null device");
+    return error_make(err, 0, "/dev/null on this host is not the null device");
 }
 
 int mount_mask(int root, int null, const char *path, struct error *err) {
@@ -185,7 +185,7 @@ int mount_root_read_only(int root, struct error *err) {
 int mount_console(int root, int slave, struct error *err) {
     cleanup_close int tree = open_tree(slave, "", OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC | AT_EMPTY_PATH);
     if (tree < 0)
-        return error_make(err, errno, "copying the terminal");
+        return error_make(err, errno, "cloning the terminal mount");
     cleanup_close int target = resolve_path(root, "/dev/console", RESOLVE_MAKE_FILE, err);
     return target < 0 ? -1 : attach(tree, target, "/dev/console", err);
 }

@@ -1,25 +1,27 @@
-/* Mounts into the container's root, each made detached and then put on a target that was resolved inside the root. */
+/*
+ * Mounts into the container's root. Each mount is created detached, then attached to a target resolved inside the root.
+ */
 #ifndef TSSWARM_MOUNTS_H
 #define TSSWARM_MOUNTS_H
 
 #include "error.h"
 #include "plan.h"
 
-/* A file system of its own: PLAN_MOUNT. */
+/* PLAN_MOUNT. Mounts a new file system. */
 int mount_filesystem(int root, const struct record *record, struct error *err);
-/* A folder or file of the host: PLAN_BIND. */
+/* PLAN_BIND. Clones a host file or directory as a detached mount. */
 int mount_bind_source(const struct record *record, struct error *err);
-/* Attaches and closes what mount_bind_source answered; fails when that did. */
+/* Attaches and closes the result of mount_bind_source. Fails if that call failed. */
 int mount_bind(int root, const struct record *record, int source, struct error *err);
-/* PLAN_BORROW. After a failure the process may be in the other namespace, and must end. */
+/* PLAN_BORROW. After a failure the process may be in the other namespace and must exit. */
 int mount_borrowed(int root, const struct record *record, struct error *err);
-/* Hides a path: an empty read-only folder over a folder, /dev/null (the host's, `null`) over a file. PLAN_MASK. */
+/* PLAN_MASK. Covers a directory with an empty read-only tmpfs, and a file with the host's /dev/null (`null`). */
 int mount_mask(int root, int null, const char *path, struct error *err);
-/* Makes what is at the path read-only. PLAN_READ_ONLY. */
+/* PLAN_READ_ONLY. Makes the path read-only, recursively. */
 int mount_read_only(int root, const char *path, struct error *err);
 /* Makes the root itself read-only. */
 int mount_root_read_only(int root, struct error *err);
-/* Puts the terminal `slave` on /dev/console. */
+/* Bind-mounts the terminal `slave` on /dev/console. */
 int mount_console(int root, int slave, struct error *err);
 
 #endif

@@ -1,4 +1,4 @@
-/* What a fresh network namespace needs before anybody plumbs it. */
+/* Brings up the loopback interface of a new network namespace. */
 #ifndef TSSWARM_NETWORK_H
 #define TSSWARM_NETWORK_H
 

@@ -12,7 +12,7 @@
 
 #include "util.h"
 
-/* v1: the kernel counts into an eventfd that is announced by a line in cgroup.event_control. */
+/* On v1, the kernel signals an eventfd that is registered through cgroup.event_control. */
 static int watch_v1(struct oom *oom, const struct record *record, struct error *err) {
     char line[48];
     cleanup_close int control = open(record_text(record, 0), O_RDONLY | O_CLOEXEC);
@@ -54,7 +54,7 @@ int oom_check(struct oom *oom) {
     cleanup_close int fd = -1;
     ssize_t length;
     if (oom->events == POLLPRI) {
-        /* Reading the watched file itself is what re-arms the poll. */
+        /* Reading the watched descriptor re-arms the poll. */
         length = pread(oom->fd, text, sizeof text - 1, 0);
     } else {
         if (read(oom->fd, &events, sizeof events) < 0 && errno != EAGAIN)

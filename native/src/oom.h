@@ -1,4 +1,4 @@
-/* Kills for want of memory in the container's cgroup. */
+/* Watches the container's cgroup for OOM kills. */
 #ifndef TSSWARM_OOM_H
 #define TSSWARM_OOM_H
 
@@ -8,14 +8,14 @@
 #include "plan.h"
 
 struct oom {
-    int fd;           /* to poll, or -1 when nobody watches */
-    short events;     /* what to poll for */
-    const char *path; /* where the count is, or NULL */
-    uint32_t kills;   /* last seen */
+    int fd;           /* the descriptor to poll, or -1 */
+    short events;     /* the poll events */
+    const char *path; /* the file with the kill count, or NULL */
+    uint32_t kills;   /* the last count that was read */
 };
 
 int oom_open(struct oom *oom, const struct plan *plan, struct error *err);
-/* After fd was ready, or any time: true when there were kills since the last look. */
+/* Returns true if there were kills since the last check. It can be called at any time. */
 int oom_check(struct oom *oom);
 
 #endif

@@ -9,27 +9,28 @@
 
 #include "util.h"
 
-/* The kernel's own bound on lower layers. */
+/* The kernel's limit on lower layers. */
 #define LAYERS_MAX 500
 
-/* mount(2) cuts its options at one page without a word, and paths may hold commas and colons. So every folder is opened
- * and named by its descriptor's number, relative to /proc/self/fd: 500 layers take 2,000 bytes, whatever their paths.
+/*
+ * mount(2) silently truncates options at one page, and paths may contain commas and colons. Each directory is therefore
+ * passed as a descriptor number relative to /proc/self/fd, so 500 layers take only 2,000 bytes.
  */
-static int open_folder(const char *path, struct error *err) {
+static int open_directory(const char *path, struct error *err) {
     int fd = open(path, O_PATH | O_DIRECTORY | O_CLOEXEC);
-    return fd < 0 ? error_make(err, errno, "layer folder %s", path) : fd;
+    return fd < 0 ? error_make(err, errno, "layer directory %s", path) : fd;
 }
 
 static int mount_on(const char *target, const char *options, struct error *err) {
     if (chdir("/proc/self/fd") < 0 || mount("overlay", target, "overlay", 0, options) < 0)
         return error_make(err, errno, "mounting the overlay of the image's layers");
     int root = open(target, O_PATH | O_DIRECTORY | O_CLOEXEC);
-    return root < 0 ? error_make(err, errno, "root folder %s", target) : root;
+    return root < 0 ? error_make(err, errno, "root directory %s", target) : root;
 }
 
 int overlay_mount(const struct record *record, bool durable, struct error *err) {
     char options[4096];
-    int folders[LAYERS_MAX + 2], result = -1;
+    int dirs[LAYERS_MAX + 2], result = -1;
     size_t count = 0, length = 0;
     const char *path;
     for (unsigned int i = 1; (path = record_field(record, i)) != NULL; i++) {
@@ -37,8 +38,8 @@ int overlay_mount(const struct record *record, bool durable, struct error *err) 
             error_make(err, 0, "the image has more than %d layers", LAYERS_MAX);
             goto out;
         }
-        folders[count] = open_folder(path, err);
-        if (folders[count] < 0)
+        dirs[count] = open_directory(path, err);
+        if (dirs[count] < 0)
             goto out;
         count++;
     }
@@ -46,16 +47,18 @@ int overlay_mount(const struct record *record, bool durable, struct error *err) 
         error_make(err, 0, "the image has no layers");
         goto out;
     }
-    /* "volatile": the kernel need not flush a folder to disk that nobody mounts again after a crash of the machine. The
-     * three that are off, whatever the kernel's defaults, keep the upper folder a layer that stands by itself. */
+    /*
+     * "volatile" skips syncs for a root that is never mounted again after a host crash. The other three features are
+     * disabled regardless of kernel defaults, so that the upper directory is a self-contained layer.
+     */
     length = (size_t)snprintf(options, sizeof options,
                               "%sindex=off,metacopy=off,redirect_dir=off,upperdir=%d,workdir=%d,lowerdir=",
-                              durable ? "" : "volatile,", folders[0], folders[1]);
+                              durable ? "" : "volatile,", dirs[0], dirs[1]);
     for (size_t i = 2; i < count; i++)
-        length += (size_t)snprintf(options + length, sizeof options - length, i == 2 ? "%d" : ":%d", folders[i]);
+        length += (size_t)snprintf(options + length, sizeof options - length, i == 2 ? "%d" : ":%d", dirs[i]);
     result = mount_on(record_text(record, 0), options, err);
 out:
     for (size_t i = 0; i < count; i++)
-        close(folders[i]);
+        close(dirs[i]);
     return result;
 }

@@ -10,21 +10,21 @@ int plan_check(struct plan *plan, const void *data, size_t length, struct error 
     if (length > PLAN_BYTES_MAX)
         return error_make(err, 0, "the plan is larger than %u bytes", PLAN_BYTES_MAX);
     if (length < HEAD_LENGTH || memcmp(data, HEAD, HEAD_LENGTH) != 0)
-        return error_make(err, 0, "the plan is of another version than this shim");
+        return error_make(err, 0, "the plan's version does not match this shim");
     plan->data = data;
     plan->length = length;
     size_t at = HEAD_LENGTH;
     while (at < length) {
         uint32_t head[2];
         if (length - at < sizeof head)
-            return error_make(err, 0, "the plan ends inside a record");
+            return error_make(err, 0, "the plan is truncated");
         memcpy(head, plan->data + at, sizeof head);
         size_t room = length - at - sizeof head;
         if (head[1] > room || ((head[1] + 7u) & ~7u) > room)
-            return error_make(err, 0, "the plan ends inside a record");
+            return error_make(err, 0, "the plan is truncated");
         const char *payload = plan->data + at + sizeof head;
         if (head[0] == PLAN_SECCOMP ? head[1] % 8 != 0 : head[1] > 0 && payload[head[1] - 1] != '\0')
-            return error_make(err, 0, "record %u of the plan is damaged", head[0]);
+            return error_make(err, 0, "record %u of the plan is malformed", head[0]);
         at += sizeof head + ((head[1] + 7u) & ~7u);
     }
     return 0;

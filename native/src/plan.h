@@ -1,6 +1,9 @@
-/* The plan: what to do, compiled by native/container/plan.ts (the numbers are in native/container/plan-records.ts too, and a test compares
- * them). An 8-byte head, then records `u32 op | u32 length | payload`, padded to 8; the payload is NUL-terminated
- * fields, numbers in decimal, but for the seccomp filter, which is bytes. No policy is in here, and no JSON. */
+/*
+ * Parses the plan, the list of steps that native/container/plan.ts compiles for the shim. It is an 8-byte header
+ * followed by records of `u32 op | u32 length | payload`, padded to 8 bytes. Payloads are NUL-terminated fields with
+ * decimal numbers, except for the binary seccomp filter. A test checks the opcodes against
+ * native/container/plan-records.ts.
+ */
 #ifndef TSSWARM_PLAN_H
 #define TSSWARM_PLAN_H
 
@@ -11,7 +14,7 @@
 #include "error.h"
 
 enum plan_op {
-    /* For the shim. */
+    /* Settings for the shim. */
     PLAN_NAMESPACES = 1,     /* clone flags */
     PLAN_NAMESPACE_PATH = 2, /* clone flag, path */
     PLAN_CGROUP_DIR = 3,     /* v2: directory to clone into */
@@ -21,35 +24,35 @@ enum plan_op {
     PLAN_LOG = 7,            /* path, bytes per file, files, number of the next line */
     PLAN_EXIT_FILE = 8,      /* path */
     PLAN_SOCKET = 9,         /* path */
-    PLAN_STDIN = 10,         /* (nothing): keep standard input open */
-    PLAN_DURABLE = 11,       /* (nothing): syncs in the overlay reach the disk */
-    PLAN_OUTLIVE = 12,       /* (nothing): an exec runs on without its client */
-    PLAN_NO_WAIT = 13,       /* (nothing): an exec ends with its command, whatever its children still write */
-    /* The root, in the order given. */
+    PLAN_STDIN = 10,         /* (empty): keep standard input open */
+    PLAN_DURABLE = 11,       /* (empty): syncs in the overlay reach the disk */
+    PLAN_OUTLIVE = 12,       /* (empty): an exec keeps running without its client */
+    PLAN_NO_WAIT = 13,       /* (empty): an exec is done when its command exits, even if children still write */
+    /* Steps that build the root, applied in order. */
     PLAN_HOSTNAME = 32,         /* name */
     PLAN_OVERLAY = 33,          /* target, upper, work, lower... (topmost first) */
     PLAN_BIND_ROOT = 34,        /* directory */
     PLAN_MOUNT = 35,            /* type, source, target, mount attributes, option... */
     PLAN_BIND = 36,             /* source, target, mount attributes, recursive 0|1, propagation, path in source */
     PLAN_DEVICE = 37,           /* path, mode with type, major, minor, uid, gid */
-    PLAN_SYMLINK = 38,          /* what it says, path */
-    PLAN_DIRECTORY = 39,        /* path, anything if it may fail */
+    PLAN_SYMLINK = 38,          /* link target, path */
+    PLAN_DIRECTORY = 39,        /* path, then any field to ignore failure */
     PLAN_SYSCTL = 40,           /* path below /proc/sys, value */
     PLAN_MASK = 41,             /* path */
     PLAN_READ_ONLY = 42,        /* path */
-    PLAN_ROOT_READ_ONLY = 43,   /* (nothing) */
+    PLAN_ROOT_READ_ONLY = 43,   /* (empty) */
     PLAN_ROOT_PROPAGATION = 44, /* MS_ flags */
-    PLAN_LOOPBACK = 45,         /* (nothing): bring it up */
+    PLAN_LOOPBACK = 45,         /* (empty): bring up the loopback interface */
     PLAN_DOMAINNAME = 46,       /* name */
-    PLAN_BORROW = 47,           /* path of a mount namespace, path of a mount there and here */
-    /* The process; an exec's plan has only these, and they win over the container's. */
+    PLAN_BORROW = 47,           /* path of a mount namespace, mount point in both namespaces */
+    /* Process settings. In an exec's plan, they override the container's. */
     PLAN_TTY = 64,               /* rows, columns */
     PLAN_RLIMIT = 65,            /* resource, soft, hard */
     PLAN_OOM_SCORE = 66,         /* oom_score_adj */
     PLAN_UMASK = 67,             /* mask */
     PLAN_CAPABILITIES = 68,      /* bounding, effective, permitted, inheritable, ambient */
     PLAN_USER = 69,              /* user[:group], additional gid... */
-    PLAN_NO_NEW_PRIVILEGES = 70, /* (nothing) */
+    PLAN_NO_NEW_PRIVILEGES = 70, /* (empty) */
     PLAN_SECCOMP = 71,           /* struct sock_filter[] */
     PLAN_CWD = 72,               /* path */
     PLAN_ENV = 73,               /* KEY=VALUE */
@@ -69,19 +72,19 @@ struct record {
     const char *payload;
 };
 
-/* Checks the head and every record, so that the calls below need not. The plan points into `data`. */
+/* Validates the header and all records, so that the functions below need not. The plan points into `data`. */
 int plan_check(struct plan *plan, const void *data, size_t length, struct error *err);
 
-/* Steps through the records: begin with *at = 0; false at the end. */
+/* Iterates over the records. Start with *at = 0. Returns false at the end. */
 bool plan_next(const struct plan *plan, size_t *at, struct record *record);
-/* The first record of that op. */
+/* Finds the first record with this op. */
 bool plan_find(const struct plan *plan, enum plan_op op, struct record *record);
 
-/* The field, or NULL when there are fewer. */
+/* Returns the field, or NULL if it is missing. */
 const char *record_field(const struct record *record, unsigned int index);
-/* The field, or "" when there are fewer. */
+/* Returns the field, or "" if it is missing. */
 const char *record_text(const struct record *record, unsigned int index);
-/* The field as a number; 0 when there are fewer. */
+/* Returns the field as a number, or 0 if it is missing. */
 uint64_t record_number(const struct record *record, unsigned int index);
 
 #endif

@@ -17,7 +17,7 @@
 #include "sync.h"
 #include "util.h"
 
-/* The ends of the standard streams: ours in the proc, the process's in the child. */
+/* Creates the standard stream pipes, with the shim's ends in `proc` and the process's ends in `child`. */
 static int open_streams(struct proc *proc, struct child *child, bool with_input, struct error *err) {
     int input[2] = {-1, -1}, output[2][2] = {{-1, -1}, {-1, -1}};
     if (proc->tty)
@@ -57,7 +57,7 @@ static void prepare(struct proc *proc, struct child *child, const struct plan *p
         .sync = -1, .stdio = {-1, -1, -1}, .tty = proc->tty, .rows = proc->rows, .columns = proc->columns};
 }
 
-/* In a new child: lets go of the shim's sockets, logs and pipes. */
+/* Closes the shim's sockets, logs and pipes in a new child. */
 static void keep_only(const struct child *child, int extra) {
     int keep[] = {child->sync, child->stdio[0], child->stdio[1], child->stdio[2], extra};
     close_all_but(keep, sizeof keep / sizeof keep[0]);
@@ -73,8 +73,10 @@ int proc_join_cgroups(const struct plan *plan, pid_t pid, struct error *err) {
     return 0;
 }
 
-/* A process cannot change its own pid namespace, only that of its next children. Those of the shim are the container's
- * first process and, once it is back in its own, the helpers of execs. */
+/*
+ * setns changes the PID namespace only for future children. The shim switches to create the container's init, then
+ * switches back (`own`) so that exec helpers start in its own namespace.
+ */
 static int choose_pid_namespace(const struct plan *plan, bool own, struct error *err) {
     struct record record;
     for (size_t at = 0; plan_next(plan, &at, &record);) {
@@ -111,17 +113,18 @@ static int clone_container(struct proc *proc, struct child *child, const struct 
     return choose_pid_namespace(plan, true, err);
 }
 
-/* Puts the waiting child into its cgroups and lets it go on. It may have failed and ended by now: what it says of that
- * lies in the socket and is read with the other messages, so neither a missing process nor a closed socket is an error
- * here. */
-static int let_go(struct proc *proc, const struct plan *plan, struct error *err) {
+/*
+ * Moves the waiting child into its cgroups and resumes it. The child may already have failed and exited. Its error is
+ * then read from the socket later, so a missing process or a closed socket is not an error here.
+ */
+static int resume_child(struct proc *proc, const struct plan *plan, struct error *err) {
     struct error refused = {0};
     if (proc_join_cgroups(plan, proc->pid, &refused) < 0 && refused.status != ESRCH) {
         *err = refused;
         return -1;
     }
     if (sync_send(proc->sync, SYNC_GO) < 0 && errno != EPIPE && errno != ECONNRESET)
-        return error_make(err, errno, "the container's first process");
+        return error_make(err, errno, "resuming the container's init process");
     return 0;
 }
 
@@ -137,7 +140,7 @@ int proc_spawn_container(struct proc *proc, const struct plan *plan, struct erro
         result = clone_container(proc, &child, plan, err);
     close_streams(&child);
     if (result == 0)
-        result = let_go(proc, plan, err);
+        result = resume_child(proc, plan, err);
     return result;
 }
 
@@ -154,7 +157,7 @@ int proc_spawn_exec(struct proc *proc, const struct plan *container, int contain
     if (result == 0) {
         pid_t helper = fork();
         if (helper < 0)
-            result = error_make(err, errno, "a helper process for exec");
+            result = error_make(err, errno, "forking a helper process for exec");
         if (helper == 0) {
             keep_only(&child, container_pidfd);
             child_run_exec(&child, container, plan, container_pidfd);
@@ -167,7 +170,7 @@ int proc_spawn_exec(struct proc *proc, const struct plan *container, int contain
 int proc_kill(const struct proc *proc, int number) {
     if (proc->reaped || proc->pidfd < 0)
         return ESRCH;
-    /* A command leads a session: what it began goes with it. Until it is reaped its number is nobody else's. */
+    /* An exec leads its own session, so kill its whole process group. The PID cannot be reused until it is reaped. */
     if (number == SIGKILL && !proc->container && proc->pid > 1)
         kill(-proc->pid, SIGKILL);
     return pidfd_send_signal(proc->pidfd, number, NULL, 0) < 0 ? errno : 0;

@@ -1,4 +1,4 @@
-/* A process the shim is the parent of: the container's first, or an exec. */
+/* A child process of the shim: the container's init or an exec. */
 #ifndef TSSWARM_PROC_H
 #define TSSWARM_PROC_H
 
@@ -15,10 +15,10 @@ enum proc_state { PROC_STARTING, PROC_CREATED, PROC_RUNNING };
 
 struct proc {
     struct proc *next;
-    bool container; /* the container's first process */
+    bool container; /* this is the container's init */
     enum proc_state state;
-    bool released; /* told to become its program */
-    bool outlives; /* an exec that runs on without its client */
+    bool released; /* has been told to execute its program */
+    bool outlives; /* an exec that keeps running without its client */
     bool no_wait;  /* an exec whose children are not waited for */
     bool tty;
     uint16_t rows, columns;
@@ -27,27 +27,27 @@ struct proc {
     int sync;
     int in;      /* write end of standard input, or -1 */
     int outs[2]; /* read ends of standard output and error; the terminal's master is outs[0] */
-    bool reaped; /* and `status` is from waitpid */
+    bool reaped; /* if true, `status` is the wait status */
     int status;
-    int64_t wait_until_ms; /* of a reaped exec, monotonic: how long its children may still write; 0 before */
-    uint64_t late_bytes;   /* of a reaped exec: output read since */
-    bool done; /* reported; to be freed */
+    int64_t wait_until_ms; /* reaped exec: monotonic deadline for its children's output, or 0 */
+    uint64_t late_bytes;   /* reaped exec: bytes of output read since it exited */
+    bool done;             /* exit reported, and waiting to be freed */
     int64_t started_ms;
-    struct client *client; /* of an exec, while connected */
-    struct error failure;  /* what kept it from running; empty text when nothing did */
+    struct client *client; /* an exec's client, while connected */
+    struct error failure;  /* why it could not start; the text is empty otherwise */
     int failure_code;
 };
 
-/* Makes the container's first process, waiting at the barrier. */
+/* Creates the container's init process, which then waits for SYNC_START. */
 int proc_spawn_container(struct proc *proc, const struct plan *plan, struct error *err);
-/* Begins an exec; SYNC_PID tells how it went on. */
+/* Starts an exec. The helper reports its PID with SYNC_PID. */
 int proc_spawn_exec(struct proc *proc, const struct plan *container, int container_pidfd, const struct plan *plan,
                     struct error *err);
-/* Puts a process into the cgroups of v1. */
+/* Moves a process into the plan's v1 cgroups. */
 int proc_join_cgroups(const struct plan *plan, pid_t pid, struct error *err);
 int proc_kill(const struct proc *proc, int number);
 void proc_close(struct proc *proc);
-/* 128 + signal when one ended it. */
+/* Returns 128 + signal if a signal killed the process. */
 int proc_exit_code(const struct proc *proc);
 int proc_exit_signal(const struct proc *proc);
 

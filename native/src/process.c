@@ -33,7 +33,7 @@ static int append(const char ***list, size_t *count, const char *text, struct er
     return 0;
 }
 
-/* A later value for a key replaces the earlier one in its place. */
+/* A later value for a key replaces the earlier one and keeps its position. */
 static int set_env(struct process *process, const char *pair, struct error *err) {
     size_t key = strcspn(pair, "=");
     for (size_t i = 0; i < process->env_count; i++) {
@@ -57,7 +57,7 @@ static int add_rlimit(struct process *process, const struct record *record, stru
     return 0;
 }
 
-/* A command as another user keeps the groups that the container was given. */
+/* An exec that runs as another user keeps the container's additional groups. */
 static void set_user(struct process *process, const struct record *record) {
     const char *group;
     process->user = record_text(record, 0);
@@ -130,7 +130,7 @@ static int enter_cwd(const struct process *process, struct error *err) {
     char path[4096];
     if (chdir(process->cwd) < 0)
         return error_make(err, errno, "working directory %s", process->cwd);
-    /* A link through /proc could have led out of the root (CVE-2024-21626): then the path has no name from "/". */
+    /* A symlink through /proc could have escaped the root (CVE-2024-21626). getcwd then returns no absolute path. */
     if (getcwd(path, sizeof path) == NULL || path[0] != '/')
         return error_make(err, 0, "working directory %s is outside of the container's root", process->cwd);
     return 0;
@@ -154,7 +154,8 @@ int process_become(struct process *process, struct error *err) {
         return -1;
     if (process->capabilities_set && capabilities_bound(&process->capabilities, err) < 0)
         return -1;
-    /* Without no_new_privs a filter needs CAP_SYS_ADMIN, which goes with the user: load it now, else at the very end.
+    /*
+     * Without no_new_privs, loading a filter needs CAP_SYS_ADMIN, so do it before changing user. Otherwise do it last.
      */
     if (process->filter != NULL && !process->no_new_privileges &&
         seccomp_load(process->filter, process->filter_length, err) < 0)
@@ -168,9 +169,9 @@ int process_become(struct process *process, struct error *err) {
         return -1;
     if (process->no_new_privileges && prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) < 0)
         return error_make(err, errno, "no_new_privs");
-    /* The change of user cleared it. */
+    /* Changing user cleared the parent death signal. */
     if (prctl(PR_SET_PDEATHSIG, SIGKILL) < 0)
-        return error_make(err, errno, "tying the process to its shim");
+        return error_make(err, errno, "setting the parent death signal");
     return 0;
 }
 

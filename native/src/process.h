@@ -1,5 +1,7 @@
-/* What a process is to be: arguments, environment, user, rights and limits, read from a plan. An exec reads the
- * container's plan first and its own over it. */
+/*
+ * Reads a process's arguments, environment, user, privileges and limits from a plan, and applies them. An exec reads
+ * the container's plan first and then its own.
+ */
 #ifndef TSSWARM_PROCESS_H
 #define TSSWARM_PROCESS_H
 
@@ -36,15 +38,17 @@ struct process {
     mode_t umask;
 };
 
-/* Begins with nothing set. */
+/* Sets the defaults. */
 void process_init(struct process *process);
-/* What a program at a terminal finds in TERM, unless a plan that is read afterwards says otherwise. */
+/* Sets the default TERM for a process with a terminal. A plan that is read later can override it. */
 int process_name_terminal(struct process *process, struct error *err);
-/* Lays the plan's process records over what is there. Points into the plan; allocates, for a process about to exec. */
+/*
+ * Merges the plan's process records into `process`, which points into the plan. Nothing is freed, as execve follows.
+ */
 int process_read(struct process *process, const struct plan *plan, struct error *err);
-/* Becomes it, all but the last step: limits, user, rights. `filter` is loaded here or in process_seal. */
+/* Applies the limits, user and capabilities. The seccomp filter is loaded here or in process_seal. */
 int process_become(struct process *process, struct error *err);
-/* The last rights given up: to be followed by exec at once. */
+/* Drops the remaining privileges. Call execve immediately afterwards. */
 int process_seal(const struct process *process, struct error *err);
 
 #endif

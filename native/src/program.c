@@ -21,7 +21,7 @@ static void run(const char *file, const char *const *args, const char *const *en
     execve(file, (char *const *)args, (char *const *)env);
 }
 
-/* Says why `file` could not be run, for the errno that execve left. */
+/* Describes why execve of `file` failed with errno `status`, and returns the exit code. */
 static int explain(const char *file, int status, struct error *err) {
     struct stat st;
     if (stat(file, &st) < 0) {

@@ -1,10 +1,10 @@
-/* Finds the program as a shell would and becomes it. */
+/* Looks up a program in PATH as a shell does, and executes it. */
 #ifndef TSSWARM_PROGRAM_H
 #define TSSWARM_PROGRAM_H
 
 #include "error.h"
 
-/* Returns only when it failed: 127 for what is not there, 126 for what cannot be run; `err` holds Docker's sentence. */
+/* Returns only on failure: 127 if not found, 126 if not executable. `err` uses Docker's wording. */
 int program_exec(const char *const *args, const char *const *env, struct error *err);
 
 #endif

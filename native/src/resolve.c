@@ -15,7 +15,7 @@
 #define INSIDE (RESOLVE_IN_ROOT | RESOLVE_NO_MAGICLINKS)
 #define LINKS_MAX 40
 
-/* A walk: `done` is resolved and free of links ("" is the root), `rest` is still to go. */
+/* A path walk. `done` is the resolved prefix without symlinks ("" is the root), and `rest` is the remainder. */
 struct walk {
     int root;
     char done[PATH_MAX];
@@ -27,7 +27,7 @@ static int open_done(const struct walk *walk, uint64_t flags) {
     return sys_openat2(walk->root, walk->done[0] == '\0' ? "/" : walk->done, O_PATH | O_CLOEXEC | flags, INSIDE);
 }
 
-/* Takes the next part of `rest` into `part`; false when nothing is left. */
+/* Moves the next component of `rest` into `part`. Returns false at the end. */
 static bool take_part(struct walk *walk, char *part) {
     char *rest = walk->rest + strspn(walk->rest, "/");
     size_t length = strcspn(rest, "/");
@@ -69,7 +69,7 @@ static int make_part(struct walk *walk, const char *part, bool file) {
     return made < 0 && errno != EEXIST ? -1 : 0;
 }
 
-/* Goes one part further, making it when it is missing. */
+/* Advances by one component, creating it if it is missing. */
 static int step(struct walk *walk, const char *part, enum resolve_create create) {
     if (strcmp(part, ".") == 0)
         return 0;
@@ -111,9 +111,9 @@ int resolve_path(int root, const char *path, enum resolve_create create, struct 
     char part[NAME_MAX + 1];
     while (take_part(&walk, part))
         if (step(&walk, part, create) < 0)
-            return error_make(err, errno, "making %s in the container", path);
+            return error_make(err, errno, "creating %s in the container", path);
     fd = open_done(&walk, 0);
-    return fd < 0 ? error_make(err, errno, "making %s in the container", path) : fd;
+    return fd < 0 ? error_make(err, errno, "creating %s in the container", path) : fd;
 }
 
 int resolve_parent(int root, const char *path, const char **name, struct error *err) {

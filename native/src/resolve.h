@@ -1,5 +1,7 @@
-/* Paths inside the container's root while we are still outside of it. Images and volumes are hostile: every step is
- * resolved by the kernel with the root as "/", so "..", absolute and dangling links never lead out. */
+/*
+ * Resolves paths in the container's root from outside it. Images and volumes are untrusted, so every step uses
+ * RESOLVE_IN_ROOT, which keeps ".." and absolute or dangling symlinks from escaping.
+ */
 #ifndef TSSWARM_RESOLVE_H
 #define TSSWARM_RESOLVE_H
 
@@ -7,14 +9,14 @@
 
 enum resolve_create {
     RESOLVE_EXISTING,
-    RESOLVE_MAKE_DIRECTORY, /* make what is missing, the last part as a directory */
-    RESOLVE_MAKE_FILE,      /* make what is missing, the last part as an empty file */
+    RESOLVE_MAKE_DIRECTORY, /* create missing components, the last one as a directory */
+    RESOLVE_MAKE_FILE,      /* create missing components, the last one as an empty file */
 };
 
-/* An O_PATH descriptor of `path` below `root`. Negative with `err` filled; err->status ENOENT when it is not there. */
+/* Returns an O_PATH descriptor for `path` in `root`, or -1. err->status is ENOENT if the path does not exist. */
 int resolve_path(int root, const char *path, enum resolve_create create, struct error *err);
 
-/* Resolves the folder of `path` (made where missing) and points `name` at the last part of it. */
+/* Resolves the parent directory of `path`, creating it if needed, and points `name` at the last component. */
 int resolve_parent(int root, const char *path, const char **name, struct error *err);
 
 #endif

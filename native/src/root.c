@@ -20,9 +20,9 @@
 
 static int bind_root(const char *path, struct error *err) {
     if (mount(path, path, NULL, MS_BIND | MS_REC, NULL) < 0)
-        return error_make(err, errno, "root folder %s", path);
+        return error_make(err, errno, "root directory %s", path);
     int root = open(path, O_PATH | O_DIRECTORY | O_CLOEXEC);
-    return root < 0 ? error_make(err, errno, "root folder %s", path) : root;
+    return root < 0 ? error_make(err, errno, "root directory %s", path) : root;
 }
 
 static int make_directory(int root, const struct record *record, struct error *err) {
@@ -40,11 +40,11 @@ static int set_domainname(const char *name, struct error *err) {
 
 #define SHARED_MAX 256
 
-/* What is at hand before the first record. */
-struct supplies {
+/* Resources that are acquired before the first record is applied. */
+struct inputs {
     int null;
     bool durable;
-    int shared[SHARED_MAX]; /* sources of the shared binds, in their order */
+    int shared[SHARED_MAX]; /* sources of the shared bind mounts, in plan order */
     size_t shared_used;
 };
 
@@ -52,26 +52,26 @@ static bool is_shared_bind(const struct record *record) {
     return record->op == PLAN_BIND && record_number(record, 4) == MS_SHARED;
 }
 
-/* What is mounted in a copy reaches the host only when the copy was taken before the mounts were separated. */
-static int take_shared(const struct plan *plan, struct supplies *supplies, struct error *err) {
+/* Mounts propagate back to the host only if the source was cloned before separate_mounts. */
+static int take_shared(const struct plan *plan, struct inputs *inputs, struct error *err) {
     struct record record;
     for (size_t at = 0, count = 0; plan_next(plan, &at, &record);) {
         if (!is_shared_bind(&record))
             continue;
         if (count == SHARED_MAX)
             return error_make(err, 0, "more than %d shared mounts", SHARED_MAX);
-        if ((supplies->shared[count++] = mount_bind_source(&record, err)) < 0)
+        if ((inputs->shared[count++] = mount_bind_source(&record, err)) < 0)
             return -1;
     }
     return 0;
 }
 
-static int source_of(const struct record *bind, struct supplies *supplies, struct error *err) {
-    return is_shared_bind(bind) ? supplies->shared[supplies->shared_used++] : mount_bind_source(bind, err);
+static int source_of(const struct record *bind, struct inputs *inputs, struct error *err) {
+    return is_shared_bind(bind) ? inputs->shared[inputs->shared_used++] : mount_bind_source(bind, err);
 }
 
-/* One record; `root` is -1 until the root is mounted. */
-static int apply(const struct record *record, int *root, struct supplies *supplies, struct error *err) {
+/* Applies one record. `root` is -1 until the root is mounted. */
+static int apply(const struct record *record, int *root, struct inputs *inputs, struct error *err) {
     switch (record->op) {
     case PLAN_HOSTNAME:
         return set_hostname(record_text(record, 0), err);
@@ -80,7 +80,7 @@ static int apply(const struct record *record, int *root, struct supplies *suppli
     case PLAN_LOOPBACK:
         return network_loopback_up(err);
     case PLAN_OVERLAY:
-        *root = overlay_mount(record, supplies->durable, err);
+        *root = overlay_mount(record, inputs->durable, err);
         return *root < 0 ? -1 : 0;
     case PLAN_BIND_ROOT:
         *root = bind_root(record_text(record, 0), err);
@@ -88,7 +88,7 @@ static int apply(const struct record *record, int *root, struct supplies *suppli
     case PLAN_MOUNT:
         return mount_filesystem(*root, record, err);
     case PLAN_BIND:
-        return mount_bind(*root, record, source_of(record, supplies, err), err);
+        return mount_bind(*root, record, source_of(record, inputs, err), err);
     case PLAN_BORROW:
         return mount_borrowed(*root, record, err);
     case PLAN_DEVICE:
@@ -100,7 +100,7 @@ static int apply(const struct record *record, int *root, struct supplies *suppli
     case PLAN_SYSCTL:
         return sysctl_set(*root, record, err);
     case PLAN_MASK:
-        return mount_mask(*root, supplies->null, record_text(record, 0), err);
+        return mount_mask(*root, inputs->null, record_text(record, 0), err);
     case PLAN_READ_ONLY:
         return mount_read_only(*root, record_text(record, 0), err);
     case PLAN_ROOT_READ_ONLY:
@@ -112,16 +112,16 @@ static int apply(const struct record *record, int *root, struct supplies *suppli
 
 int root_build(const struct plan *plan, struct error *err) {
     struct record record;
-    struct supplies supplies = {.durable = plan_find(plan, PLAN_DURABLE, &record)};
-    if (take_shared(plan, &supplies, err) < 0 || separate_mounts(err) < 0)
+    struct inputs inputs = {.durable = plan_find(plan, PLAN_DURABLE, &record)};
+    if (take_shared(plan, &inputs, err) < 0 || separate_mounts(err) < 0)
         return -1;
     cleanup_close int null = open("/dev/null", O_PATH | O_CLOEXEC);
     if (null < 0)
         return error_make(err, errno, "/dev/null");
-    supplies.null = null;
+    inputs.null = null;
     int root = -1;
     for (size_t at = 0; plan_next(plan, &at, &record);) {
-        if (apply(&record, &root, &supplies, err) < 0) {
+        if (apply(&record, &root, &inputs, err) < 0) {
             close_fd(&root);
             return -1;
         }
@@ -131,15 +131,15 @@ int root_build(const struct plan *plan, struct error *err) {
 
 int root_enter(const struct plan *plan, int root, struct error *err) {
     struct record record;
-    /* Commands that join the container later begin at its mount namespace's root: that one is exchanged. */
+    /* Execs start at the root of the mount namespace, so pivot_root must replace that root and not a chroot. */
     if (separate_leave_chroot(err) < 0)
         return -1;
     if (fchdir(root) < 0 || sys_pivot_root(".", ".") < 0)
         return error_make(err, errno, "entering the root");
-    /* The old root's mounts are slaves since root_build: none goes away on the host. */
+    /* root_build made the old root's mounts slaves, so this unmount does not propagate to the host. */
     if (umount2(".", MNT_DETACH) < 0 || chdir("/") < 0)
         return error_make(err, errno, "leaving the host's root");
     if (plan_find(plan, PLAN_ROOT_PROPAGATION, &record) && mount("", "/", NULL, record_number(&record, 0), NULL) < 0)
-        return error_make(err, errno, "propagation of the root");
+        return error_make(err, errno, "setting the root's mount propagation");
     return 0;
 }

@@ -1,14 +1,16 @@
-/* The container's root: put together from the plan's records in their order, then entered with pivot_root.
- * Runs in the container's own mount namespace: nothing of it is ever seen, or left, on the host. */
+/*
+ * Builds the container's root from the plan's records and enters it with pivot_root. This runs in the container's mount
+ * namespace, so the mounts are never visible or left behind on the host.
+ */
 #ifndef TSSWARM_ROOT_H
 #define TSSWARM_ROOT_H
 
 #include "error.h"
 #include "plan.h"
 
-/* Builds it; the answer is an O_PATH descriptor of the root, not yet entered. */
+/* Builds the root and returns an O_PATH descriptor for it. */
 int root_build(const struct plan *plan, struct error *err);
-/* Makes `root` the "/" of this process and lets go of the old one. */
+/* Makes `root` this process's "/" and detaches the old root. */
 int root_enter(const struct plan *plan, int root, struct error *err);
 
 #endif

@@ -1,4 +1,4 @@
-/* Loads a system call filter that was compiled elsewhere. */
+/* Loads a precompiled seccomp filter. */
 #ifndef TSSWARM_SECCOMP_H
 #define TSSWARM_SECCOMP_H
 

@@ -16,7 +16,7 @@ int separate_join(const char *path, int type, struct error *err) {
 }
 
 int separate_leave_chroot(struct error *err) {
-    /* Joining a mount namespace, be it the own one, leads to its root. */
+    /* Joining a mount namespace, even the current one, resets the process's root to the namespace's root. */
     cleanup_close int self = pidfd_open(getpid(), 0);
     if (self < 0 || setns(self, CLONE_NEWNS) < 0)
         return error_make(err, errno, "finding the root of the mount namespace");

@@ -17,16 +17,16 @@
 #include "util.h"
 
 #define CHUNK_BYTES (32u << 10)
-/* What is read at most of an ended process's pipes, which somebody else may still write to. */
+/* Limits on draining an exited process's pipes, because another process may still be writing to them. */
 #define DRAIN_CONTAINER_MAX (4u << 20)
 #define DRAIN_EXEC_MAX (256u << 10)
 #define LINGER_MS 10000
-/* How long the children of an ended exec may keep its output open, as in Docker. */
+/* How long the children of an exited exec may keep its output open, as in Docker. */
 #define CHILDREN_MS 2000
-/* Up to this much of their output, a slow reader does not use that time up. */
-#define CHILDREN_PATIENT_BYTES (16u << 20)
+/* A slow reader extends that time until the children have written this much. */
+#define CHILDREN_GRACE_BYTES (16u << 20)
 
-static void say_ready(struct shim *shim, const char *failure) {
+static void report_ready(struct shim *shim, const char *failure) {
     char line[700];
     if (shim->ready < 0)
         return;
@@ -37,7 +37,7 @@ static void say_ready(struct shim *shim, const char *failure) {
     close_fd(&shim->ready);
 }
 
-static void answer_start(struct shim *shim, int code, const char *failure) {
+static void reply_start(struct shim *shim, int code, const char *failure) {
     for (struct client *client = shim->clients; client != NULL; client = client->next) {
         if (!client->starting)
             continue;
@@ -46,7 +46,7 @@ static void answer_start(struct shim *shim, int code, const char *failure) {
     }
 }
 
-static void answer_exec(struct proc *proc) {
+static void reply_exec(struct proc *proc) {
     uint32_t pid = (uint32_t)proc->pid;
     char payload[5] = {0};
     if (proc->client == NULL)
@@ -59,16 +59,16 @@ static void answer_exec(struct proc *proc) {
     client_send(proc->client, FRAME_EXEC, 0, payload, sizeof payload);
 }
 
-/* The end of the pair without a failure: exec closed it, the program runs. */
+/* Handles EOF on the sync socket. If no failure was reported, execve closed it and the program is running. */
 static void on_running(struct shim *shim, struct proc *proc) {
     close_fd(&proc->sync);
     if (proc->failure.text[0] != '\0' || proc->state == PROC_RUNNING)
         return;
     if (!proc->released) {
-        error_make(&proc->failure, 0, "the process ended before its program could run");
+        error_make(&proc->failure, 0, "the process exited before its program could start");
         proc->failure_code = 125;
         if (proc->pid == 0) {
-            /* The helper of an exec died: nobody is left to wait for. */
+            /* The exec's helper died, so there is no process to reap. */
             proc->reaped = true;
             proc->status = 125 << 8;
         }
@@ -77,17 +77,17 @@ static void on_running(struct shim *shim, struct proc *proc) {
     proc->state = PROC_RUNNING;
     proc->started_ms = now_us() / 1000;
     if (proc->container)
-        answer_start(shim, 0, "");
+        reply_start(shim, 0, "");
     else
-        answer_exec(proc);
+        reply_exec(proc);
 }
 
-/* The helper has made the process: into its cgroups, and go. */
+/* The helper has created the exec process. Moves it into its cgroups and resumes it. */
 static void on_pid(struct shim *shim, struct proc *proc, pid_t pid) {
     proc->pid = pid;
     proc->pidfd = pidfd_open(pid, 0);
     if (proc->pidfd < 0) {
-        error_make(&proc->failure, errno, "the process ended before its program could run");
+        error_make(&proc->failure, errno, "the process exited before its program could start");
         proc->reaped = true;
         proc->status = SIGKILL;
         return;
@@ -101,7 +101,7 @@ static void on_pid(struct shim *shim, struct proc *proc, pid_t pid) {
     proc->released = sync_send(proc->sync, SYNC_GO) == 0;
 }
 
-/* Unmounting a durable overlay syncs the disk below it. Held here, that comes after the container's end was told. */
+/* Unmounting a durable overlay syncs the whole disk. Holding the root delays that until the exit has been reported. */
 static void hold_root(struct shim *shim) {
     char path[32];
     struct record record;
@@ -122,7 +122,7 @@ static void on_message(struct shim *shim, struct proc *proc, const struct sync_m
     case SYNC_READY:
         proc->state = PROC_CREATED;
         hold_root(shim);
-        say_ready(shim, "");
+        report_ready(shim, "");
         break;
     case SYNC_PID:
         on_pid(shim, proc, message->pid);
@@ -152,7 +152,7 @@ void shim_on_sync(struct shim *shim, struct proc *proc) {
     }
 }
 
-static void give_output(struct shim *shim, struct proc *proc, uint32_t stream, const char *data, size_t length) {
+static void forward_output(struct shim *shim, struct proc *proc, uint32_t stream, const char *data, size_t length) {
     if (!proc->container) {
         if (proc->reaped)
             proc->late_bytes += length;
@@ -166,12 +166,12 @@ static void give_output(struct shim *shim, struct proc *proc, uint32_t stream, c
             client_send(client, FRAME_OUTPUT, stream, data, length);
 }
 
-/* Reads once; the bytes read, or 0 when the pipe is closed or empty. */
+/* Reads once. Returns the number of bytes read, or 0 if the pipe is closed or empty. */
 static size_t pump(struct shim *shim, struct proc *proc, int which) {
     static char chunk[CHUNK_BYTES];
     ssize_t count = read(proc->outs[which], chunk, sizeof chunk);
     if (count > 0) {
-        give_output(shim, proc, (uint32_t)which + 1, chunk, (size_t)count);
+        forward_output(shim, proc, (uint32_t)which + 1, chunk, (size_t)count);
         return (size_t)count;
     }
     if (count == 0 || (errno != EAGAIN && errno != EINTR))
@@ -181,7 +181,7 @@ static size_t pump(struct shim *shim, struct proc *proc, int which) {
 
 void shim_on_output(struct shim *shim, struct proc *proc, int which) { pump(shim, proc, which); }
 
-/* What an ended process left in its pipes. Poll first: it is what moves a terminal's last bytes over. */
+/* Reads an exited process's remaining output. The poll is needed to flush a terminal's last bytes to the master. */
 static void drain(struct shim *shim, struct proc *proc) {
     size_t max = proc->container ? DRAIN_CONTAINER_MAX : DRAIN_EXEC_MAX;
     for (int which = 0; which < 2; which++) {
@@ -203,7 +203,7 @@ void shim_on_stdin_room(struct shim *shim, struct proc *proc) {
         ssize_t count = fd < 0 ? (ssize_t)length : write(fd, buffer_bytes(&client->stdin_bytes), length);
         if (count < 0 && (errno == EAGAIN || errno == EINTR))
             return;
-        /* Nobody reads any more: swallow it, as a closed pipe does after its signal. */
+        /* The process has closed its stdin, so discard the input. */
         if (count < 0) {
             count = (ssize_t)length;
             close_fd(&proc->in);
@@ -257,7 +257,7 @@ static void write_exit(struct shim *shim, const struct proc *proc, int code) {
         .exited_ms = now_us() / 1000,
         .failure = proc->failure.text,
     };
-    /* Without a record the agent finds the container lost, which is then the truth. */
+    /* If the record cannot be written, the agent reports the container as lost. */
     if (plan_find(&shim->plan, PLAN_EXIT_FILE, &record) && exit_record_write(record_text(&record, 0), &exit, &err) < 0)
         log_write(&shim->log, 2, err.text, strlen(err.text));
 }
@@ -270,31 +270,31 @@ static void send_exit(struct client *client, const struct proc *proc, int code) 
 static void finish_container(struct shim *shim, struct proc *proc, int code) {
     shim_on_oom(shim);
     log_finish(&shim->log);
-    say_ready(shim, proc->failure.text[0] == '\0' ? "the container's first process was killed" : proc->failure.text);
+    report_ready(shim, proc->failure.text[0] == '\0' ? "the container's init process was killed" : proc->failure.text);
     write_exit(shim, proc, code);
-    answer_start(shim, code, proc->failure.text[0] == '\0' ? "the container was killed" : proc->failure.text);
+    reply_start(shim, code, proc->failure.text[0] == '\0' ? "the container was killed" : proc->failure.text);
     for (struct client *client = shim->clients; client != NULL; client = client->next)
         if (!client->session || client->proc == proc)
             send_exit(client, proc, code);
     shim->finished = true;
-    shim->leave_at_ms = monotonic_ms() + LINGER_MS;
+    shim->exit_by_ms = monotonic_ms() + LINGER_MS;
 }
 
-/* Whether a reaped exec's output is still open in a process that it started, and worth waiting for. */
+/* Whether to keep waiting because a child of a reaped exec still has its output open. */
 static bool waits_for_children(const struct shim *shim, struct proc *proc) {
     if (proc->container || shim->container.reaped || proc->state != PROC_RUNNING || proc->client == NULL)
         return false;
     if (proc->no_wait || (proc->outs[0] < 0 && proc->outs[1] < 0))
         return false;
     int64_t now_ms = monotonic_ms();
-    if (proc->wait_until_ms == 0 || (client_is_behind(proc->client) && proc->late_bytes < CHILDREN_PATIENT_BYTES))
+    if (proc->wait_until_ms == 0 || (client_is_behind(proc->client) && proc->late_bytes < CHILDREN_GRACE_BYTES))
         proc->wait_until_ms = now_ms + CHILDREN_MS;
     return now_ms < proc->wait_until_ms;
 }
 
 static void finish(struct shim *shim, struct proc *proc) {
     shim_on_sync(shim, proc);
-    /* The helper of an exec may hold the pair open a little longer than the command itself lived. */
+    /* An exec's helper may keep the sync socket open briefly after the command has exited. */
     if (proc->sync >= 0)
         on_running(shim, proc);
     if (waits_for_children(shim, proc))
@@ -305,7 +305,7 @@ static void finish(struct shim *shim, struct proc *proc) {
         finish_container(shim, proc, code);
     } else if (proc->client != NULL) {
         if (proc->failure.text[0] != '\0')
-            answer_exec(proc);
+            reply_exec(proc);
         else
             send_exit(proc->client, proc, code);
         proc->client->proc = NULL;
@@ -315,7 +315,7 @@ static void finish(struct shim *shim, struct proc *proc) {
     proc->done = true;
 }
 
-void shim_finish_ended(struct shim *shim) {
+void shim_finish_exited(struct shim *shim) {
     for (struct proc *proc = shim->execs; proc != NULL; proc = proc->next)
         if (proc->reaped && !proc->done)
             finish(shim, proc);

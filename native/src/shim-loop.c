@@ -13,7 +13,7 @@ enum source { SOURCE_SIGNALS, SOURCE_LISTENER, SOURCE_OOM, SOURCE_CLIENT, SOURCE
 
 #define SOURCES_MAX (3 + SHIM_CLIENTS_MAX + 4 * (SHIM_EXECS_MAX + 1))
 
-/* What is polled in one round. Whoever goes away during the round is only marked, and freed after it. */
+/* The descriptors of one poll round. Clients and processes that finish are only marked, and are freed afterwards. */
 struct round {
     struct pollfd fds[SOURCES_MAX];
     struct {
@@ -21,7 +21,7 @@ struct round {
         struct client *client;
         struct proc *proc;
         int which;
-    } who[SOURCES_MAX];
+    } slots[SOURCES_MAX];
     nfds_t count;
 };
 
@@ -29,7 +29,7 @@ static void add(struct round *round, int fd, short events, enum source source) {
     if (fd < 0)
         return;
     round->fds[round->count] = (struct pollfd){.fd = fd, .events = events};
-    round->who[round->count].source = source;
+    round->slots[round->count].source = source;
     round->count++;
 }
 
@@ -37,8 +37,8 @@ static void add_proc_fd(struct round *round, int fd, short events, enum source s
     if (fd < 0)
         return;
     add(round, fd, events, source);
-    round->who[round->count - 1].proc = proc;
-    round->who[round->count - 1].which = which;
+    round->slots[round->count - 1].proc = proc;
+    round->slots[round->count - 1].which = which;
 }
 
 static bool has_input(const struct shim *shim, const struct proc *proc) {
@@ -48,24 +48,22 @@ static bool has_input(const struct shim *shim, const struct proc *proc) {
     return false;
 }
 
-static bool holds_container_up(const struct client *client) {
-    return client->patience_ms > 0 && client_is_behind(client);
-}
+static bool blocks_container(const struct client *client) { return client->stall_ms > 0 && client_is_behind(client); }
 
-/* An exec waits for its reader; the container only for those who asked for its patience. */
+/* An exec always gets backpressure from its reader. The container gets it only from clients with stall_ms. */
 static bool waits_for_reader(const struct shim *shim, const struct proc *proc) {
     if (!proc->container)
         return proc->client != NULL && client_is_behind(proc->client);
     for (const struct client *client = shim->clients; client != NULL; client = client->next)
-        if (holds_container_up(client))
+        if (blocks_container(client))
             return true;
     return false;
 }
 
-static void cut_stalled(struct shim *shim) {
+static void drop_stalled(struct shim *shim) {
     for (struct client *client = shim->clients; client != NULL; client = client->next)
-        if (holds_container_up(client) && monotonic_ms() - client->took_ms > client->patience_ms)
-            client_cut(client);
+        if (blocks_container(client) && monotonic_ms() - client->read_ms > client->stall_ms)
+            client_drop(client);
 }
 
 static void add_proc(struct round *round, const struct shim *shim, struct proc *proc) {
@@ -93,7 +91,7 @@ static void collect(struct round *round, struct shim *shim) {
     add(round, shim->finished ? -1 : shim->oom.fd, shim->oom.events, SOURCE_OOM);
     for (struct client *client = shim->clients; client != NULL; client = client->next) {
         add(round, client->fd, (short)(POLLIN | (buffer_length(&client->out) > 0 ? POLLOUT : 0)), SOURCE_CLIENT);
-        round->who[round->count - 1].client = client;
+        round->slots[round->count - 1].client = client;
     }
     add_proc(round, shim, &shim->container);
     for (struct proc *proc = shim->execs; proc != NULL; proc = proc->next)
@@ -136,8 +134,8 @@ static void serve(struct shim *shim, const struct round *round) {
         short events = round->fds[i].revents;
         if (events == 0)
             continue;
-        struct proc *proc = round->who[i].proc;
-        switch (round->who[i].source) {
+        struct proc *proc = round->slots[i].proc;
+        switch (round->slots[i].source) {
         case SOURCE_SIGNALS:
             shim_on_signals(shim);
             break;
@@ -148,13 +146,13 @@ static void serve(struct shim *shim, const struct round *round) {
             shim_on_oom(shim);
             break;
         case SOURCE_CLIENT:
-            serve_client(shim, round->who[i].client, events);
+            serve_client(shim, round->slots[i].client, events);
             break;
         case SOURCE_SYNC:
             shim_on_sync(shim, proc);
             break;
         case SOURCE_OUTPUT:
-            serve_output(shim, proc, round->who[i].which, events);
+            serve_output(shim, proc, round->slots[i].which, events);
             break;
         case SOURCE_INPUT:
             shim_on_stdin_room(shim, proc);
@@ -187,20 +185,22 @@ static void free_gone(struct shim *shim) {
     }
 }
 
-/* All was said to everybody, or whoever does not listen had long enough. A reader that must lose nothing hangs up
- * first: input that it sent to a closed socket would cost it what it has not read yet. */
-static bool may_leave(const struct shim *shim) {
+/*
+ * The shim exits once all output is sent or the linger time is over. Clients with backpressure must disconnect first,
+ * because sending input to a closed socket would make them lose unread output.
+ */
+static bool may_exit(const struct shim *shim) {
     if (!shim->finished)
         return false;
-    if (monotonic_ms() >= shim->leave_at_ms)
+    if (monotonic_ms() >= shim->exit_by_ms)
         return true;
     for (const struct client *client = shim->clients; client != NULL; client = client->next)
-        if (client->patience_ms > 0 || (!shim->shutdown && buffer_length(&client->out) > 0))
+        if (client->stall_ms > 0 || (!shim->shutdown && buffer_length(&client->out) > 0))
             return false;
     return true;
 }
 
-/* -1 when no deadline is running. */
+/* Returns -1 if no deadline is pending. */
 static int poll_timeout_ms(const struct shim *shim) {
     for (const struct proc *proc = shim->execs; proc != NULL; proc = proc->next)
         if (proc->reaped)
@@ -210,19 +210,19 @@ static int poll_timeout_ms(const struct shim *shim) {
 
 int shim_run(struct shim *shim) {
     static struct round round;
-    while (!may_leave(shim)) {
+    while (!may_exit(shim)) {
         collect(&round, shim);
         if (poll(round.fds, round.count, poll_timeout_ms(shim)) < 0 && errno != EINTR)
             return 1;
         serve(shim, &round);
-        shim_finish_ended(shim);
-        cut_stalled(shim);
+        shim_finish_exited(shim);
+        drop_stalled(shim);
         free_gone(shim);
     }
     unlink(shim->socket_path);
     close_fd(&shim->listener);
     for (struct client *client = shim->clients; client != NULL; client = client->next)
-        client_cut(client);
+        client_drop(client);
     close_fd(&shim->root);
     return 0;
 }

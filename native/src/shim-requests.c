@@ -22,7 +22,7 @@ static void on_state(struct shim *shim, struct client *client) {
 static void on_start(struct shim *shim, struct client *client) {
     struct proc *proc = &shim->container;
     if (proc->state == PROC_RUNNING || proc->done || client->starting) {
-        client_send_result(client, FRAME_START, 125, "the container was started before");
+        client_send_result(client, FRAME_START, 125, "the container has already been started");
         return;
     }
     client->starting = true;
@@ -42,12 +42,12 @@ static void on_kill(struct shim *shim, struct client *client, const struct frame
 
 static void on_attach(struct shim *shim, struct client *client, const struct frame *frame) {
     if (frame->length == 4)
-        memcpy(&client->patience_ms, frame->payload, 4);
+        memcpy(&client->stall_ms, frame->payload, 4);
     client->session = true;
     client->proc = shim->container.done ? NULL : &shim->container;
     client_send(client, FRAME_ATTACH, 0, NULL, 0);
     if (client->proc == NULL)
-        client_cut(client);
+        client_drop(client);
 }
 
 static void refuse_exec(struct client *client, const char *why) { client_send_result(client, FRAME_EXEC, 125, why); }
@@ -61,7 +61,7 @@ static void on_exec(struct shim *shim, struct client *client, const struct frame
         return;
     }
     if (shim->execs_count >= SHIM_EXECS_MAX) {
-        refuse_exec(client, "too many commands run in the container already");
+        refuse_exec(client, "too many commands are already running in the container");
         return;
     }
     if (plan_check(&plan, frame->payload, frame->length, &err) < 0) {
@@ -88,9 +88,9 @@ static void on_exec(struct shim *shim, struct client *client, const struct frame
 
 static void on_stdin(struct shim *shim, struct client *client, const struct frame *frame) {
     struct proc *proc = client->proc;
-    /* One piece at a time: the next one is due after this one was taken. */
+    /* A client must wait for the acknowledgement of one chunk before it sends the next. */
     if (!client->session || frame->length > FRAME_STDIN_MAX || buffer_length(&client->stdin_bytes) > 0) {
-        client_cut(client);
+        client_drop(client);
         return;
     }
     char *room = proc == NULL || frame->length == 0 ? NULL : buffer_room(&client->stdin_bytes, frame->length);
@@ -122,7 +122,7 @@ static void on_shutdown(struct shim *shim) {
 static void on_frame(struct shim *shim, struct client *client, const struct frame *frame) {
     bool opens = frame->type == FRAME_ATTACH || frame->type == FRAME_EXEC;
     if (opens && client->session) {
-        client_cut(client);
+        client_drop(client);
         return;
     }
     switch (frame->type) {
@@ -155,7 +155,7 @@ static void on_frame(struct shim *shim, struct client *client, const struct fram
         on_shutdown(shim);
         break;
     default:
-        client_cut(client);
+        client_drop(client);
         break;
     }
 }
@@ -169,7 +169,7 @@ void shim_on_client(struct shim *shim, struct client *client) {
         client_next(client, &frame);
     }
     if (!client->gone && (got < 0 || !more))
-        client_cut(client);
+        client_drop(client);
 }
 
 void shim_forget_client(struct shim *shim, struct client *client) {

@@ -1,4 +1,4 @@
-/* The shim's state, and the steps its loop takes. One shim, one container, one thread. */
+/* The shim's state and event handlers. A shim is single-threaded and supervises one container. */
 #ifndef TSSWARM_SHIM_H
 #define TSSWARM_SHIM_H
 
@@ -19,8 +19,8 @@ struct shim {
     const char *socket_path;
     int signals;  /* signalfd */
     int listener; /* unix socket */
-    int ready;    /* where to say that the container is made, until it was said */
-    int root;     /* of a durable container: whoever lets go of it last waits for a sync of the whole disk */
+    int ready;    /* the pipe for reporting creation, closed afterwards */
+    int root;     /* a durable container's root; closing the last reference syncs the whole disk */
     struct log log;
     struct oom oom;
     struct proc container;
@@ -28,24 +28,24 @@ struct shim {
     unsigned int execs_count;
     struct client *clients;
     unsigned int clients_count;
-    bool finished;       /* the exit record is written */
-    bool shutdown;       /* asked for */
-    int64_t leave_at_ms; /* monotonic: when to go although somebody still has output to read */
+    bool finished;      /* the exit record is written */
+    bool shutdown;      /* a client requested shutdown */
+    int64_t exit_by_ms; /* monotonic deadline for exiting even if clients have unread output */
 };
 
-/* shim-loop.c: makes the container and serves until it has ended. The process's exit status. */
+/* shim-loop.c: runs the event loop until the container has exited. Returns the shim's exit status. */
 int shim_run(struct shim *shim);
-/* shim-events.c: what processes do. */
+/* shim-events.c: handlers for process events. */
 void shim_on_sync(struct shim *shim, struct proc *proc);
 void shim_on_output(struct shim *shim, struct proc *proc, int which);
 void shim_on_stdin_room(struct shim *shim, struct proc *proc);
 void shim_on_signals(struct shim *shim);
 void shim_on_oom(struct shim *shim);
-/* Reports every process that has ended; an exec once its children have closed its output, or had their time. */
-void shim_finish_ended(struct shim *shim);
-/* shim-requests.c: what clients ask. */
+/* Reports all exited processes. An exec is reported once its children close its output or time out. */
+void shim_finish_exited(struct shim *shim);
+/* shim-requests.c: handlers for client requests. */
 void shim_on_client(struct shim *shim, struct client *client);
-/* The client's connection is over: its exec gets SIGHUP, as when a terminal goes away. */
+/* Handles a client disconnect. Its exec gets SIGHUP, as on a terminal hangup. */
 void shim_forget_client(struct shim *shim, struct client *client);
 
 #endif

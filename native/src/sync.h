@@ -1,4 +1,4 @@
-/* What the shim and a child of it say to each other over a socket pair until the child has become the program. */
+/* Messages that the shim and a child exchange over a socket pair until the child calls execve. */
 #ifndef TSSWARM_SYNC_H
 #define TSSWARM_SYNC_H
 
@@ -8,30 +8,30 @@
 #include "error.h"
 
 enum sync_type {
-    SYNC_GO = 'G',       /* shim: you are in your cgroups */
-    SYNC_START = 'S',    /* shim: become the program */
-    SYNC_TERMINAL = 'C', /* child: here is the master end of my terminal (with a descriptor) */
-    SYNC_READY = 'R',    /* child: my root is built, I wait for SYNC_START */
-    SYNC_PID = 'P',      /* the helper of an exec: this is its pid */
-    SYNC_FAILED = 'E',   /* child: exit code and sentence; I end */
-    /* The end of the stream without SYNC_FAILED: exec succeeded, and closed it. */
+    SYNC_GO = 'G',       /* from the shim: the child is in its cgroups */
+    SYNC_START = 'S',    /* from the shim: execute the program */
+    SYNC_TERMINAL = 'C', /* from the child: carries the terminal's master descriptor */
+    SYNC_READY = 'R',    /* from the child: the root is built, waiting for SYNC_START */
+    SYNC_PID = 'P',      /* from an exec's helper: the PID of the exec process */
+    SYNC_FAILED = 'E',   /* from the child, before it exits: exit code and error message */
+    /* EOF without SYNC_FAILED means that execve succeeded and closed the socket. */
 };
 
 struct sync_message {
     char type;
-    unsigned char exit_code; /* of SYNC_FAILED */
-    pid_t pid;               /* of SYNC_PID */
+    unsigned char exit_code; /* for SYNC_FAILED */
+    pid_t pid;               /* for SYNC_PID */
     char text[sizeof(((struct error *)0)->text)];
 };
 
 int sync_pair(int *shim, int *child, struct error *err);
-/* Waits for one message of `type`; -1 when the shim is gone. */
+/* Waits for one message of `type`. Returns -1 if the shim has exited. */
 int sync_await(int fd, enum sync_type type);
 int sync_send(int fd, enum sync_type type);
 int sync_send_pid(int fd, pid_t pid);
 int sync_send_fd(int fd, enum sync_type type, int passed);
 void sync_send_failure(int fd, int exit_code, const struct error *err);
-/* Without waiting: 1 for a message (`passed` is a descriptor or -1), 0 at the end, -1 when there is nothing yet. */
+/* Does not block. Returns 1 for a message (`passed` is a descriptor or -1), 0 at EOF and -1 if none is ready. */
 int sync_receive(int fd, struct sync_message *message, int *passed);
 
 #endif

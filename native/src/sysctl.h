@@ -1,11 +1,11 @@
-/* Kernel settings of the container's namespaces. */
+/* Sets sysctls in the container's namespaces. */
 #ifndef TSSWARM_SYSCTL_H
 #define TSSWARM_SYSCTL_H
 
 #include "error.h"
 #include "plan.h"
 
-/* PLAN_SYSCTL: writes through the container's own /proc, which must be a real one. */
+/* PLAN_SYSCTL. Writes through the container's /proc after verifying that it is procfs. */
 int sysctl_set(int root, const struct record *record, struct error *err);
 
 #endif

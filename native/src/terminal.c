@@ -11,7 +11,7 @@
 #include "kernel.h"
 #include "util.h"
 
-/* The container may have put anything at this path: only a real devpts will do. */
+/* The container controls this path, so verify that it is on devpts. */
 static int open_multiplexer(int root, struct error *err) {
     const uint64_t flags = O_RDWR | O_NOCTTY | O_CLOEXEC | O_NONBLOCK;
     int fd = root < 0 ? open("/dev/pts/ptmx", (int)flags | O_NOFOLLOW)
@@ -22,7 +22,7 @@ static int open_multiplexer(int root, struct error *err) {
     if (fstatfs(fd, &fs) == 0 && fs.f_type == DEVPTS_SUPER_MAGIC)
         return fd;
     close(fd);
-    return error_make(err, 0, "/dev/pts in the container is no devpts");
+    return error_make(err, 0, "/dev/pts in the container is not a devpts mount");
 }
 
 int terminal_open(int root, int *master, int *slave, struct error *err) {
@@ -42,9 +42,9 @@ int terminal_open(int root, int *master, int *slave, struct error *err) {
 
 int terminal_take(int slave, struct error *err) {
     if (ioctl(slave, TIOCSCTTY, 0) < 0)
-        return error_make(err, errno, "taking the terminal");
+        return error_make(err, errno, "setting the controlling terminal");
     if (dup2(slave, 0) < 0 || dup2(slave, 1) < 0 || dup2(slave, 2) < 0)
-        return error_make(err, errno, "taking the terminal");
+        return error_make(err, errno, "connecting the standard streams to the terminal");
     return 0;
 }
 

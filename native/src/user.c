@@ -15,7 +15,7 @@
 #define FILE_BYTES_MAX (8u << 20)
 #define ID_MAX 2147483647L
 
-/* A whole number from 0 to 2^31-1, or -1. */
+/* Parses an integer from 0 to 2^31-1. Returns -1 if it is invalid. */
 static long parse_id(const char *text) {
     char *end;
     if (text[0] < '0' || text[0] > '9')
@@ -30,7 +30,7 @@ static const char *next_field(char **rest) {
     return field == NULL ? "" : field;
 }
 
-/* Looks `wanted` (name or number) up in /etc/passwd; true when found, with the login name in `login`. */
+/* Looks up a name or UID in /etc/passwd. If it is found, returns true and stores the user name in `login`. */
 static bool find_passwd(struct user *user, const char *wanted, char *login, size_t size) {
     size_t length;
     cleanup_free char *file = read_file("/etc/passwd", FILE_BYTES_MAX, &length);
@@ -42,7 +42,7 @@ static bool find_passwd(struct user *user, const char *wanted, char *login, size
         long uid = parse_id(next_field(&line)), gid = parse_id(next_field(&line));
         next_field(&line);
         const char *home = next_field(&line);
-        /* A number is an id, whoever is called so. */
+        /* A number is always matched as a UID, even if a user has it as a name. */
         if (uid < 0 || gid < 0 || (id < 0 ? strcmp(name, wanted) != 0 : uid != id))
             continue;
         user->uid = (uid_t)uid;
@@ -62,7 +62,7 @@ static bool is_member(char *members, const char *login) {
     return false;
 }
 
-/* With `wanted`: its number becomes the group, true when found. Without: the groups that name `login` are added. */
+/* If `wanted` is set, makes it the primary group and returns whether it was found. Otherwise adds `login`'s groups. */
 static bool find_group(struct user *user, const char *wanted, const char *login) {
     size_t length;
     cleanup_free char *file = read_file("/etc/group", FILE_BYTES_MAX, &length);
@@ -123,19 +123,19 @@ int user_find(struct user *user, const char *spec, struct error *err) {
     return 0;
 }
 
-/* Only pipes and terminals, which were made for this process: the null device is the machine's. */
+/* Only pipes and terminals were created for this process. The null device belongs to the host. */
 static bool is_own(int fd, const struct stat *st) { return S_ISFIFO(st->st_mode) || isatty(fd); }
 
 int user_own_streams(const struct user *user, struct error *err) {
     for (int fd = 0; fd < 3; fd++) {
         struct stat st;
         if (fstat(fd, &st) == 0 && is_own(fd, &st) && st.st_uid != user->uid && fchown(fd, user->uid, (gid_t)-1) < 0)
-            return error_make(err, errno, "giving the standard streams to user %u", user->uid);
+            return error_make(err, errno, "changing the owner of the standard streams to user %u", user->uid);
     }
     return 0;
 }
 
-/* The primary group is listed too: what takes a group's rights away asks the list alone (CVE-2022-36109). */
+/* The list includes the primary group, so that negative group permissions cannot be bypassed (CVE-2022-36109). */
 static int set_groups(const struct user *user) {
     gid_t groups[USER_GROUPS_MAX + 1] = {user->gid};
     size_t count = 1;
@@ -149,8 +149,8 @@ int user_become(const struct user *user, struct error *err) {
     if (set_groups(user) < 0)
         return error_make(err, errno, "setting the groups");
     if (setresgid(user->gid, user->gid, user->gid) < 0)
-        return error_make(err, errno, "becoming group %u", user->gid);
+        return error_make(err, errno, "switching to group %u", user->gid);
     if (setresuid(user->uid, user->uid, user->uid) < 0)
-        return error_make(err, errno, "becoming user %u", user->uid);
+        return error_make(err, errno, "switching to user %u", user->uid);
     return 0;
 }

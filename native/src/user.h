@@ -1,4 +1,4 @@
-/* Who the process is to be, as Docker reads "user[:group]" with the container's own /etc/passwd and /etc/group. */
+/* Resolves "user[:group]" as Docker does, using the container's /etc/passwd and /etc/group. */
 #ifndef TSSWARM_USER_H
 #define TSSWARM_USER_H
 
@@ -17,11 +17,11 @@ struct user {
     char home[256];
 };
 
-/* Resolves `name` ("" is root) inside this process's root. Groups already in `user` are kept. */
+/* Resolves `name` in the current root, with "" meaning root. Groups already in `user` are kept. */
 int user_find(struct user *user, const char *name, struct error *err);
-/* Gives it the standard streams, so that it can open them by name: /dev/stdout, /proc/self/fd/1. */
+/* Chowns the standard streams to the user, so that it can open /dev/stdout or /proc/self/fd/1. */
 int user_own_streams(const struct user *user, struct error *err);
-/* Becomes the user. */
+/* Switches to the user's UID, GID and groups. */
 int user_become(const struct user *user, struct error *err);
 
 #endif

@@ -44,7 +44,7 @@ int write_file(const char *path, const char *text, struct error *err) {
 }
 
 char *read_file(const char *path, size_t limit, size_t *length) {
-    /* O_NONBLOCK: a fifo in the place of the file must not hold us. */
+    /* O_NONBLOCK prevents a hang if the path is a FIFO. */
     cleanup_close int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY);
     struct stat st;
     if (fd < 0 || fstat(fd, &st) < 0)

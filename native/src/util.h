@@ -1,5 +1,4 @@
-/* Small tools every part uses: cleanup that cannot be forgotten, whole writes, and closing all but a few descriptors.
- */
+/* Shared helpers for scoped cleanup, file I/O, descriptors and clocks. */
 #ifndef TSSWARM_UTIL_H
 #define TSSWARM_UTIL_H
 
@@ -15,24 +14,24 @@
 void cleanup_close_fd(int *fd);
 void cleanup_free_pointer(void *pointer);
 
-/* Closes and forgets. */
+/* Closes the descriptor if it is open and sets it to -1. */
 void close_fd(int *fd);
 
-/* Writes all of it, or returns -1 with errno. */
+/* Writes all bytes, or returns -1 and sets errno. */
 int write_all(int fd, const void *data, size_t length);
 
-/* Writes `text` to an existing file (of /proc or a cgroup) in one call. */
+/* Writes `text` to an existing procfs or cgroup file in a single write. */
 int write_file(const char *path, const char *text, struct error *err);
 
-/* Reads a whole regular file of at most `limit` bytes; NUL-terminated, for the caller to free. NULL with errno. */
+/* Reads a regular file of at most `limit` bytes. The caller frees the NUL-terminated result. Sets errno on NULL. */
 char *read_file(const char *path, size_t limit, size_t *length);
 
 /* Closes every descriptor from 3 up that is not among `keep` (at most 8; negative ones are ignored). */
 void close_all_but(const int *keep, size_t count);
 
-/* Milliseconds or microseconds since 1970. */
+/* Microseconds since the Unix epoch. */
 int64_t now_us(void);
-/* Milliseconds on a clock that only goes forward. */
+/* Milliseconds on the monotonic clock. */
 int64_t monotonic_ms(void);
 
 #endif

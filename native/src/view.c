@@ -12,9 +12,9 @@
 #include "util.h"
 
 static int enter_bare_root(struct error *err) {
-    /* Stays open as long as the process lives. */
+    /* This descriptor stays open for the life of the process. */
     int bare = open_tree(AT_FDCWD, "/", OPEN_TREE_CLONE);
-    return bare < 0 || fchdir(bare) < 0 ? error_make(err, errno, "copying the container's root") : 0;
+    return bare < 0 || fchdir(bare) < 0 ? error_make(err, errno, "cloning the container's root mount") : 0;
 }
 
 static int copy_mounts(struct error *err) {
@@ -24,7 +24,7 @@ static int copy_mounts(struct error *err) {
 int view_running(const char *path, struct error *err) {
     if (separate_join(path, CLONE_NEWNS, err) < 0 || copy_mounts(err) < 0 || separate_mounts(err) < 0)
         return -1;
-    /* A privileged container may have taken them away itself. */
+    /* Ignore errors, because a privileged container may have unmounted these itself. */
     umount2("/proc", MNT_DETACH | UMOUNT_NOFOLLOW);
     umount2("/sys", MNT_DETACH | UMOUNT_NOFOLLOW);
     return enter_bare_root(err);

@@ -1,14 +1,16 @@
-/* A container's files for the daemon to read and write, whether or not it runs. The process that shows them does
- * nothing else: its root is the container's with volumes and binds, its working directory the same without mounts. */
+/*
+ * Exposes a running or stopped container's files to the daemon through an idle process. Its root is the container's
+ * root with volumes and bind mounts, and its working directory is the same root without them.
+ */
 #ifndef TSSWARM_VIEW_H
 #define TSSWARM_VIEW_H
 
 #include "error.h"
 #include "plan.h"
 
-/* Of the mount namespace at `path`, but for /proc and /sys, which hold no files. */
+/* Exposes the mount namespace at `path`, without /proc and /sys. */
 int view_running(const char *path, struct error *err);
-/* Of the root that the plan describes. */
+/* Exposes the root that the plan describes. */
 int view_stopped(const struct plan *plan, struct error *err);
 
 #endif

@@ -10,7 +10,7 @@ all: ../build/httpd
 	@mkdir -p ../build
 	$(CC) $(WARN) $(CFLAGS) -ffunction-sections -fdata-sections -static -Wl,--gc-sections,-s -o $@ $(HTTPD)
 
-# The same server, checking itself; for tests on this machine (not static).
+# A dynamically linked build with ASan and UBSan, for tests on the host.
 sanitize: ../build/httpd-sanitize
 
 ../build/httpd-sanitize: $(HTTPD) pages.h request.h Makefile

@@ -1,9 +1,11 @@
-/* A small HTTP server in one thread: the demo's image and tests of real containers run it. It says who it is, and on
- * TERM it stops taking connections, finishes what it has begun and exits with 0.
+/*
+ * A small single-threaded HTTP server for the demo image and container tests. It reports its host name and task. On
+ * SIGTERM it stops accepting connections, finishes the requests in progress and exits with 0.
  *
- *   httpd [PORT]        PORT: the argument, else $PORT, else 80; IPv6 and IPv4
+ *   httpd [PORT]    PORT defaults to $PORT, then to 80. Listens on IPv6 and IPv4.
  *
- * Paths: / /health /env /sleep?ms=N /exit?code=N /bytes?n=N */
+ * Paths: /  /health  /env  /sleep?ms=N  /exit?code=N  /bytes?n=N
+ */
 #define _GNU_SOURCE
 #include <arpa/inet.h>
 #include <errno.h>
@@ -23,12 +25,11 @@
 #include "request.h"
 
 #define CONNECTIONS_MAX 1024
-/* Waiting for a request to begin, to be whole, and for the client to take the answer. */
+/* Timeouts for an idle connection, for receiving a request and for sending a response. */
 #define IDLE_MS 60000
 #define REQUEST_MS 15000
 #define WRITE_MS 30000
-/* Draining: clients that are between two requests may send one more within the first, all must be done within the
- * second. */
+/* While draining, idle clients get LINGER_MS to send one more request, and all must finish within DRAIN_MS. */
 #define LINGER_MS 300
 #define DRAIN_MS 8000
 #define ACCEPT_PAUSE_MS 100
@@ -42,19 +43,18 @@ struct connection {
     char head[256];
     size_t head_length;
     struct page page;
-    size_t sent;      /* Of head, body and filler together. */
-    bool answering;   /* `page` is to be sent. */
-    bool keep_alive;  /* After the answer. */
-    bool closing;     /* Said all: what the client still sends is thrown away until it hangs up, lest a reset eat the
-                         answer. */
-    int64_t begin_ms; /* When the answer may begin. */
-    int64_t end_ms;   /* When the connection is given up. */
+    size_t sent;      /* Counts head, body and filler. */
+    bool responding;  /* `page` is being sent. */
+    bool keep_alive;  /* Keep the connection after the response. */
+    bool closing;     /* Discarding input until EOF, because a reset could destroy the response. */
+    int64_t begin_ms; /* The earliest time to send the response. */
+    int64_t end_ms;   /* The connection's deadline. */
 };
 
 static struct connection *connections[CONNECTIONS_MAX];
 static size_t connection_count;
 static bool draining;
-/* Out of descriptors: no connection is taken before this time. */
+/* After an error such as running out of descriptors, accepting pauses until this time. */
 static int64_t accept_again_ms;
 static int exit_status = -1;
 
@@ -111,7 +111,7 @@ static void drop(size_t index) {
     connections[index] = connections[--connection_count];
 }
 
-static void begin_answer(struct connection *connection, bool head_only) {
+static void begin_response(struct connection *connection, bool head_only) {
     struct page *page = &connection->page;
     if (draining || page->exit_status >= 0)
         connection->keep_alive = false;
@@ -124,12 +124,12 @@ static void begin_answer(struct connection *connection, bool head_only) {
     if (head_only)
         page->body_length = page->filler = 0;
     connection->sent = 0;
-    connection->answering = true;
+    connection->responding = true;
     connection->begin_ms = now_ms() + page->delay_ms;
     connection->end_ms = connection->begin_ms + WRITE_MS;
 }
 
-/* Takes the next request out of what was read, if it is whole. */
+/* Handles the next buffered request, if it is complete. */
 static void next_request(struct connection *connection) {
     struct request request = {0};
     size_t used = connection->input_length;
@@ -137,8 +137,8 @@ static void next_request(struct connection *connection) {
     enum request_result result = request_read(&request, connection->input, connection->input_length, &used);
     if (result == REQUEST_PARTIAL)
         return;
-    connection->keep_alive = result == REQUEST_WHOLE && request.keep_alive;
-    if (result == REQUEST_WHOLE) {
+    connection->keep_alive = result == REQUEST_OK && request.keep_alive;
+    if (result == REQUEST_OK) {
         page_for(page, &request, connection->client, draining);
         if (strcmp(request.path, "/health") != 0) {
             printf("%s %s %d %s\n", request.head_only ? "HEAD" : "GET", request.path, page->status, connection->client);
@@ -148,11 +148,11 @@ static void next_request(struct connection *connection) {
         page_status(page, result == REQUEST_METHOD ? 405 : result == REQUEST_TOO_BIG ? 431 : 400);
     }
     connection->input_length -= used;
-    begin_answer(connection, request.head_only);
+    begin_response(connection, request.head_only);
     memmove(connection->input, connection->input + used, connection->input_length);
 }
 
-/* Sends what the socket takes. False when the connection is of no more use. */
+/* Sends as much as the socket accepts. Returns false if the connection should be dropped. */
 static bool send_some(struct connection *connection) {
     static char filler[FILLER_BYTES];
     struct page *page = &connection->page;
@@ -183,7 +183,7 @@ static bool send_some(struct connection *connection) {
         exit_status = page->exit_status;
     free(page->body);
     *page = (struct page){0};
-    connection->answering = false;
+    connection->responding = false;
     connection->closing = !connection->keep_alive;
     connection->end_ms = now_ms() + (draining || connection->closing ? LINGER_MS : IDLE_MS);
     if (connection->closing)
@@ -191,7 +191,7 @@ static bool send_some(struct connection *connection) {
     return true;
 }
 
-/* Reads what came. False when the client is gone. */
+/* Reads the available data. Returns false if the client has disconnected. */
 static bool receive_some(struct connection *connection) {
     if (connection->closing)
         connection->input_length = 0;
@@ -207,21 +207,21 @@ static bool receive_some(struct connection *connection) {
     return true;
 }
 
-/* One turn for a connection that is ready or due. False: drop it. */
+/* Serves a connection that is ready or due. Returns false if it should be dropped. */
 static bool serve(struct connection *connection, short events, int64_t now) {
     if (now >= connection->end_ms || (events & POLLERR) != 0)
         return false;
-    if (!connection->answering && (events & (POLLIN | POLLHUP)) != 0 && !receive_some(connection))
+    if (!connection->responding && (events & (POLLIN | POLLHUP)) != 0 && !receive_some(connection))
         return false;
-    /* As long as whole requests are there and their answers go out at once. */
+    /* Serve pipelined requests for as long as their responses can be sent without blocking. */
     while (!connection->closing) {
-        if (!connection->answering)
+        if (!connection->responding)
             next_request(connection);
-        if (!connection->answering || now_ms() < connection->begin_ms)
+        if (!connection->responding || now_ms() < connection->begin_ms)
             return true;
         if (!send_some(connection))
             return false;
-        if (connection->answering)
+        if (connection->responding)
             return true;
     }
     return true;
@@ -240,7 +240,7 @@ static int listen_on(unsigned int port) {
         int cause = errno;
         close(fd);
         errno = cause;
-        /* Only a machine without IPv6 is worth another try. */
+        /* Fall back to IPv4 only if the host has no IPv6. */
         if (cause != EADDRNOTAVAIL && cause != EAFNOSUPPORT)
             return -1;
     }
@@ -257,10 +257,9 @@ static int listen_on(unsigned int port) {
     return fd;
 }
 
-/* Those that wait for a request have a short while left, those that wait for the rest of one or for an answer a longer
- * one. */
+/* Idle connections get LINGER_MS, and connections with a request in progress get up to DRAIN_MS. */
 static void start_draining(int *listener, int64_t now) {
-    /* Whoever got through before is served too; what the queue still holds at the close would be reset. */
+    /* Accept the backlog first, because closing the listener would reset those connections. */
     accept_all(*listener);
     printf("draining %zu connections\n", connection_count);
     fflush(stdout);
@@ -268,18 +267,18 @@ static void start_draining(int *listener, int64_t now) {
     close(*listener);
     *listener = -1;
     for (size_t i = 0; i < connection_count; i++)
-        if (!connections[i]->answering && connections[i]->input_length == 0)
+        if (!connections[i]->responding && connections[i]->input_length == 0)
             connections[i]->end_ms = now + LINGER_MS;
 }
 
-/* When a connection wants to be looked at again without an event. */
+/* Returns the time at which the connection needs attention even without an event. */
 static int64_t due_ms(const struct connection *connection, int64_t now) {
-    bool waits = connection->answering && connection->begin_ms > now;
+    bool waits = connection->responding && connection->begin_ms > now;
     return waits ? connection->begin_ms : connection->end_ms;
 }
 
 static short wanted_events(const struct connection *connection, int64_t now) {
-    if (!connection->answering)
+    if (!connection->responding)
         return POLLIN;
     return connection->begin_ms > now ? 0 : POLLOUT;
 }
@@ -305,9 +304,9 @@ static int run(int listener, int signals) {
         if (poll(polled, count + 2, timeout) < 0 && errno != EINTR)
             return 1;
         now = now_ms();
-        /* From the last to the first: dropping one moves the last into its place, which was served already. */
+        /* Iterate backward, because drop() moves the last connection, already served, into the freed slot. */
         for (size_t i = count; i-- > 0;) {
-            bool ready = polled[i + 2].revents != 0 || now >= due_ms(connections[i], now) || connections[i]->answering;
+            bool ready = polled[i + 2].revents != 0 || now >= due_ms(connections[i], now) || connections[i]->responding;
             if (ready && !serve(connections[i], polled[i + 2].revents, now))
                 drop(i);
         }
@@ -327,7 +326,7 @@ int main(int argc, char **argv) {
     char *end = NULL;
     unsigned long port = text == NULL ? 80 : strtoul(text, &end, 10);
     if (port == 0 || port > 65535 || (end != NULL && *end != '\0')) {
-        fprintf(stderr, "httpd: \"%s\" is no port; give a number from 1 to 65535\n", text == NULL ? "" : text);
+        fprintf(stderr, "httpd: invalid port \"%s\": must be a number from 1 to 65535\n", text == NULL ? "" : text);
         return 2;
     }
     sigset_t mask;

@@ -41,7 +41,7 @@ static const char *variable(const char *name, const char *otherwise) {
     return value == NULL || value[0] == '\0' ? otherwise : value;
 }
 
-/* Takes over `body` (which may be NULL when memory ran out). */
+/* Takes ownership of `body`, which is NULL if allocation failed. */
 static void set_body(struct page *page, char *body) {
     page->body = body;
     page->body_length = body == NULL ? 0 : strlen(body);

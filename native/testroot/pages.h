@@ -1,4 +1,4 @@
-/* What the server answers: a page per path. */
+/* The response for each path. */
 #ifndef TESTROOT_PAGES_H
 #define TESTROOT_PAGES_H
 
@@ -9,20 +9,20 @@
 
 struct page {
     int status;
-    char *body; /* To be freed; may be NULL. */
+    char *body; /* Heap-allocated, or NULL. */
     size_t body_length;
     size_t filler;   /* Bytes of 'x' that follow the body. */
-    long delay_ms;   /* Answer only after this time. */
-    int exit_status; /* The server ends with this once the answer is out; -1: it goes on. */
+    long delay_ms;   /* Delay before responding. */
+    int exit_status; /* Exit with this status after responding, or -1 to keep running. */
 };
 
-/* Fills `page` for a whole request. `client` is "address:port". */
+/* Fills `page` for a complete request. `client` is "address:port". */
 void page_for(struct page *page, const struct request *request, const char *client, bool draining);
 
-/* A page that says no more than its status. */
+/* Fills a page whose body is only its status text. */
 void page_status(struct page *page, int status);
 
-/* "Not Found" for 404. */
+/* Returns the reason phrase, such as "Not Found" for 404. */
 const char *status_text(int status);
 
 #endif

@@ -6,7 +6,7 @@
 #include <string.h>
 #include <strings.h>
 
-/* True when the comma-separated list has the word, in any case. */
+/* Whether a comma-separated list contains the word, ignoring case. */
 static bool has_word(const char *list, const char *word) {
     size_t length = strlen(word);
     while (*list != '\0') {
@@ -19,7 +19,7 @@ static bool has_word(const char *list, const char *word) {
     return false;
 }
 
-/* Cuts the next line off at its line break; NULL at the end. */
+/* Splits off the next line, or returns NULL at the end. */
 static char *next_line(char **rest) {
     char *line = strsep(rest, "\n");
     size_t length = line == NULL ? 0 : strlen(line);
@@ -28,7 +28,7 @@ static char *next_line(char **rest) {
     return line;
 }
 
-/* Headers that matter: whether the connection stays, and whether a body follows that would be taken for a request. */
+/* Decides keep-alive from the headers. A body disables it, because it would be parsed as the next request. */
 static bool read_headers(struct request *request, char *rest) {
     char *line;
     while ((line = next_line(&rest)) != NULL && line[0] != '\0') {
@@ -45,14 +45,14 @@ static bool read_headers(struct request *request, char *rest) {
         } else if (strcasecmp(line, "transfer-encoding") == 0 ||
                    (strcasecmp(line, "content-length") == 0 && strcmp(value, "0") != 0)) {
             request->keep_alive = false;
-            /* No header after this one may undo it. */
+            /* Stop here, so that a later header cannot enable it again. */
             return true;
         }
     }
     return true;
 }
 
-/* Length of the head with its blank line, or 0. */
+/* Returns the length of the head including its blank line, or 0 if it is incomplete. */
 static size_t head_length(const char *data, size_t length) {
     for (size_t i = 0; i + 1 < length; i++) {
         if (data[i] != '\n')
@@ -86,7 +86,7 @@ enum request_result request_read(struct request *request, char *data, size_t len
     request->path = strsep(&target, "?");
     request->query = target == NULL ? "" : target;
     request->head_only = strcmp(method, "HEAD") == 0;
-    return request->head_only || strcmp(method, "GET") == 0 ? REQUEST_WHOLE : REQUEST_METHOD;
+    return request->head_only || strcmp(method, "GET") == 0 ? REQUEST_OK : REQUEST_METHOD;
 }
 
 long query_number(const char *query, const char *name, long limit, long otherwise) {

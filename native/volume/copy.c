@@ -16,11 +16,11 @@
 #include "../src/kernel.h"
 #include "../src/util.h"
 
-/* Deepest tree that is copied; four descriptors are open per level. */
+/* The depth limit for copying, which keeps four descriptors open per level. */
 #define DEPTH_MAX 500
 #define BUCKETS 1024
 
-/* A copied file that has more names, by where it came from. */
+/* A copied file with several hardlinks, keyed by its source device and inode. */
 struct linked {
     struct linked *next;
     dev_t dev;
@@ -33,7 +33,7 @@ struct copy {
     struct linked *linked[BUCKETS];
 };
 
-/* One entry on its way; `path` is that of the folder below the target, "" for the target itself. */
+/* The entry being copied. `path` is its directory relative to the target, or "" for the target itself. */
 struct entry {
     int from, to;
     const char *path, *name;
@@ -51,14 +51,14 @@ static int copy_xattrs(int from, int to) {
         return errno == EOPNOTSUPP ? 0 : -1;
     for (const char *name = names; name < names + length; name += strlen(name) + 1) {
         ssize_t size = fgetxattr(from, name, value, sizeof value);
-        /* A file system without attributes of that family has the rest of the file. */
+        /* If the target file system does not support an xattr namespace, copy the file without it. */
         if (size < 0 || (fsetxattr(to, name, value, (size_t)size, 0) < 0 && errno != EOPNOTSUPP))
             return -1;
     }
     return 0;
 }
 
-/* The owner first: changing it clears the set-user-id bit and file capabilities. */
+/* Sets the owner first, because chown clears the setuid bit and file capabilities. */
 static int copy_attributes(int from, int to, const struct stat *st) {
     const struct timespec times[] = {st->st_atim, st->st_mtim};
     if (fchown(to, st->st_uid, st->st_gid) < 0 || copy_xattrs(from, to) < 0 || fchmod(to, st->st_mode & 07777) < 0)
@@ -66,7 +66,7 @@ static int copy_attributes(int from, int to, const struct stat *st) {
     return futimens(to, times);
 }
 
-/* Holes stay holes. */
+/* Preserves holes. */
 static int copy_data(int from, int to, off_t size) {
     off_t at = 0;
     while (at < size && (at = lseek(from, at, SEEK_DATA)) >= 0) {
@@ -88,15 +88,15 @@ static struct linked **bucket_of(struct copy *copy, const struct stat *st) {
     return &copy->linked[(st->st_ino ^ st->st_dev) % BUCKETS];
 }
 
-/* 1 when the file was copied under another name and has this one now, too. */
+/* Creates a hardlink and returns 1 if the file was already copied under another name. */
 static int link_again(struct copy *copy, const struct entry *entry) {
     const struct linked *linked = *bucket_of(copy, &entry->st);
     while (linked != NULL && (linked->ino != entry->st.st_ino || linked->dev != entry->st.st_dev))
         linked = linked->next;
     if (linked == NULL)
         return 0;
-    cleanup_close int first = sys_openat2(copy->target, linked->path, O_PATH | O_NOFOLLOW | O_CLOEXEC,
-                                          RESOLVE_BENEATH | RESOLVE_NO_SYMLINKS);
+    cleanup_close int first =
+        sys_openat2(copy->target, linked->path, O_PATH | O_NOFOLLOW | O_CLOEXEC, RESOLVE_BENEATH | RESOLVE_NO_SYMLINKS);
     return first < 0 || linkat(first, "", entry->to, entry->name, AT_EMPTY_PATH) < 0 ? -1 : 1;
 }
 
@@ -119,7 +119,7 @@ static int copy_file(const struct entry *entry) {
     return to < 0 || copy_data(from, to, entry->st.st_size) < 0 ? -1 : copy_attributes(from, to, &entry->st);
 }
 
-/* A link, device, pipe or socket. */
+/* Copies a symlink, device, FIFO or socket. */
 static int copy_special(const struct entry *entry) {
     const struct stat *st = &entry->st;
     const struct timespec times[] = {st->st_atim, st->st_mtim};
@@ -146,13 +146,13 @@ static int copy_directory(struct copy *copy, const struct entry *entry, int dept
     char path[PATH_MAX];
     if (depth == DEPTH_MAX || (size_t)snprintf(path, sizeof path, "%s%s%s", entry->path,
                                                entry->path[0] == '\0' ? "" : "/", entry->name) >= sizeof path)
-        return error_make(err, 0, "copying %s: folders are nested too deep", entry->path);
+        return error_make(err, 0, "copying %s: directories are nested too deeply", entry->path);
     cleanup_close int from = openat(entry->from, entry->name, flags);
     if (from < 0 || mkdirat(entry->to, entry->name, 0700) < 0)
-        return failed("copying folder", entry, err);
+        return failed("copying directory", entry, err);
     cleanup_close int to = openat(entry->to, entry->name, flags);
     if (to < 0)
-        return failed("copying folder", entry, err);
+        return failed("copying directory", entry, err);
     if (copy_entries(copy, from, to, path, depth + 1, err) < 0)
         return -1;
     return copy_attributes(from, to, &entry->st) < 0 ? failed("attributes of", entry, err) : 0;
@@ -173,16 +173,16 @@ static int copy_entry(struct copy *copy, struct entry *entry, int depth, struct 
     return entry->st.st_nlink > 1 && remember(copy, entry) < 0 ? failed("copying", entry, err) : 0;
 }
 
-/* The entries of a folder, in a stream of its own; NULL with errno. */
-static DIR *entries_of(int folder) {
-    int own = openat(folder, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+/* Opens an independent directory stream. Returns NULL and sets errno on failure. */
+static DIR *entries_of(int dir_fd) {
+    int own = openat(dir_fd, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     DIR *entries = own < 0 ? NULL : fdopendir(own);
     if (entries == NULL)
         close_fd(&own);
     return entries;
 }
 
-/* The next name but "." and ".."; NULL at the end, with errno 0, or on failure. */
+/* Returns the next name other than "." and "..". Returns NULL at the end (errno is 0) or on failure. */
 static const char *next_name(DIR *entries) {
     const struct dirent *found;
     do {
@@ -192,8 +192,8 @@ static const char *next_name(DIR *entries) {
     return found == NULL ? NULL : found->d_name;
 }
 
-int each_name(int folder, int (*visit)(const char *name, void *context), void *context) {
-    DIR *entries = entries_of(folder);
+int each_name(int dir_fd, int (*visit)(const char *name, void *context), void *context) {
+    DIR *entries = entries_of(dir_fd);
     if (entries == NULL)
         return -1;
     const char *name;
@@ -210,27 +210,28 @@ static int copy_entries(struct copy *copy, int from, int to, const char *path, i
     struct entry entry = {.from = from, .to = to, .path = path};
     DIR *entries = entries_of(from);
     if (entries == NULL)
-        return error_make(err, errno, "reading folder /%s", path);
+        return error_make(err, errno, "reading directory /%s", path);
     int result = 0;
     while (result == 0 && (entry.name = next_name(entries)) != NULL)
         result = copy_entry(copy, &entry, depth, err);
     if (result == 0 && errno != 0)
-        result = error_make(err, errno, "reading folder /%s", path);
+        result = error_make(err, errno, "reading directory /%s", path);
     closedir(entries);
     return result;
 }
 
-int folder_attributes(int from, int to, struct error *err) {
+int copy_dir_attributes(int from, int to, struct error *err) {
     struct stat st;
-    return fstat(from, &st) < 0 || copy_attributes(from, to, &st) < 0 ? error_make(err, errno, "attributes of a folder")
-                                                                      : 0;
+    return fstat(from, &st) < 0 || copy_attributes(from, to, &st) < 0
+               ? error_make(err, errno, "copying the attributes of a directory")
+               : 0;
 }
 
-int copy_folder(int from, int to, struct error *err) {
-    /* The process ends soon after it, and its memory with it. */
+int copy_tree(int from, int to, struct error *err) {
+    /* This is never freed, because the process exits soon afterwards. */
     static struct copy copy;
     copy = (struct copy){.target = to};
-    return copy_entries(&copy, from, to, "", 0, err) < 0 ? -1 : folder_attributes(from, to, err);
+    return copy_entries(&copy, from, to, "", 0, err) < 0 ? -1 : copy_dir_attributes(from, to, err);
 }
 
 static int remove_tree(int dir, const char *name, int depth) {
@@ -242,14 +243,14 @@ static int remove_tree(int dir, const char *name, int depth) {
         errno = ENAMETOOLONG;
         return -1;
     }
-    cleanup_close int folder = openat(dir, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-    DIR *entries = folder < 0 ? NULL : entries_of(folder);
+    cleanup_close int dir_fd = openat(dir, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+    DIR *entries = dir_fd < 0 ? NULL : entries_of(dir_fd);
     if (entries == NULL)
         return -1;
     const char *inner;
     int result = 0;
     while (result == 0 && (inner = next_name(entries)) != NULL)
-        result = remove_tree(folder, inner, depth + 1);
+        result = remove_tree(dir_fd, inner, depth + 1);
     closedir(entries);
     return result < 0 ? -1 : unlinkat(dir, name, AT_REMOVEDIR);
 }

@@ -17,21 +17,21 @@
 #include "lease.h"
 #include "staging.h"
 
-/* How often a step may be overtaken by another node before its error counts. */
+/* The limit on attempts when a step loses a race with another node. */
 #define TRIES_MAX 10
 #define PAYLOAD_MAX (1u << 20)
 
-int open_folder(int dir, const char *path, struct error *err) {
+int open_directory(int dir, const char *path, struct error *err) {
     int fd = openat(dir, path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-    return fd < 0 ? error_make(err, errno, "folder %s", path) : fd;
+    return fd < 0 ? error_make(err, errno, "directory %s", path) : fd;
 }
 
-/* The root of the image in a mount namespace of our own, which goes with this process. */
+/* Mounts the image in a private mount namespace, which disappears with this process. */
 static int mount_image(const struct fill *fill, struct error *err) {
     static const char *const parts[] = {"root", "upper", "work"};
     static char payload[PAYLOAD_MAX];
     if (unshare(CLONE_NEWNS) < 0)
-        return error_make(err, errno, "a mount namespace");
+        return error_make(err, errno, "creating a mount namespace");
     if (separate_mounts(err) < 0)
         return -1;
     size_t length = 0;
@@ -51,10 +51,10 @@ static int any_name(const char *name, void *context) {
     return 1;
 }
 
-/* What the image has at the path. It is looked at only once the volume is known to be empty. */
+/* The image's directory at the path. It is opened only after the volume is known to be empty. */
 struct source {
     bool is_known, has_files;
-    int folder; /* -1: the image has none */
+    int dir; /* -1 if the image has none */
 };
 
 static int open_source(const struct fill *fill, struct source *source, struct error *err) {
@@ -69,27 +69,27 @@ static int open_source(const struct fill *fill, struct source *source, struct er
     if (found < 0)
         return err->status == ENOENT || err->status == ENOTDIR ? 0 : -1;
     if (fstat(found, &st) < 0 || !S_ISDIR(st.st_mode))
-        return error_make(err, 0, "%s is a file in the image, and a volume is a folder", fill->path);
-    if ((source->folder = open_folder(found, ".", err)) < 0)
+        return error_make(err, 0, "%s is a file in the image, but a volume must be a directory", fill->path);
+    if ((source->dir = open_directory(found, ".", err)) < 0)
         return -1;
-    int has_files = each_name(source->folder, any_name, NULL);
+    int has_files = each_name(source->dir, any_name, NULL);
     source->has_files = has_files > 0;
     return has_files < 0 ? error_make(err, errno, "reading %s in the image", fill->path) : 0;
 }
 
-/* Publishes a complete copy, unless the volume has content by now. After a failure nothing of it stays. */
+/* Makes and publishes a copy, unless the volume has content by now. Discards the copy on failure. */
 static int make_copy(const struct fill *fill, int from, struct error *err) {
     char name[STAGING_NAME_MAX];
     cleanup_close int copy = staging_begin(fill, name, err);
     if (copy < 0)
         return -1;
-    /* Only now: whoever publishes after this look finds our folder and discards it. */
+    /* Check only after creating the staging directory, so that any node that publishes later will discard it. */
     struct survey found;
     int result = staging_survey(fill, &found, err);
     if (result == 0 && !found.has_content && !found.is_published) {
-        result = copy_folder(from, copy, err);
+        result = copy_tree(from, copy, err);
         if (result == 0 && fill->lasting && syncfs(copy) < 0)
-            result = error_make(err, errno, "writing the volume to the disk");
+            result = error_make(err, errno, "syncing the volume to disk");
         if (result == 0 && (result = staging_publish(fill, name, err)) == 0)
             return 0;
     }
@@ -98,29 +98,29 @@ static int make_copy(const struct fill *fill, int from, struct error *err) {
     return result;
 }
 
-/* Clears away what an interrupted fill left, copies if there is reason to, and moves a published copy into place. */
+/* Cleans up after an interrupted fill, copies if needed, and moves the published copy into place. */
 static int work(const struct fill *fill, const struct source *source, struct error *err) {
     if (staging_complete(fill, err) < 0)
         return -1;
     if (!source->has_files)
         return 0;
-    return make_copy(fill, source->folder, err) < 0 ? -1 : staging_complete(fill, err);
+    return make_copy(fill, source->dir, err) < 0 ? -1 : staging_complete(fill, err);
 }
 
-static bool is_refusal(int status) { return status == EACCES || status == EPERM || status == EROFS; }
+static bool is_denied(int status) { return status == EACCES || status == EPERM || status == EROFS; }
 
-/* What a step fails with when another node has moved or removed its folders. */
-static bool is_overtaken(int status) {
+/* Whether the errno means that another node moved or removed the staging directories. */
+static bool is_lost_race(int status) {
     return status == ENOENT || status == ESTALE || status == EEXIST || status == ENOTEMPTY;
 }
 
-/* An empty folder of the image has only its owner and mode to give. A share that refuses them is used as it is. */
+/* Copies the owner and mode of an empty image directory. A share that rejects the change is used unchanged. */
 static int adopt_attributes(const struct fill *fill, int from, struct error *err) {
-    return folder_attributes(from, fill->data, err) < 0 && !(fill->shared && is_refusal(err->status)) ? -1 : 0;
+    return copy_dir_attributes(from, fill->data, err) < 0 && !(fill->shared && is_denied(err->status)) ? -1 : 0;
 }
 
-int fill_folder(const struct fill *fill, struct error *err) {
-    struct source source = {.folder = -1};
+int fill_volume(const struct fill *fill, struct error *err) {
+    struct source source = {.dir = -1};
     for (int tries = 1;;) {
         struct survey found;
         if (staging_survey(fill, &found, err) < 0 || (!found.has_content && open_source(fill, &source, err) < 0))
@@ -131,18 +131,18 @@ int fill_folder(const struct fill *fill, struct error *err) {
             int taken = fill->shared ? lease_take(fill, &lease, err) : 1;
             if (taken == 0)
                 continue;
-            /* Nobody holds a lease that there is no room for, and removing leftovers may make room. */
+            /* If there is no space for the lease then no node holds it, and removing leftovers may free space. */
             if (taken < 0 && (err->status == ENOSPC || err->status == EDQUOT))
                 taken = 1;
-            if (taken < 0 && (is_needed || !is_refusal(err->status)))
+            if (taken < 0 && (is_needed || !is_denied(err->status)))
                 return -1;
             int result = taken < 0 ? 0 : work(fill, &source, err);
             lease_release(fill, &lease);
-            if (result < 0 && fill->shared && is_overtaken(err->status) && tries++ < TRIES_MAX)
+            if (result < 0 && fill->shared && is_lost_race(err->status) && tries++ < TRIES_MAX)
                 continue;
             if (result < 0 || is_needed)
                 return result;
         }
-        return found.has_content || source.folder < 0 ? 0 : adopt_attributes(fill, source.folder, err);
+        return found.has_content || source.dir < 0 ? 0 : adopt_attributes(fill, source.dir, err);
     }
 }

@@ -1,4 +1,4 @@
-/* An empty folder gets what an image has in one of its own, whole or not at all. */
+/* Atomically populates an empty directory from a directory in an image. */
 #ifndef TSSWARM_FILL_H
 #define TSSWARM_FILL_H
 
@@ -7,20 +7,22 @@
 #include "../src/error.h"
 
 struct fill {
-    const char *scratch; /* an existing folder for the overlay, with root, upper and work in it */
-    const char *path;    /* in the image; empty: only what was begun before is brought to its end */
-    char **layers;       /* topmost first, NULL at the end */
-    int data;            /* what is filled */
-    int beside;          /* a folder of the same file system for what is not whole yet; may be `data` itself */
-    bool shared;         /* `beside` is `data`: a mounted file system, which other nodes may be filling too */
-    bool lasting;        /* it is to outlast a power cut */
+    const char *scratch; /* an existing directory for the overlay, containing root, upper and work */
+    const char *path;    /* the path in the image; if empty, only an earlier attempt is completed */
+    char **layers;       /* topmost first, NULL-terminated */
+    int data;            /* the directory to populate */
+    int beside;          /* a staging directory on the same file system; may be `data` itself */
+    bool shared;         /* `beside` is `data`: a mounted file system that other nodes may also be filling */
+    bool lasting;        /* sync the copy, so that it survives a power failure */
 };
 
-/* Returns once the folder is complete, whichever node filled it. Writes nothing when there is nothing to copy. Others
- * may write to `data` meanwhile: what they have there by the same name stays. */
-int fill_folder(const struct fill *fill, struct error *err);
+/*
+ * Returns once the directory is populated, by this node or another. Writes nothing if there is nothing to copy. Entries
+ * that other processes create in `data` concurrently are not overwritten.
+ */
+int fill_volume(const struct fill *fill, struct error *err);
 
-/* A folder that is no link. */
-int open_folder(int dir, const char *path, struct error *err);
+/* Opens a directory without following a symlink. */
+int open_directory(int dir, const char *path, struct error *err);
 
 #endif

@@ -16,17 +16,17 @@
 #define EXPIRY_MS 10000
 #define POLL_MS 100
 
-/* A process of its own, because one call of the copy can take longer than the lease lasts. It dies with its parent. */
-static pid_t start_renewer(int folder) {
+/* Renews in a separate process, because a single copy call can outlast the lease. It dies with its parent. */
+static pid_t start_renewer(int dir) {
     pid_t parent = getpid(), pid = fork();
     if (pid != 0)
         return pid;
     prctl(PR_SET_PDEATHSIG, SIGKILL);
     close(STDOUT_FILENO);
-    close_all_but(&folder, 1);
+    close_all_but(&dir, 1);
     while (getppid() == parent) {
         usleep(RENEW_MS * 1000);
-        futimens(folder, NULL);
+        futimens(dir, NULL);
     }
     _exit(0);
 }
@@ -55,11 +55,11 @@ int lease_take(const struct fill *fill, struct lease *lease, struct error *err) 
         return errno == EEXIST ? wait_for_holder(fill, err)
                                : error_make(err, errno,
                                             "cannot copy the image's files (mount the volume with volume-nocopy to "
-                                            "use it as it is): making a folder in the volume");
-    cleanup_close int folder = open_folder(fill->beside, LEASE, err);
-    if (folder < 0)
+                                            "use it as it is): creating a directory in the volume");
+    cleanup_close int dir = open_directory(fill->beside, LEASE, err);
+    if (dir < 0)
         return err->status == ENOENT || err->status == ESTALE ? 0 : -1;
-    pid_t renewer = start_renewer(folder);
+    pid_t renewer = start_renewer(dir);
     if (renewer < 0) {
         error_make(err, errno, "starting a process");
         unlinkat(fill->beside, LEASE, AT_REMOVEDIR);

@@ -1,9 +1,14 @@
-/* tsswarm-volume VERB ...: what volumes need of the kernel that can take long, in a process that can be killed. Says
- * "ok" on standard output, or a sentence about what went wrong.
- *   fill DATA BESIDE LASTING SCRATCH PATH LAYER...   see fill.h; LASTING is 0 or 1
- *   mount SOURCE TARGET TYPE FLAGS                   unless something is mounted there; what the file system itself
- *                                                    reads is in MOUNT_DATA: others see arguments, and it has passwords
- *   unmount TARGET                                   all that is mounted there */
+/*
+ * tsswarm-volume COMMAND ...: runs slow volume operations in a process that can be killed. Prints "ok" or an error
+ * message on stdout.
+ *   fill DATA BESIDE LASTING SCRATCH PATH LAYER...
+ *     See fill.h. LASTING is 0 or 1.
+ *   mount SOURCE TARGET TYPE FLAGS
+ *     Does nothing if TARGET is already a mount point. File system options are passed in $MOUNT_DATA, because they can
+ *     contain passwords and other users can see arguments.
+ *   unmount TARGET
+ *     Removes all mounts from TARGET.
+ */
 #define _GNU_SOURCE
 #include <errno.h>
 #include <fcntl.h>
@@ -21,8 +26,8 @@
 #include "fill.h"
 
 static int fill(char **args, struct error *err) {
-    cleanup_close int data = open_folder(AT_FDCWD, args[0], err);
-    cleanup_close int beside = data < 0 ? -1 : open_folder(AT_FDCWD, args[1], err);
+    cleanup_close int data = open_directory(AT_FDCWD, args[0], err);
+    cleanup_close int beside = data < 0 ? -1 : open_directory(AT_FDCWD, args[1], err);
     const struct fill fill = {
         .data = data,
         .beside = beside,
@@ -32,14 +37,14 @@ static int fill(char **args, struct error *err) {
         .path = args[4],
         .layers = args + 5,
     };
-    return beside < 0 ? -1 : fill_folder(&fill, err);
+    return beside < 0 ? -1 : fill_volume(&fill, err);
 }
 
-/* -1 when that cannot be found out. */
+/* Returns -1 on error. */
 static int is_mounted(const char *path, struct error *err) {
     struct statx found;
     if (statx(AT_FDCWD, path, AT_SYMLINK_NOFOLLOW | AT_NO_AUTOMOUNT | AT_STATX_DONT_SYNC, 0, &found) < 0)
-        return error_make(err, errno, "folder %s", path);
+        return error_make(err, errno, "directory %s", path);
     return (found.stx_attributes & STATX_ATTR_MOUNT_ROOT) != 0;
 }
 
@@ -51,11 +56,11 @@ static int mount_on(char **args, struct error *err) {
         return mounted < 0 ? -1 : 0;
     if (mount(source, target, type, flags, data) < 0) {
         if (errno == ENODEV)
-            return error_make(err, 0, "this machine's kernel has no file system %s; load its module (modprobe %s)",
-                              type, type);
+            return error_make(err, 0, "the kernel does not support file system %s; load its module (modprobe %s)", type,
+                              type);
         return error_make(err, errno, "mounting %s", source);
     }
-    /* The kernel takes other flags of a bind mount only afterwards. */
+    /* The kernel applies other flags to a bind mount only on a remount. */
     if ((flags & MS_BIND) != 0 && more != 0 && mount(NULL, target, NULL, MS_REMOUNT | MS_BIND | more, NULL) < 0) {
         int status = errno;
         umount2(target, MNT_DETACH | UMOUNT_NOFOLLOW);
@@ -72,11 +77,11 @@ static int unmount(char **args, struct error *err) {
     return mounted;
 }
 
-static const struct verb {
+static const struct command {
     const char *name;
-    int count; /* of arguments, at least */
+    int count; /* minimum number of arguments */
     int (*run)(char **args, struct error *err);
-} VERBS[] = {
+} COMMANDS[] = {
     {"fill", 5, fill},
     {"mount", 4, mount_on},
     {"unmount", 1, unmount},
@@ -86,17 +91,17 @@ int main(int argc, char **argv) {
     struct rlimit files;
     struct error err;
     prctl(PR_SET_NAME, "tsswarm-volume");
-    /* Whoever starts the daemon anew clears away what was half done. */
+    /* Exit with the daemon. The next daemon cleans up any partial work. */
     prctl(PR_SET_PDEATHSIG, SIGKILL);
     umask(0);
     if (getrlimit(RLIMIT_NOFILE, &files) == 0) {
         files.rlim_cur = files.rlim_max;
         setrlimit(RLIMIT_NOFILE, &files);
     }
-    for (size_t i = 0; argc > 1 && i < sizeof VERBS / sizeof *VERBS; i++) {
-        if (strcmp(argv[1], VERBS[i].name) != 0 || argc - 2 < VERBS[i].count)
+    for (size_t i = 0; argc > 1 && i < sizeof COMMANDS / sizeof *COMMANDS; i++) {
+        if (strcmp(argv[1], COMMANDS[i].name) != 0 || argc - 2 < COMMANDS[i].count)
             continue;
-        int result = VERBS[i].run(argv + 2, &err);
+        int result = COMMANDS[i].run(argv + 2, &err);
         printf("%s\n", result < 0 ? err.text : "ok");
         return result < 0;
     }

@@ -14,11 +14,11 @@
 #include "copy.h"
 #include "lease.h"
 
-/* agent/volume/content.ts knows the name FILLED. */
+/* agent/volume/content.ts also uses the name FILLED. */
 #define FILLING ".tsswarm-filling"
 #define FILLED ".tsswarm-filled"
 #define DISCARDED ".tsswarm-discarded"
-/* A node whose copy was discarded writes to it until it notices. */
+/* Deletion is retried because a node keeps writing to its discarded copy until it notices. */
 #define DELETE_TRIES_MAX 5
 
 static bool starts_with(const char *name, const char *prefix) { return strncmp(name, prefix, strlen(prefix)) == 0; }
@@ -42,7 +42,7 @@ static int unique_name(char name[STAGING_NAME_MAX], const char *prefix) {
 
 static int exists(int dir, const char *name) {
     struct stat st;
-    /* Opening the folder refreshes what an NFS client has cached about its names. */
+    /* Reopening the directory refreshes the NFS client's cache of its entries. */
     cleanup_close int fresh = openat(dir, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (fresh >= 0 && fstatat(fresh, name, &st, AT_SYMLINK_NOFOLLOW) == 0)
         return 1;
@@ -55,7 +55,7 @@ static int find_leftover(const char *name, void *context) {
 }
 
 int staging_survey(const struct fill *fill, struct survey *found, struct error *err) {
-    /* A listing is no snapshot. "Empty" is true only if FILLED was absent before it, "complete" only if after it. */
+    /* A listing is not a snapshot. "Empty" needs FILLED to be absent before it, and "complete" needs that after it. */
     int before = exists(fill->beside, FILLED);
     int content = before < 0 ? -1 : each_name(fill->data, is_content, NULL);
     int leftovers = content < 0 ? -1 : each_name(fill->beside, find_leftover, NULL);
@@ -67,8 +67,8 @@ int staging_survey(const struct fill *fill, struct survey *found, struct error *
 int staging_begin(const struct fill *fill, char name[STAGING_NAME_MAX], struct error *err) {
     strcpy(name, FILLING);
     if ((fill->shared && unique_name(name, FILLING) < 0) || mkdirat(fill->beside, name, 0755) < 0)
-        return error_make(err, errno, "making a folder in the volume");
-    return open_folder(fill->beside, name, err);
+        return error_make(err, errno, "creating a directory in the volume");
+    return open_directory(fill->beside, name, err);
 }
 
 int staging_publish(const struct fill *fill, const char *name, struct error *err) {
@@ -84,7 +84,7 @@ static int delete_discarded(const char *name, void *context) {
     return 0;
 }
 
-/* An entry that another node has taken first is no error. */
+/* Succeeds if another node has already moved the entry. */
 static int set_aside(const struct fill *fill, int dir, const char *name) {
     char aside[STAGING_NAME_MAX];
     return unique_name(aside, DISCARDED) < 0 || (renameat(dir, name, fill->beside, aside) < 0 && errno != ENOENT) ? -1
@@ -108,7 +108,7 @@ struct move {
     int from;
 };
 
-/* NFS cannot refuse by itself to replace what is there. */
+/* NFS does not support RENAME_NOREPLACE, so check for an existing entry there. */
 static int move_entry(const char *name, void *context) {
     const struct move *move = context;
     int to = move->fill->data;
@@ -125,10 +125,10 @@ int staging_complete(const struct fill *fill, struct error *err) {
     if (published < 0 || each_name(fill->beside, set_copy_aside, (void *)fill) < 0)
         return error_make(err, errno, "discarding an unfinished copy in the volume");
     if (published) {
-        cleanup_close int from = open_folder(fill->beside, FILLED, err);
-        if (from < 0 || folder_attributes(from, fill->data, err) < 0)
+        cleanup_close int from = open_directory(fill->beside, FILLED, err);
+        if (from < 0 || copy_dir_attributes(from, fill->data, err) < 0)
             return -1;
-        /* Never recursively: an entry that the listing missed makes this fail, and the next try moves it. */
+        /* The removal is not recursive. If the listing missed an entry, it fails and the next attempt moves it. */
         if (each_name(from, move_entry, &(struct move){.fill = fill, .from = from}) < 0 ||
             unlinkat(fill->beside, FILLED, AT_REMOVEDIR) < 0)
             return error_make(err, errno, "moving the copy into the volume");

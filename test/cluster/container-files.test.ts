@@ -102,13 +102,9 @@ test("an upload that cannot be is refused and costs no file", async () => {
   const bound = folder("bound");
   const id = await scripts.idle({ Binds: [`${bound}:/a/b`] });
   const cases: readonly (readonly [string, Uint8Array, RegExp])[] = [
-    [
-      archive(id, "/a/b"),
-      writeTar([file("kept", "x".repeat(5000))]).subarray(0, 2000),
-      /^400 The tar archive is damaged/,
-    ],
-    [archive(id, "/a/b"), writeTar([file("../x", "")]), /^400 .* is outside of the directory/],
-    [archive(id, "/"), writeTar([file("a", "")]), /^400 cannot replace "b": something is mounted/],
+    [archive(id, "/a/b"), writeTar([file("kept", "x".repeat(5000))]).subarray(0, 2000), /^400 invalid tar archive/],
+    [archive(id, "/a/b"), writeTar([file("../x", "")]), /^400 .* is outside the destination directory/],
+    [archive(id, "/"), writeTar([file("a", "")]), /^400 cannot replace "b": it is a mount point/],
     [`${archive(id, "/")}&noOverwriteDirNonDir=1`, writeTar([file("bin", "")]), /^400 cannot overwrite directory/],
     [archive(id, "/a/b/kept"), writeTar([]), /^400 .* is not a directory/],
     [archive(id, "/none"), writeTar([]), /^404/],

@@ -149,7 +149,7 @@ test("bad requests are refused with a sentence", async () => {
     ["POST /nodes/m1/update?version=1", { Availability: "active" }, /^400 invalid Role/],
     ["POST /swarm/update?version=1", { EncryptionConfig: { AutoLockManagers: true } }, /^501 autolock/],
     [`POST /images/prune?${filtersQuery({ dangling: ["maybe"] })}`, undefined, /^400 invalid filter 'dangling/],
-    ["POST /images/load", Buffer.from("no archive"), /^400 .*damaged/],
+    ["POST /images/load", Buffer.from("no archive"), /^400 .*invalid tar archive/],
     [`GET /images/${DEMO}/json?platform=linux/s390x`, undefined, /^404 .*not for linux\/s390x/],
     ["POST /volumes/create", { Name: "a/b" }, /^400 .*invalid characters/],
   ];

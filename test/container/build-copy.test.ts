@@ -129,7 +129,7 @@ test("archives are known by their content, and stay in their destination", async
   }
   assert.equal(await copied("ADD x /", { files: { x: { data: tar } }, unpack: false }, access), "x(644 0:0)");
   assert.equal(await copied("ADD x y /", { files: { x: "", y: { data: Buffer.alloc(2048) } } }, () => ""), "x y");
-  await assert.rejects(copy("ADD x /", { files: { x: { data: tar.subarray(0, 700) } } }), /damaged/);
+  await assert.rejects(copy("ADD x /", { files: { x: { data: tar.subarray(0, 700) } } }), /invalid tar archive/);
 });
 
 test("a client's folder comes in mixed pieces", async () => {

@@ -169,7 +169,7 @@ test("a tree that holds the one who asks is refused", BOUND, async (t) => {
   const output: string[] = [];
   child.stdout.on("data", (data: Buffer) => output.push(data.toString()));
   await once(child, "close", { signal: AbortSignal.timeout(20_000) });
-  assert.match(output.join(""), /holds this process itself/);
+  assert.match(output.join(""), /contains this process/);
 });
 
 test("v2 device rules are held by the kernel and can be replaced", { skip: withoutV2, ...BOUND }, (t) => {

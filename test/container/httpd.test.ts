@@ -194,6 +194,6 @@ test("it ends with the status it is asked for, and a bad port is refused", BOUND
   for (const text of ["0", "65536", "http", "80x", ""]) {
     const run = spawnSync(BINARY, [text], { encoding: "utf8", timeout: 10_000 });
     assert.equal(run.status, 2);
-    assert.match(run.stderr, /is no port/);
+    assert.match(run.stderr, /invalid port/);
   }
 });

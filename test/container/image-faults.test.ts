@@ -33,16 +33,16 @@ test("what is no sound image is refused and leaves nothing", async () => {
   const wrongLayer = { Config: "c", RepoTags: ["web:1"], Layers: ["l", "l"] };
   const cases: readonly (readonly [Buffer, RegExp])[] = [
     [Buffer.alloc(0), /empty/],
-    [Buffer.alloc(5000, "not a tar"), /tar archive is damaged at byte 0/],
+    [Buffer.alloc(5000, "not a tar"), /invalid tar archive at byte 0/],
     [base, /neither manifest.json nor index.json.*tsswarm image import/],
-    [good.subarray(0, good.length - 1500), /ends in the middle/],
-    [gzipSync(good).subarray(0, 200), /gzip data is damaged or cut off/],
-    [Buffer.from("fd377a585a0000", "hex"), /xz data is damaged or cut off|install the package xz-utils/],
+    [good.subarray(0, good.length - 1500), /truncated in the middle/],
+    [gzipSync(good).subarray(0, 200), /corrupt or truncated gzip data/],
+    [Buffer.from("fd377a585a0000", "hex"), /corrupt or truncated xz data|install the package xz-utils/],
     [manifest("text"), /not a list/],
     [manifest([]), /holds no image/],
     [manifest([{ Config: "missing", Layers: [] }]), /no member "missing"/],
     [manifest([{ Config: "c", Layers: ["l"] }]), /1 layers, but its configuration names 2/],
-    [manifest([wrongLayer]), /other data than its name says/],
+    [manifest([wrongLayer]), /digest mismatch for layer/],
     [manifest([{ ...wrongLayer, RepoTags: ["UPPER"] }]), /must be lowercase/],
     [manifest([{ Config: "loop", Layers: [] }], { path: "loop", type: "2", linkPath: "loop" }), /no member/],
   ];

@@ -203,13 +203,16 @@ test("gzip and zstd layers are the same layer, and a wrong one is refused by its
     assert.deepEqual(result, { diffId, fileBytes: 100_000, entries: 1 });
     await assert.rejects(
       unpacker.unpack({ ...request, diffId: `sha256:${"0".repeat(64)}` }, signal),
-      (error) => isSwarmError(error, "InvalidArgument") && error.message.includes("archive is damaged"),
+      (error) => isSwarmError(error, "InvalidArgument") && error.message.includes("archive is corrupt"),
     );
-    await assert.rejects(unpacker.unpack({ ...request, plainBytesMax: tar.length - 1 }, signal), /made to fill disks/);
+    await assert.rejects(
+      unpacker.unpack({ ...request, plainBytesMax: tar.length - 1 }, signal),
+      /possible decompression bomb/,
+    );
     if (name === "plain") continue;
     await assert.rejects(
       unpacker.unpack({ ...request, length: bytes.length - 20, diffId }, signal),
-      (error) => isSwarmError(error, "InvalidArgument") && /damaged or cut off/.test(error.message),
+      (error) => isSwarmError(error, "InvalidArgument") && /corrupt or truncated/.test(error.message),
     );
   }
 });
@@ -301,8 +304,14 @@ test("a hostile layer writes nothing outside of its root", async () => {
 test("what can only be meant as an attack or a mistake is refused", async () => {
   assert.match(await refusal([{ path: "/.", type: "2", linkPath: "/etc" }]), /would replace the root/);
   assert.match(await refusal([{ path: "..", data: Buffer.from("x") }]), /would replace the root/);
-  assert.match(await refusal([{ path: "h", type: "1", linkPath: "/etc/passwd" }]), /not in the layer/);
-  assert.match(await refusal([{ path: "h", type: "1", linkPath: "../../../../etc/passwd" }]), /not in the layer/);
+  assert.match(
+    await refusal([{ path: "h", type: "1", linkPath: "/etc/passwd" }]),
+    /does not appear earlier in the layer/,
+  );
+  assert.match(
+    await refusal([{ path: "h", type: "1", linkPath: "../../../../etc/passwd" }]),
+    /does not appear earlier in the layer/,
+  );
   assert.match(
     await refusal([
       { path: "d", type: "5" },
@@ -312,10 +321,10 @@ test("what can only be meant as an attack or a mistake is refused", async () => 
   );
   assert.match(await refusal([{ path: "h", type: "1", linkPath: "/" }]), /hardlink to the root/);
   assert.match(await refusal([{ path: "h" }, { path: "h", type: "1", linkPath: "./h" }]), /itself/);
-  assert.match(await refusal([{ path: "f" }, { path: "f/below" }]), /no directory there/);
+  assert.match(await refusal([{ path: "f" }, { path: "f/below" }]), /parent path .* is not a directory/);
   assert.match(
     await refusal([{ path: "loop", type: "2", linkPath: "loop" }, { path: "loop/x" }]),
-    /no directory there/,
+    /parent path .* is not a directory/,
   );
   assert.match(await refusal([{ path: "d/.wh.." }]), /whiteout/);
 });

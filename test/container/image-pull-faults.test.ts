@@ -47,7 +47,7 @@ test("an image that is not what it says is refused, and nothing of it stays", as
     [({ layers }) => ({ layers: layers.map((layer) => ({ ...layer, size: 1e18 })) }), /how long|longer than/],
     [({ layers }) => ({ layers: layers.map((layer) => ({ ...layer, size: -1 })) }), /does not say how long/],
     [({ layers }) => ({ layers: layers.slice(1) }), /1 layers, but its configuration names 2/],
-    [({ layers }) => ({ layers: [...layers].reverse() }), /holds other data than its name says/],
+    [({ layers }) => ({ layers: [...layers].reverse() }), /digest mismatch for layer/],
     [({ config }) => ({ config: { ...config, mediaType: "application/vnd.oci.empty.v1+json" } }), /no image to run/],
     [({ layers }) => ({ config: { ...layers[0], mediaType: OCI.config } }), /is not JSON/],
     [
@@ -73,7 +73,7 @@ test("an image that is not what it says is refused, and nothing of it stays", as
         const hostile = registry.add(gzipSync(layerOf("cut").subarray(0, 700)), OCI.layer);
         return { layers: [layers[0], hostile] };
       },
-      /ends in the middle|other data/,
+      /truncated in the middle|digest mismatch for layer/,
     ],
   ];
   for (const [change, words] of cases) {

@@ -181,7 +181,7 @@ test("a root file system is imported with its changes", async () => {
   assert.equal(layerFolders(dir).length, 1, "the same file system is kept once");
   await refused(statuses(store.importTar({ ...options, reference: "A" }, pieces(base), signal)), /lowercase/);
   await refused(statuses(store.importTar(options, pieces(Buffer.alloc(0)), signal)), /empty/);
-  await refused(statuses(store.importTar(options, pieces(Buffer.alloc(3000, "x")), signal)), /tar archive is damaged/);
+  await refused(statuses(store.importTar(options, pieces(Buffer.alloc(3000, "x")), signal)), /invalid tar archive/);
   assertClean(dir);
 });
 

@@ -54,7 +54,7 @@ test("a folder that carries no overlays is named with the fix", { timeout: 30_00
   const checks = await checkKernel(AbortSignal.timeout(20_000), { dir: "/proc" });
   const overlay = checks.find(({ name }) => name === "overlayfs");
   assert.equal(overlay?.ok, false);
-  assert.match(overlay.detail, /nothing can be written to \/proc .*; choose a folder/);
+  assert.match(overlay.detail, /cannot write to \/proc .*; use a directory/);
 });
 
 test("who is not root is told so and nothing is tried", { timeout: 30_000 }, () => {

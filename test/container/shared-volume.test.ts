@@ -114,7 +114,7 @@ test("a share that has no room for the lease is used, and what a dead node left 
 describe("when the node that fills a share stops midway", { concurrency: true }, () => {
   test("the others take over from one that died", async () => {
     const share = makeShare("died");
-    const first = assert.rejects(start(share, "/site"), /ended early/);
+    const first = assert.rejects(start(share, "/site"), /exited unexpectedly/);
     process.kill((await fillerOf(share))[0], "SIGKILL");
     await first;
     assert.deepEqual(await Promise.all([start(share, "/site"), start(share, "/site")]), [FILES, FILES]);

@@ -48,7 +48,7 @@ test("a command that cannot be run is refused with its reason", async () => {
   });
   await assert.rejects(execIn(long.container, ["true"], { user: "eve" }), /unable to find user eve/);
   await assert.rejects(execIn(long.container, ["true"], { cwd: "/nope" }), /working directory \/nope: no such file/);
-  await assert.rejects(execIn(long.container, ["a\0b"]), /holds a NUL byte/);
+  await assert.rejects(execIn(long.container, ["a\0b"]), /contains a NUL byte/);
 });
 
 test("input reaches a command whole and ends when it is ended", async () => {

@@ -28,7 +28,7 @@ test("patience ends, and the container goes on", async () => {
   const session = await container.attach({ stdin: false, patienceMs: 1 }, bound());
   await container.start(bound());
   assert.equal((await container.wait(bound())).code, 0);
-  await assert.rejects(session.wait(), /cut off/);
+  await assert.rejects(session.wait(), /session was disconnected/);
 });
 
 test("the first process's terminal is resized", async () => {

@@ -148,7 +148,7 @@ test("a folder of a volume is mounted alone, and no link in it leads to anything
   symlinkSync("../../data-1/_data", join(tree, "other"));
   assert.equal(await run(taskOf("grep inner /sub/file", below("inside"))), 0);
   for (const path of ["absolute", "other"])
-    await assert.rejects(run(taskOf("true", below(path))), { message: new RegExp(`${path} leads out of the volume`) });
+    await assert.rejects(run(taskOf("true", below(path))), { message: new RegExp(`${path} is outside the volume`) });
   await assert.rejects(run(taskOf("true", below("nowhere"))), { message: /nowhere in the volume: no such file/ });
   assert.deepEqual(readdirSync(join(dir, ".users")), []);
 });
@@ -159,7 +159,9 @@ test("a task whose volume cannot be had fails with the reason, and leaves nothin
   await assert.rejects(run(taskOf("true", [bad])), { message: /"w1\/x" includes invalid characters/ });
   const file = mount("", "/etc/passwd");
   const failed = taskOf("true", [file]);
-  await assert.rejects(run(failed), { message: /\/etc\/passwd is a file in the image, and a volume is a folder/ });
+  await assert.rejects(run(failed), {
+    message: /\/etc\/passwd is a file in the image, but a volume must be a directory/,
+  });
   assert.equal(node.volumes.list().length, before);
   assert.equal(existsSync(join(bed.base, "containers", containerIdOf(failed.id))), false);
 });

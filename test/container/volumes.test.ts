@@ -269,7 +269,7 @@ test("a volume of another file system is mounted while it is used, and what lies
   await (await open("mounts")).remove("host", bound());
   assert.ok(existsSync(join(host, "precious")));
   await assert.rejects(hold(again, "d", use("server", { options: { type: "nosuchfs", device: "x" } })), {
-    message: /failed to mount local volume server: this machine's kernel has no file system nosuchfs/,
+    message: /failed to mount local volume server: the kernel does not support file system nosuchfs/,
   });
 });
 

@@ -17,7 +17,7 @@ const REFUSALS: Readonly<Record<string, RegExp>> = {
   "10": /invalid reference format/,
   "11": /invalid buildargs/,
   "12": /open Dockerfile: no such file/,
-  "13": /tar archive is damaged/,
+  "13": /invalid tar archive/,
   "14": /target stage "zz" could not be found/,
   "15": /invalid version "3"/,
 };

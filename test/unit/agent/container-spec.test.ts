@@ -117,7 +117,7 @@ test("capabilities decide the system call filter too", () => {
       (rule) => rule.action === "SCMP_ACT_ALLOW" && rule.args === undefined && rule.names.includes(name),
     );
   assert.ok(allows(admin, "mount") && !allows(plain, "mount"));
-  refuses({ container: { capabilityAdd: ["FLY"] } }, /no capability "FLY"/);
+  refuses({ container: { capabilityAdd: ["FLY"] } }, /unknown capability "FLY"/);
 });
 
 test("ulimits become rlimits, and an unknown one is refused with the known ones", () => {

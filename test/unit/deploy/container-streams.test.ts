@@ -71,7 +71,7 @@ test("what is packed unpacks the same, and no archive writes beside its destinat
   ])
     await assert.rejects(unpack(Readable.from([writeTar([top, member])]), to), /lies outside|cannot overwrite/);
   const cutOff = writeTar([top, { path: "top/twin", data: Buffer.alloc(9_000) }]).subarray(0, 2_000);
-  await assert.rejects(unpack(Readable.from([cutOff]), to), /damaged/);
+  await assert.rejects(unpack(Readable.from([cutOff]), to), /invalid tar archive/);
   assert.equal(fs.readFileSync(`${to.path}/twin`, "utf8"), "kept");
   assert.deepEqual(
     [fs.readdirSync(dir), fs.readdirSync(to.path)],

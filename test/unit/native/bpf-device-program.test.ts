@@ -95,7 +95,7 @@ test("no rules mean no devices", () => {
 test("an access that is not r, w or m is refused, and so are rules without end", () => {
   assert.throws(
     () => compileDeviceRules([{ allow: true, access: "x" }]),
-    (error) => isSwarmError(error, "InvalidArgument") && error.message.includes("r, w and m"),
+    (error) => isSwarmError(error, "InvalidArgument") && error.message.includes("r, w or m"),
   );
   const many = Array.from({ length: 2000 }, () => ({ allow: true, type: "c", major: 1, minor: 3 }) as const);
   assert.throws(

@@ -47,7 +47,7 @@ test("gzip of several members and zstd of several frames are read to their end",
 async function isDamaged(bytes: Uint8Array, what: string): Promise<void> {
   await assert.rejects(plain(bytes), (error) => {
     assert.ok(isSwarmError(error, "InvalidArgument"), `${what}: ${String(error)}`);
-    assert.match(error.message, /data is damaged or cut off/);
+    assert.match(error.message, /corrupt or truncated \w+ data/);
     return true;
   });
 }

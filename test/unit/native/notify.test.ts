@@ -55,5 +55,5 @@ test("a socket that is not there, or can be none, is refused by its name", () =>
     /cannot send to the socket \/nowhere\/notify: .*ENOENT/,
   );
   for (const name of ["vsock:2:1", "notify", "@", `/${"x".repeat(107)}`, `@${"x".repeat(108)}`])
-    assert.throws(() => sendNotice(name, "READY=1"), { code: "InvalidArgument", message: /names no unix socket/ });
+    assert.throws(() => sendNotice(name, "READY=1"), { code: "InvalidArgument", message: /invalid unix socket/ });
 });

@@ -92,7 +92,7 @@ test("records read back as they were written, whatever the fields hold", () => {
 test("a field with a NUL byte and a plan over 4 MiB are refused", () => {
   assert.throws(() => new PlanWriter().add("ARG", "a\0b"), {
     code: "InvalidArgument",
-    message: /arg .* holds a NUL byte/,
+    message: /arg .* contains a NUL byte/,
   });
   assert.throws(() => new PlanWriter().add("ARG", "x".repeat(5_000_000)).finish(), { code: "ResourceExhausted" });
 });
@@ -168,7 +168,7 @@ test("what the shim cannot do is refused with a sentence", () => {
   const namespaces = (...list: RuntimeSpec["linux"]["namespaces"]): Partial<RuntimeSpec> => {
     return { linux: { ...SPEC.linux, namespaces: list } };
   };
-  refused(namespaces({ type: "pid" }), /mount namespace of its own/);
+  refused(namespaces({ type: "pid" }), /its own mount namespace/);
   refused(namespaces({ type: "mount" }, { type: "user" }), /user namespaces/);
   refused(namespaces({ type: "mount", path: "/p" }), /cannot join the mount namespace \/p/);
   refused({ mounts: [{ destination: "x", type: "tmpfs" }] }, /"x" is not an absolute path/);
@@ -177,8 +177,11 @@ test("what the shim cannot do is refused with a sentence", () => {
     { mounts: [{ destination: "/x", type: "bind", source: "/s", options: ["zebra"] }] },
     /unknown options: zebra/,
   );
-  refused({ linux: { ...SPEC.linux, sysctl: { "../x": "1" } } }, /no name of a sysctl/);
-  refused({ process: { ...SPEC.process, rlimits: [{ type: "RLIMIT_X", soft: 1, hard: 1 }] } }, /no resource limit/);
+  refused({ linux: { ...SPEC.linux, sysctl: { "../x": "1" } } }, /invalid sysctl name/);
+  refused(
+    { process: { ...SPEC.process, rlimits: [{ type: "RLIMIT_X", soft: 1, hard: 1 }] } },
+    /unknown resource limit/,
+  );
 });
 
 test("the plan of an exec says only what differs from the container", () => {

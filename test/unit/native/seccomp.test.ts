@@ -214,7 +214,7 @@ test("what a filter cannot do is refused by a sentence", () => {
     syscalls: [{ names: ["read"], action: "SCMP_ACT_ALLOW", args }],
   });
   const cases: readonly (readonly [SpecSeccomp, string, RegExp])[] = [
-    [bad([{ index: 6, value: 0, op: "SCMP_CMP_EQ" }]), "x64", /arguments 0 to 5/],
+    [bad([{ index: 6, value: 0, op: "SCMP_CMP_EQ" }]), "x64", /argument index 6: must be 0 to 5/],
     [bad([{ index: 0, value: -1, op: "SCMP_CMP_EQ" }]), "x64", /whole number/],
     [bad([]), "mips", /mips/],
     [bad(Array.from({ length: 3000 }, (_, value) => ({ index: 0, value, op: "SCMP_CMP_EQ" }) as const)), "x64", /4096/],

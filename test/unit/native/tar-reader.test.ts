@@ -261,7 +261,11 @@ test("an archive that is cut off anywhere but between entries is refused, with t
   const archive = Buffer.concat([first, ...memberBlocks({ path: "b", data: Buffer.alloc(600), pax: { uid: "1" } })]);
   for (let end = 1; end < archive.length; end++) {
     if (end === first.length) assert.equal(read(archive.subarray(0, end)).length, 1);
-    else assert.match(refusal(archive.subarray(0, end)), new RegExp(`damaged at byte ${end}: it ends in the middle`));
+    else
+      assert.match(
+        refusal(archive.subarray(0, end)),
+        new RegExp(`invalid tar archive at byte ${end}: truncated in the middle`),
+      );
   }
   assert.equal(read(archive).length, 2);
 });
@@ -275,28 +279,25 @@ test("damaged headers are refused, saying what is wrong and where", () => {
   const extended = (body: string): Buffer =>
     Buffer.concat([...memberBlocks({ path: "x", type: "x", data: Buffer.from(body) }), END]);
   const cases: readonly (readonly [Buffer, RegExp])[] = [
-    [Buffer.alloc(2048, "no tar at all"), /byte 0: (the checksum|.*not a number)/],
-    [bad((block) => block.write("9", 126, "latin1")), /byte 512: the size of an entry is not a number/],
-    [bad((block) => block.write("Q", 156, "latin1")), /byte 512: "a" is of an unknown type "Q"/],
-    [bad((block) => block.fill(0xff, 124, 136)), /byte 512: a size is negative/],
-    [bad((block) => block.fill(0, 0, 100)), /an entry has no name/],
+    [Buffer.alloc(2048, "no tar at all"), /byte 0: (bad header checksum|.*not a number)/],
+    [bad((block) => block.write("9", 126, "latin1")), /byte 512: size field is not a number/],
+    [bad((block) => block.write("Q", 156, "latin1")), /byte 512: "a" has unknown type "Q"/],
+    [bad((block) => block.fill(0xff, 124, 136)), /byte 512: negative size/],
+    [bad((block) => block.fill(0, 0, 100)), /entry has no name/],
     [bad((block) => block.fill(0xff, 108, 116)), /user or group id is out of range/],
-    [bad((block) => block.fill(0x7f, 108, 116).writeUInt8(0xbf, 108)), /user id of an entry is out of range/],
-    [extended("5 a=b\n"), /wrong length/],
-    [extended("999 path=b\n"), /wrong length/],
-    [extended("0 path=b\n"), /wrong length/],
-    [extended("4 =\n"), /wrong length|no key/],
+    [bad((block) => block.fill(0x7f, 108, 116).writeUInt8(0xbf, 108)), /user id field is out of range/],
+    [extended("5 a=b\n"), /invalid length/],
+    [extended("999 path=b\n"), /invalid length/],
+    [extended("0 path=b\n"), /invalid length/],
+    [extended("4 =\n"), /invalid length|no key/],
     [extended("6 =ab\n"), /no key/],
-    [extended("6 a=b\nx"), /wrong length/],
-    [extended("7 ab=c\n"), /describes nothing/],
-    [
-      Buffer.concat([...memberBlocks({ path: "a", pax: { uid: "x" } }), END]),
-      /"uid" of an extended header is not a number/,
-    ],
+    [extended("6 a=b\nx"), /invalid length/],
+    [extended("7 ab=c\n"), /is not followed by an entry/],
+    [Buffer.concat([...memberBlocks({ path: "a", pax: { uid: "x" } }), END]), /extended header "uid" is not a number/],
     [Buffer.concat([...memberBlocks({ path: "a", pax: { size: "-1" } }), END]), /"size"/],
     [Buffer.concat([...memberBlocks({ path: "a", pax: { mtime: "soon" } }), END]), /"mtime"/],
     [Buffer.concat([...memberBlocks({ path: "a", pax: { path: "a\0b" } }), END]), /"path".*NUL/],
-    [Buffer.concat([Buffer.alloc(512), ...memberBlocks({ path: "a" })]), /empty block is followed/],
+    [Buffer.concat([Buffer.alloc(512), ...memberBlocks({ path: "a" })]), /data after an empty block/],
     [writeTar([{ path: "c", type: "3", deviceMajor: 0o20000 }]), /device number/],
   ];
   for (const [archive, words] of cases) assert.match(refusal(archive), words);
@@ -310,14 +311,14 @@ test("bad maps of sparse files are refused", () => {
       { path: "s", data: padded(Buffer.from(map)), pax: { "GNU.sparse.major": "1", "GNU.sparse.realsize": "100" } },
     ]);
   assert.match(refusal(one("50,5,10,5")), /out of order/);
-  assert.match(refusal(one("0,5,96,5")), /beyond its end/);
-  assert.match(refusal(one("0,5")), /does not match its data/);
-  assert.match(refusal(one("0,5,7")), /half a piece/);
-  assert.match(refusal(one("0,x")), /not made of numbers/);
-  assert.match(refusal(one("0,99999999999999999")), /not made of numbers/);
-  assert.match(refusal(text("1\n0\n")), /cut off|not made of numbers/);
-  assert.match(refusal(text("999999999\n")), /too many pieces/);
-  assert.match(refusal(text("a".repeat(100))), /not made of numbers/);
+  assert.match(refusal(one("0,5,96,5")), /past the end of the file/);
+  assert.match(refusal(one("0,5")), /does not match the file's data/);
+  assert.match(refusal(one("0,5,7")), /incomplete region/);
+  assert.match(refusal(one("0,x")), /invalid number/);
+  assert.match(refusal(one("0,99999999999999999")), /invalid number/);
+  assert.match(refusal(text("1\n0\n")), /truncated|invalid number/);
+  assert.match(refusal(text("999999999\n")), /too many regions/);
+  assert.match(refusal(text("a".repeat(100))), /invalid number/);
 });
 
 test("an archive beyond a bound is refused as soon as it is", () => {
@@ -329,7 +330,7 @@ test("an archive beyond a bound is refused as soon as it is", () => {
   const sparse = writeTar([
     { path: "a", data: Buffer.from("ab"), pax: { "GNU.sparse.map": "0,1,5,1", "GNU.sparse.size": "6" } },
   ]);
-  assert.match(refusal(sparse, { limits }), /too many pieces/);
+  assert.match(refusal(sparse, { limits }), /too many regions/);
 });
 
 test("whatever the bytes, the reader tells entries or throws SwarmError", () => {
