@@ -43,7 +43,7 @@ const SCHEDULE_ROWS = {
   expression: {
     type: "cron",
     flag: "--schedule <string>",
-    help: 'When a job runs, as cron writes it ("*/5 * * * *", "@daily"); empty for once, now',
+    help: 'Cron schedule for the job (e.g. "*/5 * * * *", "@daily"); if empty, the job runs once, immediately',
     docker: "parent",
     outputOnly: true,
     compose: "x-tsswarm.schedule",
@@ -52,7 +52,7 @@ const SCHEDULE_ROWS = {
   timeZone: {
     type: "timeZone",
     flag: "--schedule-time-zone <string>",
-    help: "Time zone of the schedule, as IANA names it (default UTC)",
+    help: "IANA time zone of the schedule (default UTC)",
     docker: "parent",
     outputOnly: true,
     compose: "x-tsswarm.schedule_time_zone",
@@ -61,7 +61,7 @@ const SCHEDULE_ROWS = {
   concurrency: {
     type: "concurrency",
     flag: "--concurrency-policy <string>",
-    help: 'When a run is due and the one before it has not ended ("forbid", "replace", "allow") (default "forbid")',
+    help: 'Action when a run is due while the previous one is still running ("forbid", "replace", "allow") (default "forbid")',
     docker: "parent",
     outputOnly: true,
     compose: "x-tsswarm.concurrency_policy",
@@ -88,7 +88,7 @@ export const SCHEDULE: Section<CronSchedule, typeof SCHEDULE_ROWS> = {
   set: (spec, change, name = "") => {
     const before = scheduleOf(spec);
     if (change.expression === undefined && before === undefined) {
-      const fix = `give one with ${name.startsWith("--") ? "--schedule" : "the key schedule"}`;
+      const fix = `set one with ${name.startsWith("--") ? "--schedule" : "the key schedule"}`;
       throw new SwarmError("FailedPrecondition", `${name} can only be used with a schedule: ${fix}`);
     }
     if (!isJob(spec)) throw wrongMode(name, "replicated-job or global-job");

@@ -24,8 +24,8 @@ const PLACEMENT_ROWS = {
   platforms: {
     type: "platforms",
     flag: "--platform <list>",
-    help: "Platform that nodes must have (os/arch)",
-    item: "a platform that nodes may have (os/arch)",
+    help: "Only run tasks on nodes with one of these platforms (os/arch)",
+    item: "an allowed node platform (os/arch)",
     docker: "custom",
     compose: "x-tsswarm.platform",
     pretty: "Platforms",
@@ -35,7 +35,7 @@ const PLACEMENT_ROWS = {
   strategy: {
     type: "strategy",
     flag: "--strategy <string>",
-    help: 'How tasks are placed on nodes ("spread", "binpack") (default "spread")',
+    help: 'Placement strategy ("spread", "binpack") (default "spread")',
     docker: "Strategy",
     outputOnly: true,
     compose: "x-tsswarm.strategy",
@@ -44,8 +44,8 @@ const PLACEMENT_ROWS = {
   affinities: {
     type: "affinities",
     flag: "--affinity <list>",
-    help: "Services wanted beside it, or not (service==NAME, service!=NAME, service.labels.KEY==VALUE)",
-    item: "a service wanted beside it, or not (service==NAME, service!=NAME)",
+    help: "Place tasks on nodes that run, or do not run, another service (service==NAME, service!=NAME, service.labels.KEY==VALUE)",
+    item: "an affinity rule (service==NAME, service!=NAME)",
     docker: "Affinities",
     outputOnly: true,
     compose: "x-tsswarm.affinity",

@@ -48,7 +48,7 @@ const RESERVATIONS_ROWS = {
   memoryBytes: {
     type: "bytes",
     flag: "--reserve-memory <bytes>",
-    help: "Reserve Memory",
+    help: "Reserve memory (e.g. 512m, 2g)",
     docker: "MemoryBytes",
     compose: "custom",
     pretty: "Memory",

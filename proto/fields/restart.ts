@@ -43,7 +43,7 @@ const RESTART_ROWS = {
   maxDelayMs: {
     type: "duration",
     flag: "--restart-max-delay <duration>",
-    help: "Longest delay that repeated failures lead to (ns|us|ms|s|m|h) (default 5m)",
+    help: "Maximum delay between restart attempts after repeated failures (ns|us|ms|s|m|h) (default 5m)",
     docker: "MaxDelay",
     outputOnly: true,
     compose: "x-tsswarm.restart_max_delay",

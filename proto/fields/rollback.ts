@@ -63,7 +63,7 @@ const ROLLBACK_ROWS = {
     type: "duration",
     default: "progressDeadlineMs",
     flag: "--rollback-progress-deadline <duration>",
-    help: "A task that does not run after this time fails the rollback (ns|us|ms|s|m|h); 0 to wait for ever (default 10m)",
+    help: "Time for a task to start running before it counts as a rollback failure (ns|us|ms|s|m|h) (0 for no deadline) (default 10m)",
     docker: "ProgressDeadline",
     outputOnly: true,
     compose: "x-tsswarm.rollback_progress_deadline",

@@ -23,7 +23,7 @@ const SERVICE_ROWS = {
   onDisconnect: {
     type: "disconnectPolicy",
     flag: "--on-disconnect <string>",
-    help: 'Tasks of a node that is down ("replace", "keep", "replace-after=DURATION") (default "replace")',
+    help: 'Action for the tasks of a node that is down ("replace", "keep", "replace-after=DURATION") (default "replace")',
     docker: "custom",
     outputOnly: true,
     compose: "x-tsswarm.on_disconnect",
@@ -32,7 +32,7 @@ const SERVICE_ROWS = {
   onVolumeUnavailable: {
     type: "volumePolicy",
     flag: "--on-volume-unavailable <string>",
-    help: 'What a task does when the node with its volume is unavailable ("wait", "empty", or "default" for the cluster\'s setting)',
+    help: 'Action when the node that holds a task\'s volume is unavailable ("wait", "empty", or "default" for the cluster setting)',
     docker: "custom",
     outputOnly: true,
     compose: "x-tsswarm.on_volume_unavailable",
@@ -42,7 +42,7 @@ const SERVICE_ROWS = {
     type: "integer",
     range: [0, 100_000],
     flag: "--min-available <uint>",
-    help: "Tasks that run on while others are moved stop-first (default: all but one batch of an update)",
+    help: "Minimum number of tasks to keep running during a drain or rebalance (default: all, or all but one update batch for stop-first moves)",
     docker: "MinAvailable",
     outputOnly: true,
     compose: "x-tsswarm.min_available",
@@ -51,7 +51,7 @@ const SERVICE_ROWS = {
   rebalance: {
     type: "rebalancePolicy",
     flag: "--rebalance <string>",
-    help: 'Move tasks to nodes that have fewer without being asked ("off", "auto", "auto=MOVES" a minute) (default "off")',
+    help: 'Automatically move tasks to nodes that have fewer ("off", "auto", or "auto=MOVES" per minute) (default "off")',
     docker: "custom",
     outputOnly: true,
     compose: "x-tsswarm.rebalance",

@@ -25,7 +25,7 @@ export function setValue(empty: object, message: object, key: string): unknown {
   return isEmpty || value === Reflect.get(empty, key) ? undefined : value;
 }
 
-/** The entries that have a value, laid over `base`. */
+/** Returns `base` with the entries that have a value applied to it. */
 export function withValues<Message>(base: Message, values: readonly (readonly [string, unknown])[]): Message {
   return { ...base, ...Object.fromEntries(values.filter(([, value]) => value !== undefined)) };
 }

@@ -26,7 +26,7 @@ type FlagColumn =
     };
 
 interface Columns<Key> {
-  /** The key in the section's object of Docker's JSON. Dots lead into nested objects. */
+  /** The key in the section's object of Docker's JSON. Dots separate nested keys. */
   readonly docker: Key;
   /** `inspect` shows the key but Docker's API does not read it, so an update through that API keeps the stored value. */
   readonly outputOnly?: true;

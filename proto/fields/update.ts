@@ -63,7 +63,7 @@ const UPDATE_ROWS = {
     type: "duration",
     default: "progressDeadlineMs",
     flag: "--update-progress-deadline <duration>",
-    help: "A task that does not run after this time fails the update (ns|us|ms|s|m|h); 0 to wait for ever (default 10m)",
+    help: "Time for a task to start running before it counts as an update failure (ns|us|ms|s|m|h) (0 for no deadline) (default 10m)",
     docker: "ProgressDeadline",
     outputOnly: true,
     compose: "x-tsswarm.update_progress_deadline",

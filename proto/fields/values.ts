@@ -59,18 +59,21 @@ export type TypeFor<Value> = {
 
 export interface ValueOptions {
   readonly type: TypeName;
-  /** Of an integer or a duration. The front ends and the managers all enforce it. See `rangeOf` for the defaults. */
+  /**
+   * The limits of an integer or a duration. The front ends and the managers all enforce them. See `rangeOf` for the
+   * defaults.
+   */
   readonly range?: readonly [min: number, max: number];
 }
 
 /** For a list, the functions handle one item. */
 export interface ValueType<Item = unknown> {
   readonly isList?: true;
-  /** Of an enumeration. */
+  /** The allowed values of an enumeration. */
   readonly words?: Readonly<Record<string, Item>>;
   /** `name` is the flag or key. Throws InvalidArgument. */
   parse(text: string, name: string, row: ValueOptions): Item;
-  /** A check that the managers make too. Stack files run it early, while the line is still known. */
+  /** A check that the managers also run. Stack files run it early, while the line number is still known. */
   check?(value: Item, row: ValueOptions): void;
   print(value: Item): string;
 }

@@ -53,7 +53,7 @@ test("who publishes a port that a program of a node has is told where that is", 
   ]);
   try {
     const said = async (...words: readonly string[]): Promise<string> => (await lab.tsswarm("m1", words)).stderr;
-    const note = /WARNING: port 8081\/tcp of service shop is not led to it on w1: a program there listens on it/;
+    const note = /WARNING: port 8081\/tcp is already in use on w1, so service shop is not published there/;
     await eventually(async () => {
       const { stdout } = await lab.on("w1", ["ss", "-Hltn", "sport = :8081"]);
       return stdout === "" ? undefined : true;

@@ -148,7 +148,7 @@ test("a removed service leaves no series and no open file", async () => {
 
 test("who publishes the port of the metrics is warned, and they keep it", async () => {
   await lab.create("clash", "--publish=9323:80", "tsswarm/demo:1");
-  const warning = "port 9323/tcp of service clash is not led to it on m1, m2, w1";
+  const warning = "port 9323/tcp is already in use on m1, m2, w1, so service clash is not published there";
   await eventually(
     async () => (await lab.tsswarm("m1", ["service", "ps", "clash"])).stderr.includes(warning) || undefined,
   );

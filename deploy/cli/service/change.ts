@@ -1,4 +1,4 @@
-// A change of a service, made from what it is now.
+// Updates a service based on its current spec, and retries if another client updates it first.
 
 import { type UpdateServiceResponse, UpdateServiceRequest } from "../../../proto/gen/control.ts";
 import { type WholeService, wholeService } from "../../../proto/model/objects.ts";
@@ -11,7 +11,7 @@ type Change = (
   Partial<Pick<UpdateServiceRequest, "spec" | "rollbackTo" | "canary" | "imageResolved" | "imageVolumes" | "login">>
 >;
 
-/** Throws OutOfSequence when others write faster. */
+/** Throws OutOfSequence if every attempt loses to a concurrent update. */
 export async function changeService(context: Context, ref: string, change: Change): Promise<UpdateServiceResponse> {
   const { signal } = context;
   const control = await context.control();

@@ -1,5 +1,4 @@
-// What a job looks like to someone who waits for it: how much of its newest run is complete. A job with a schedule is not waited for.
-// Pure.
+// Computes the progress of a job's latest run. The CLI does not wait for scheduled jobs. Pure.
 
 import type { JobStatus } from "../../../proto/gen/objects.ts";
 import type { WholeService, WholeTask } from "../../../proto/model/objects.ts";
@@ -13,13 +12,13 @@ export function jobPicture(service: WholeService, tasks: readonly WholeTask[], s
   if (jobStatus === undefined || jobStatus.specVersion !== service.specVersion) return unbegun({ kind: "waiting" });
   if (scheduleOf(spec) !== undefined) return unbegun({ kind: "complete", message: scheduleText(jobStatus) });
   if (jobStatus.halted)
-    return unbegun({ kind: "complete", message: "job stopped by the rollback of its stack: --force runs it again" });
+    return unbegun({ kind: "complete", message: "job was stopped by a stack rollback: use --force to run it again" });
   const places = placesOf(tasks.filter((task) => task.jobIteration === jobStatus.iteration));
-  // A global job is to end on every node that it has begun on: its tasks are made at once.
+  // A global job's tasks are all created at once, so the nodes that have one give the total.
   if (isGlobal(spec) && places.size === 0) return unbegun({ kind: "waiting" });
   const total = completionsOf(spec) ?? places.size;
   const states = [...places.values()].map((there) => there.map(({ status }) => status.state));
-  // It may have done more before it was asked for less.
+  // More tasks than the total may be complete if the job was scaled down.
   const complete = Math.min(total, states.filter((there) => there.includes(TaskState.COMPLETE)).length);
   const active = states.filter((there) => there.some((state) => !isEnded(state))).length;
   const standing = `${String(complete).padStart(String(total).length)} out of ${total} complete`;

@@ -1,5 +1,5 @@
-// What a service's tasks look like to someone who waits for it, and when the waiting is over. Pure; progress.ts feeds it
-// with changes and draws it. Jobs are convergence-job.ts's.
+// Computes a service's progress from its tasks and decides when to stop waiting. Pure: progress.ts supplies the changes
+// and draws the result. Jobs are handled in convergence-job.ts.
 
 import type { WholeService, WholeTask } from "../../../proto/model/objects.ts";
 import { isJob, replicasOf } from "../../../proto/model/service-mode.ts";
@@ -10,21 +10,21 @@ import { isStandby, volumeObstacleOf } from "../../../proto/model/volume-wait.ts
 import { jobPicture } from "./convergence-job.ts";
 import { type Outcome, type Picture, type Places, failureOf, placeOf, placesOf, slotViews } from "./picture.ts";
 
-/** Tasks of one slot that ended well, since the waiting began, that are reason enough to give up. */
+/** The wait fails once this many tasks of one slot have exited successfully since it began. */
 const ENDS_MAX = 3;
 
-/** The service and its tasks as they are, for someone who began to wait at `sinceMs`. */
+/** `sinceMs` is when the wait began. */
 export function picture(service: WholeService, tasks: readonly WholeTask[], sinceMs: number): Picture {
   if (isJob(service.spec)) return jobPicture(service, tasks, sinceMs);
   const replicas = replicasOf(service.spec);
   const wanted = replicas ?? nodesWanted(tasks);
   const places = placesOf(tasks.filter((task) => task.specVersion === service.specVersion));
-  // A task with a standby is about to be replaced, or is on a node that is down and only counts as running.
+  // A task with a standby is about to be replaced, or its node is down and its running state is stale.
   const unsettled = new Set(
     tasks.filter((task) => isStandby(task) || volumeObstacleOf(task) !== undefined).map(placeOf),
   );
   const running = [...places].filter(([place, there]) => there.some(isUp) && !unsettled.has(place)).length;
-  // Tasks of nodes are made at once on all of them; before that nobody knows how many nodes there are.
+  // A global service's tasks are all created at once. Until then the number of nodes is unknown.
   const isUnmade = replicas === undefined && wanted === 0;
   const standing = isUnmade ? "waiting for new tasks" : `${running} out of ${wanted} tasks`;
   const isBack = isUnderWay(service.updateStatus) && isRollback(service.updateStatus);
@@ -40,7 +40,7 @@ export function picture(service: WholeService, tasks: readonly WholeTask[], sinc
   };
 }
 
-/** Nodes that are to have a task, of the newest spec or of an earlier one. */
+/** Counts the nodes that should have a task, of any spec version. */
 function nodesWanted(tasks: readonly WholeTask[]): number {
   return new Set(tasks.filter((task) => wantsToRun(task.desiredState)).map(placeOf)).size;
 }
@@ -69,29 +69,29 @@ function outcomeOf(facts: {
   if (ends !== undefined) return { kind: "failed", reason: ends };
   if (isThere) return { kind: "converged", isOver };
   if (update !== undefined && leftSlotsOut(update) && update.completedAtMs >= sinceMs)
-    return { kind: "failed", reason: `${update.message}; "tsswarm why ${service.spec.name}" gives the reason` };
-  // What is too much of a failure is the update's to say.
+    return { kind: "failed", reason: `${update.message}; run "tsswarm why ${service.spec.name}" for details` };
+  // During an update, the update config decides how many failures are tolerated.
   const reason = isOver ? (failureOf(places, sinceMs) ?? endOf(places)) : undefined;
   return reason === undefined ? { kind: "waiting" } : { kind: "failed", reason };
 }
 
-/** One whose program ends well each time is started again for ever: it neither fails nor stays up. */
+/** Detects a process that always exits with status 0. It restarts forever without failing or staying up. */
 function endsAgain(places: Places, sinceMs: number): string | undefined {
   for (const there of places.values()) {
     const ended = there.filter(({ status }) => status.state === TaskState.COMPLETE && status.atMs >= sinceMs);
     const [last] = ended;
     if (last !== undefined && ended.length >= ENDS_MAX)
-      return `task ${taskName(last)} ends by itself each time it is started; for work that ends use --mode replicated-job`;
+      return `task ${taskName(last)} exits every time it is started; use --mode replicated-job for tasks that run to completion`;
   }
   return undefined;
 }
 
-/** A service is to run on; one whose program ends by itself, and may not start again, never will. */
+/** Detects a task that exited and will not be restarted, so the service can never converge. */
 function endOf(places: Places): string | undefined {
   for (const [last, ...others] of places.values()) {
     const isGone = ![last, ...others].some((task) => task !== undefined && wantsToRun(task.desiredState));
     if (isGone && last?.status.state === TaskState.COMPLETE)
-      return `task ${taskName(last)} has ended, and its restart policy does not start it again; for work that ends use --mode replicated-job`;
+      return `task ${taskName(last)} exited and its restart policy does not restart it; use --mode replicated-job for tasks that run to completion`;
   }
   return undefined;
 }

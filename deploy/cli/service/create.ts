@@ -18,7 +18,7 @@ import { imageVolumesOf, pinnedImage } from "./pinned-image.ts";
 import { showPlan } from "./plan.ts";
 import { converge } from "./progress.ts";
 
-/** The spec that a command line asks for. Pure but for --env-file. Throws InvalidArgument. */
+/** Builds the spec from the command line. Pure, except that it reads --env-file. Throws InvalidArgument. */
 export function createSpec(request: {
   readonly image: string;
   readonly args: readonly string[];
@@ -43,7 +43,7 @@ export async function createService(
 ): Promise<void> {
   const { given } = request;
   if (given["name"] === "")
-    throw new SwarmError("InvalidArgument", "--name must not be empty; leave it out for a name made up");
+    throw new SwarmError("InvalidArgument", "--name must not be empty; omit it to generate a name");
   const { spec: bare, warnings: ignored } = withSupportedLogs(createSpec({ ...request, shell: context.env }), given);
   for (const warning of ignored) warn(context, warning);
   await checkVolumePolicyKnown(context, [bare]);

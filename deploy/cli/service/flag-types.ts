@@ -1,4 +1,4 @@
-// The kinds of flags of `service create` and `service update`.
+// Types for the flags of `service create` and `service update`.
 
 import type { WholeServiceSpec } from "../../../proto/model/objects.ts";
 
@@ -14,7 +14,7 @@ export interface Flag {
   /** In commander's syntax: "--limit-cpu <decimal>". */
   readonly flag: string;
   readonly help: string;
-  /** The values that the shell completes. */
+  /** The values offered by shell completion. */
   readonly choices?: readonly string[] | undefined;
   readonly set: (spec: WholeServiceSpec, value: string) => WholeServiceSpec;
 }
@@ -26,7 +26,7 @@ export interface ListFlag<T = unknown> {
   readonly help: string;
   /** Names one item, with its article: "a published port". */
   readonly one: string;
-  /** What -rm takes, if that is not the whole item: "its target port". */
+  /** What the -rm flag takes, if not the complete item: "its target port". */
   readonly removedBy?: string;
   /** The value's type in the help. Default: "list". */
   readonly type?: string;
@@ -35,10 +35,10 @@ export interface ListFlag<T = unknown> {
   set(spec: WholeServiceSpec, items: readonly T[]): WholeServiceSpec;
   /** An item replaces an earlier one with the same key. */
   key(item: T): string;
-  /** Whether -rm's value names the item. By default the value is the key. */
+  /** Whether the value of the -rm flag refers to the item. By default, the value is compared with the key. */
   matches?(item: T, text: string): boolean;
   /** Tried when `matches` finds no item. */
   matchesElse?(item: T, text: string): boolean;
-  /** Throws InvalidArgument for a value that -rm cannot take. */
+  /** Throws InvalidArgument for an invalid value of the -rm flag. */
   checkRemoval?(text: string): void;
 }

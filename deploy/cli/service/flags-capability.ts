@@ -1,4 +1,4 @@
-// `--cap-add` and `--cap-drop`. At update each also takes back what the other said before, as docker's do.
+// `--cap-add` and `--cap-drop`. In an update, each also undoes an earlier use of the other, as in Docker.
 
 import type { Command } from "commander";
 import type { WholeTaskSpec } from "../../../proto/model/objects.ts";
@@ -6,7 +6,7 @@ import { collect } from "../options.ts";
 
 type Capabilities = Pick<WholeTaskSpec["container"], "capabilityAdd" | "capabilityDrop">;
 
-/** Forgets what was added, or dropped, before. */
+/** Clears the list of added or dropped capabilities. */
 const RESET = "RESET";
 const ALL = "ALL";
 
@@ -16,7 +16,7 @@ export function addCapabilityFlags(command: Command): Command {
     .option("--cap-drop <list>", "Drop Linux capabilities", collect);
 }
 
-/** What is added and dropped at once is added. */
+/** A capability that is both added and dropped is added. */
 export function changedCapabilities(
   before: Capabilities,
   change: { readonly add: readonly string[]; readonly drop: readonly string[] },
@@ -37,7 +37,7 @@ export function changedCapabilities(
   };
 }
 
-/** "net_admin" is CAP_NET_ADMIN. */
+/** Turns "net_admin" into "CAP_NET_ADMIN". */
 function fullName(text: string): string {
   const name = text.trim().toUpperCase();
   return [ALL, RESET].includes(name) || name.startsWith("CAP_") ? name : `CAP_${name}`;

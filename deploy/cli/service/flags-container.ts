@@ -36,14 +36,14 @@ export const HEALTH_CMD: Flag = {
 
 export const LIMIT_MEMORY: Flag = {
   flag: "--limit-memory <bytes>",
-  help: "Limit Memory",
+  help: "Memory limit (e.g. 512m, 2g)",
   set: (spec, value) => LIMITS.set(spec, withMemoryLimit(spec.task.limits, parseBytes(value))),
 };
 
 /** The spec stores memory and swap together, so this must be applied after --limit-memory. */
 export const MEMORY_SWAP: Flag = {
   flag: "--memory-swap <bytes>",
-  help: "Swap Bytes (-1 for unlimited, 0 for none; default as much as the memory limit)",
+  help: "Swap limit (-1 for unlimited, 0 for none) (default equal to the memory limit)",
   set: (spec, value) =>
     LIMITS.set(spec, { memorySwapBytes: value === "-1" ? -1 : spec.task.limits.memoryBytes + parseBytes(value) }),
 };
@@ -77,25 +77,25 @@ export function withSupportedLogs(
   return { spec: CONTAINER.set(spec, config), warnings: ignored.map(({ warning }) => warning) };
 }
 
-const NO_WINDOWS = "are for Windows containers, and all nodes run Linux";
+const NO_WINDOWS = "are only for Windows containers, and all nodes run Linux";
 
-/** Docker's flags for things that are not here, and why. */
+/** Docker's flags that tsswarm does not support, with the reason. */
 const ABSENT: Readonly<Record<string, string>> = {
   "--credential-spec <value>": `credential specs ${NO_WINDOWS}`,
   "--isolation <value>": `isolation modes ${NO_WINDOWS}`,
 };
 
 export function addContainerFlags(command: Command): Command {
-  // Commander takes the absence of a --no- flag for a choice, unless there is the flag itself.
+  // Commander defaults a --no- flag's option to true unless the positive flag is defined too.
   command.addOption(new Option("--healthcheck").hideHelp());
   command.option("--no-healthcheck", "Disable any container-specified HEALTHCHECK");
   command.addOption(new Option("--resolve-image").hideHelp());
   command.option("--no-resolve-image", "Do not query the registry to resolve image digest and supported platforms");
-  command.option("--with-registry-auth", "Give the nodes your login to the image's registry");
+  command.option("--with-registry-auth", "Send registry credentials to the nodes");
   return addAbsentFlags(command, ABSENT);
 }
 
-/** `--no-healthcheck`. Throws InvalidArgument beside flags of a check. */
+/** Applies `--no-healthcheck`. Throws InvalidArgument if it is combined with a --health-* flag. */
 export function withoutHealth(spec: WholeServiceSpec, given: Readonly<Record<string, unknown>>): WholeServiceSpec {
   if (given["healthcheck"] !== false) return spec;
   if (Object.keys(given).some((name) => name.startsWith("health") && name !== "healthcheck"))

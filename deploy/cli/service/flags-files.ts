@@ -12,12 +12,12 @@ export function fileFlag(noun: FileNoun): ListFlag<FileReference> {
     name: noun,
     type: noun,
     help: `Specify ${noun}s to expose to the service`,
-    one: `a ${noun} of a service`,
+    one: `a ${noun}`,
     removedBy: "its name",
     parse: (text) => [parseFileReference(text)],
     get: (spec) => spec.task.container[`${noun}s`],
     set: (spec, items) => CONTAINER.set(spec, { [`${noun}s`]: items }),
-    // Two at one target are left for the managers to refuse.
+    // References with the same target are kept, and the managers reject them.
     key: (reference) => `${reference.name.toLowerCase()}:${targetPath(noun, reference)}`,
     matches: ({ name }, text) => name.toLowerCase() === text.toLowerCase(),
   };
@@ -39,12 +39,12 @@ function partOf({ key, value }: { readonly key: string; readonly value: string }
   if (key === "source" || key === "src") return { name: value };
   if (key === "target" || key === "uid" || key === "gid") return { [key]: value };
   if (key === "mode") return { mode: modeOf(value) };
-  throw invalid(`invalid field '${key}': there are source, target, uid, gid and mode`);
+  throw invalid(`invalid field '${key}': valid fields are source, target, uid, gid and mode`);
 }
 
-/** As Docker reads it: octal after a 0, else decimal. */
+/** Octal with a leading 0, otherwise decimal, as in Docker. */
 function modeOf(text: string): number {
   const mode = /^(0o?[0-7]*|[1-9]\d*)$/.test(text) ? Number(text.replace(/^0o?/, "0o0")) : Infinity;
-  if (mode > 0o7777) throw invalid(`invalid mode specified: "${text}": it must be permission bits, as 0440`);
+  if (mode > 0o7777) throw invalid(`invalid mode specified: "${text}": it must be permission bits, such as 0440`);
   return mode;
 }

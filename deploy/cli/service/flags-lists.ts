@@ -25,7 +25,7 @@ export const MOUNTS: ListFlag<Mount> = {
   name: "mount",
   type: "mount",
   help: "Attach a filesystem mount to the service",
-  one: "a mount of a service",
+  one: "a mount",
   removedBy: "its target path",
   parse: (text) => [parseMount(text)],
   get: (spec) => spec.task.container.mounts,
@@ -37,14 +37,14 @@ export const PORTS: ListFlag<PortConfig> = {
   name: "publish",
   type: "port",
   short: "-p",
-  help: "Publish a port as a node port, on every node, or on those with tasks (mode=host)",
+  help: "Publish a port on every node, or only on nodes that run a task (mode=host)",
   one: "a published port",
-  removedBy: "its target port, or by its published one where no target is that",
+  removedBy: "its target port, or by its published port if no target port matches",
   parse: parsePublish,
   get: (spec) => spec.endpoint.ports,
   set: (spec, ports) => ({ ...spec, endpoint: { ...spec.endpoint, ports } }),
   key: (port) => `${port.publishedPort}:${port.targetPort}/${protocolName(port.protocol)}/${port.publishMode}`,
-  // As docker: by the port inside, whatever it is published as.
+  // Matches the target port, whatever the published port is, as in Docker.
   matches: (port, text) => parseTarget(text) === `${port.targetPort}/${protocolName(port.protocol)}`,
   matchesElse: (port, text) => parseTarget(text) === `${port.publishedPort}/${protocolName(port.protocol)}`,
   checkRemoval: (text) => void parseTarget(text),
@@ -73,7 +73,7 @@ export const HOSTS: ListFlag<string> = {
   matches: (item, text) => (text.includes(":") ? item === parseHost(text)[0] : item.endsWith(` ${text}`)),
 };
 
-/** "name:ip" as docker writes it, kept as "ip name" as /etc/hosts does. */
+/** Converts Docker's "name:ip" to the stored form, "ip name", as in /etc/hosts. */
 function parseHost(text: string): readonly string[] {
   const match = /^([^:=]+)[:=](.+)$/.exec(text);
   if (match === null) throw new SwarmError("InvalidArgument", `bad format for --host: "${text}": it must be HOST:IP`);

@@ -13,7 +13,7 @@ type Mode = WholeServiceSpec["mode"];
 export const MODE_FLAG = "--mode <string>";
 export const MODE_HELP = 'Service mode ("replicated", "global", "replicated-job", "global-job") (default "replicated")';
 
-/** What `--mode` asks for, with one task where the mode counts them. Throws InvalidArgument. */
+/** Parses `--mode`. Replicated modes start with one task. Throws InvalidArgument. */
 export function modeNamed(name: string): Mode {
   switch (name) {
     case "replicated":
@@ -29,7 +29,9 @@ export function modeNamed(name: string): Mode {
   }
 }
 
-/** The mode with another number of replicas, or of completions. Throws FailedPrecondition with `refusal`. */
+/**
+ * Sets the number of replicas, or of a job's completions. Throws FailedPrecondition with `refusal` for global modes.
+ */
 export function withReplicas(mode: Mode, replicas: number, refusal: string): Mode {
   if (mode.$case === "replicated") return { $case: "replicated", value: { replicas } };
   if (mode.$case === "replicatedJob")

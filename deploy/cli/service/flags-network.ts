@@ -1,4 +1,4 @@
-// The --network flag of services, and the mapping between the names and the ids of their networks.
+// The --network flag of services, and the mapping between network names and IDs.
 
 import { csvFields } from "../../../proto/base/csv.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
@@ -12,7 +12,7 @@ export const NETWORKS: ListFlag<NetworkAttachmentConfig> = {
   name: "network",
   type: "network",
   one: "a network",
-  help: "Network attachments (NAME, or name=NAME,alias=NAME,ip=ADDRESS of the first slot,ip=of the second ...)",
+  help: "Network attachments (NAME, or name=NAME[,alias=ALIAS][,ip=ADDRESS]; repeat ip= for each slot)",
   parse: (text) => [parseNetwork(text)],
   get: (spec) => spec.task.networks,
   set: (spec, networks) => ({ ...spec, task: { ...spec.task, networks } }),
@@ -37,7 +37,7 @@ export function parseNetwork(text: string): NetworkAttachmentConfig {
       default:
         throw new SwarmError(
           "InvalidArgument",
-          `invalid network "${text}": invalid field key ${key}; there are name, alias and ip`,
+          `invalid network "${text}": invalid field key ${key}; valid keys are name, alias and ip`,
         );
     }
   }
@@ -49,7 +49,7 @@ export function parseNetwork(text: string): NetworkAttachmentConfig {
   return { ...NetworkAttachmentConfig.create(), ...place };
 }
 
-/** The flags with the ids of networks that are to be left: services keep ids, people say names. */
+/** Resolves the values of --network-rm to IDs, because services store IDs and users type names. */
 export async function withNetworkIds(context: Context, given: Given): Promise<Given> {
   const { networkRm } = given;
   if (!Array.isArray(networkRm)) return given;
@@ -61,7 +61,7 @@ export async function withNetworkIds(context: Context, given: Given): Promise<Gi
   return { ...given, networkRm: await Promise.all(ids) };
 }
 
-/** What puts the names of networks where a spec has their ids. */
+/** Returns a function that replaces the network IDs in a spec with names. */
 export async function networkNaming(context: Context): Promise<(spec: WholeServiceSpec) => WholeServiceSpec> {
   const control = await context.control();
   const { networks } = await gather(control.listNetworks({ filters: [] }, { signal: context.signal }));

@@ -8,7 +8,7 @@ import { parseSpread } from "../../../proto/model/constraint.ts";
 import { parseAskedResource } from "../../../proto/model/generic-resource.ts";
 import type { ListFlag } from "./flag-types.ts";
 
-/** "spread=node.labels.zone" */
+/** Parses "spread=node.labels.zone". */
 function preferenceOf(text: string): PlacementPreference {
   const [, spread] = /^\s*spread\s*=\s*(.*?)\s*$/.exec(text) ?? [];
   if (spread === undefined)
@@ -48,7 +48,7 @@ export const PREFERENCES: ListFlag<PlacementPreference> = {
 
 export const GENERIC_RESOURCES: ListFlag<GenericResource> = {
   name: "generic-resource",
-  help: "User defined resources (kind=number)",
+  help: "User-defined resources to reserve (KIND=COUNT)",
   one: "a generic resource",
   parse: (text) => [parseAskedResource(text)],
   get: (spec) => spec.task.reservations.generic,

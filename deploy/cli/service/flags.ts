@@ -88,7 +88,7 @@ export function addFlags(command: Command, verb: Verb): Command {
   return addContainerFlags(command);
 }
 
-/** An update changes what it names and nothing else. */
+/** Defaults do not apply to an update, which changes only the fields whose flags are given. */
 function withoutDefault(help: string): string {
   return help.replace(/ \(default [^ )]+\)$/, "");
 }
@@ -97,18 +97,18 @@ const ANY_SERVICE = wholeServiceSpec(
   ServiceSpec.create({ mode: modeNamed("replicated"), task: TaskSpec.create({ container: ContainerSpec.create() }) }),
 );
 
-/** The value, when some service could have it: what is wrong is told before anybody is asked. Throws InvalidArgument. */
+/** Validates a value against a sample spec, so that errors are reported before any request. Throws InvalidArgument. */
 function checked(value: string, set: Flag["set"]): string {
   try {
     set(ANY_SERVICE, value);
   } catch (error) {
-    // It depends on the service.
+    // FailedPrecondition depends on the actual service, so it is checked later.
     if (!isSwarmError(error, "FailedPrecondition")) throw error;
   }
   return value;
 }
 
-/** The spec with every given flag set. Throws InvalidArgument naming the flag's value. */
+/** Applies the single-value flags to the spec. Throws InvalidArgument, naming the value. */
 export function applyFlags(spec: WholeServiceSpec, given: Given): WholeServiceSpec {
   let changed = spec;
   for (const { flag, set } of VALUE_FLAGS) {

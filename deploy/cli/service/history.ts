@@ -1,4 +1,4 @@
-// `tsswarm service history` and `service diff`: what a service was asked to be, when, by whom, and what changed.
+// `tsswarm service history` and `service diff`: lists a service's revisions and compares them.
 
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { humanDuration } from "../../../proto/base/units.ts";
@@ -36,7 +36,7 @@ export async function serviceHistory(context: Context, ref: string, options: Lis
   context.stdout.write(formatList({ rows, columns: COLUMNS, id: "Revision" }, options));
 }
 
-/** Of two revisions; of one and the newest; without any, of the last two. */
+/** Compares two revisions. One number is compared with the latest revision, and none means the last two. */
 export async function serviceDiff(context: Context, ref: string, numbers: readonly string[]): Promise<void> {
   const revisions = await revisionsOf(context, ref);
   const [newest, before] = revisions;
@@ -44,7 +44,7 @@ export async function serviceDiff(context: Context, ref: string, numbers: readon
     wholeNumber(text, { flag: "the revision", min: 1, max: REVISION_MAX }),
   );
   if (from === undefined || to === undefined)
-    throw new SwarmError("FailedPrecondition", `service ${ref} has one revision only: there is nothing to compare`);
+    throw new SwarmError("FailedPrecondition", `service ${ref} has only one revision, so there is nothing to compare`);
   const named = await networkNaming(context);
   const specOf = (number: number): WholeServiceSpec => named(find(revisions, { ref, number }).spec);
   const lines = specDifferences(specOf(from), specOf(to));
@@ -52,7 +52,7 @@ export async function serviceDiff(context: Context, ref: string, numbers: readon
   for (const line of lines) print(context, line);
 }
 
-/** The newest first. */
+/** Newest first. */
 async function revisionsOf(context: Context, ref: string): Promise<readonly WholeRevision[]> {
   const control = await context.control();
   const { revisions } = await gather(control.listRevisions({ ref }, { signal: context.signal }));
@@ -66,5 +66,8 @@ function find(
   const found = revisions.find(({ number }) => number === wanted.number);
   if (found !== undefined) return found;
   const there = revisions.map(({ number }) => number).join(", ");
-  throw new SwarmError("NotFound", `service ${wanted.ref} has no revision ${wanted.number}: there are ${there}`);
+  throw new SwarmError(
+    "NotFound",
+    `service ${wanted.ref} has no revision ${wanted.number}: available revisions are ${there}`,
+  );
 }

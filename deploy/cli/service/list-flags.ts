@@ -15,7 +15,7 @@ interface ListChange {
   readonly shell: Shell;
 }
 
-/** The items that a value of -rm names. */
+/** The items that a value of the -rm flag refers to. */
 function named(flag: ListFlag, items: readonly unknown[], text: string): readonly unknown[] {
   const found = items.filter((item) => flag.matches?.(item, text) ?? flag.key(item) === text);
   return found.length > 0 ? found : items.filter((item) => flag.matchesElse?.(item, text) === true);
@@ -50,7 +50,7 @@ export function addListFlags(command: Command, verb: Verb): Command {
   return addCapabilityFlags(command);
 }
 
-/** `collect`, of values that pass. */
+/** Like `collect`, but checks each value first. */
 function gathering(check: (text: string) => void): typeof collect {
   return (value, previous) => {
     check(value);
@@ -58,7 +58,7 @@ function gathering(check: (text: string) => void): typeof collect {
   };
 }
 
-/** The spec with the list flags of create or update applied. Throws InvalidArgument. */
+/** Applies the repeatable flags to the spec. Throws InvalidArgument. */
 export function applyListFlags(spec: WholeServiceSpec, given: Given, shell: Shell): WholeServiceSpec {
   const fromFiles = strings(given["envFile"]).flatMap((path) => envFile(path, shell));
   const start = applyList(ENV, spec, { add: fromFiles, remove: [], shell });
@@ -72,12 +72,12 @@ export function applyListFlags(spec: WholeServiceSpec, given: Given, shell: Shel
   return CONTAINER.set(changed, capabilities);
 }
 
-/** A sentence for each value of a -rm flag that names nothing of the service. */
+/** Returns a warning for each value of a -rm flag that matches nothing in the spec. */
 export function missingRemovals(spec: WholeServiceSpec, given: Given): readonly string[] {
   return LIST_FLAGS.flatMap((flag) =>
     strings(given[`${camel(flag.name)}Rm`])
       .filter((text) => named(flag, flag.get(spec), text).length === 0)
-      .map((text) => `--${flag.name}-rm ${text}: service ${spec.name} has no such thing, nothing was removed`),
+      .map((text) => `--${flag.name}-rm ${text}: not found in service ${spec.name}, nothing was removed`),
   );
 }
 

@@ -1,4 +1,4 @@
-// `tsswarm service logs`: the lines of all tasks, each with its task and node before it.
+// `tsswarm service logs`: prints the log lines of all tasks, each prefixed with its task and node.
 
 import { parseMoment } from "../../../proto/base/moment.ts";
 import { nanoTime } from "../../../proto/base/nano-time.ts";
@@ -61,13 +61,16 @@ export async function showLogs(context: Context, ref: string, flags: LogsFlags):
   }
 }
 
-/** One of them is empty. */
+/** Exactly one of the two fields is non-empty. */
 interface LogsTarget {
   readonly serviceRef: string;
   readonly taskRefs: readonly string[];
 }
 
-/** A service where there is one of that name, else a task, else what Redis may have under that name. */
+/**
+ * Resolves `ref` as a service, then as a task. Otherwise it is passed on as a service name, which Redis may still have
+ * logs for.
+ */
 async function targetOf(context: Context, ref: string): Promise<LogsTarget> {
   const { signal } = context;
   const control = await context.control();
@@ -86,7 +89,10 @@ async function targetOf(context: Context, ref: string): Promise<LogsTarget> {
   }
 }
 
-/** What stands before each line: "web.1.abcdefghijkl@m1    |". Tasks that came later than the last look are looked up. */
+/**
+ * Returns a function that builds a line's prefix, such as "web.1.abcdefghijkl@m1 |". It looks up new tasks as they
+ * appear.
+ */
 async function labeller(
   context: Context,
   { flags, target }: { readonly flags: LogsFlags; readonly target: LogsTarget },
@@ -112,7 +118,7 @@ async function labeller(
     }
     if (flags.resolve && !taskNames.has(taskId)) {
       await look();
-      // A task that has gone already keeps its id for a name.
+      // A task that was already removed is shown by its ID.
       if (!taskNames.has(taskId)) taskNames.set(taskId, taskId);
     }
     const id = flags.trunc ? taskId.slice(0, SHORT_ID) : taskId;
@@ -132,7 +138,7 @@ async function write(
   const { first, data, isWhole } = entry.line;
   const stamp = entry.flags.timestamps === true ? `${nanoTime(first.line?.atUs ?? 0)} ` : "";
   const before = entry.label + stamp;
-  // What a program left without a newline would run into the next task's label.
+  // Without a newline, an unterminated line would run into the next prefix.
   const end = isWhole || before !== "" ? "\n" : "";
   const target = first.line?.stderr === true ? context.stderr : context.stdout;
   const written = target.write(Buffer.concat([Buffer.from(before), data, Buffer.from(end)]));

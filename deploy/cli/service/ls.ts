@@ -20,7 +20,7 @@ const COLUMNS: Columns = [
   ["PORTS", "Ports"],
 ];
 
-/** Ids in tables are cut to this length, as docker's. */
+/** Tables truncate IDs to this length, as in Docker. */
 export const SHORT_ID = 12;
 
 export async function listServices(
@@ -55,7 +55,7 @@ export function printServices(context: Context, services: readonly ServiceWithCo
   context.stdout.write(formatList({ rows, columns: COLUMNS, id: "ID" }, options));
 }
 
-/** `*:8080->80/tcp`, and in mode host `8080->80/tcp (host)`. */
+/** `*:8080->80/tcp`, or `8080->80/tcp (host)` in host mode. */
 export function portText(port: PortConfig): string {
   const host = port.publishMode === PortConfig_PublishMode.HOST;
   const published = port.publishedPort === 0 ? "*" : String(port.publishedPort);

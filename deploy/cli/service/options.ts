@@ -1,4 +1,4 @@
-// Options that several verbs of `tsswarm service` have.
+// Options shared by several subcommands of `tsswarm service`.
 
 import type { Command } from "commander";
 import { addSwitch } from "../options.ts";

@@ -1,4 +1,4 @@
-// `--mount source=data,target=/a,readonly`: Docker's comma-separated form to a Mount.
+// Parses Docker's comma-separated mount syntax: `--mount source=data,target=/a,readonly`.
 
 import { parseBytes } from "../../../proto/base/units.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
@@ -13,7 +13,6 @@ const TYPES: Readonly<Record<string, Mount_Type>> = {
   tmpfs: Mount_Type.TMPFS,
 };
 
-/** Sets what a field says. */
 type Setter = (draft: Draft, field: { readonly key: string; readonly value: string | undefined }) => void;
 
 const source: Setter = (draft, { value }) => void (draft.source = value ?? "");
@@ -42,19 +41,19 @@ const FIELDS: Readonly<Record<string, Setter>> = {
   "tmpfs-mode": (draft, { value }) => void (draft.tmpfsMode = octal(value ?? "")),
 };
 
-/** Throws InvalidArgument naming the field, its value and what would be valid. Without a type it is a volume. */
+/** The default type is volume. Throws InvalidArgument, naming the field, its value and the valid values. */
 export function parseMount(text: string): Mount {
   const draft: Draft = { ...Mount.create(), type: Mount_Type.VOLUME };
   const fields = csvFields(text);
   for (const field of fields) {
     const set = Object.hasOwn(FIELDS, field.key) ? FIELDS[field.key] : undefined;
     if (set === undefined)
-      throw refused(text, `unexpected key '${field.key}'; there are ${Object.keys(FIELDS).join(", ")}`);
+      throw refused(text, `unexpected key '${field.key}'; valid keys are ${Object.keys(FIELDS).join(", ")}`);
     set(draft, field);
   }
   if (draft.target === "") throw refused(text, "target is required");
-  if (draft.type === Mount_Type.BIND && draft.source === "") throw refused(text, "a bind mount needs a source");
-  if (draft.type === Mount_Type.TMPFS && draft.source !== "") throw refused(text, "a tmpfs mount has no source");
+  if (draft.type === Mount_Type.BIND && draft.source === "") throw refused(text, "a bind mount requires a source");
+  if (draft.type === Mount_Type.TMPFS && draft.source !== "") throw refused(text, "a tmpfs mount cannot have a source");
   for (const [name, type] of Object.entries(TYPES))
     if (draft.type !== type && fields.some(({ key }) => key.startsWith(`${name}-`)))
       throw refused(text, `cannot mix '${name}-*' options with mount type '${nameOf(draft.type)}'`);
@@ -72,7 +71,7 @@ function nameOf(type: Mount_Type): string {
   return Object.keys(TYPES).find((name) => TYPES[name] === type) ?? "";
 }
 
-/** The KEY=VALUE behind `volume-opt=`; VALUE may hold more "=". */
+/** Parses the KEY=VALUE after `volume-opt=` or `volume-label=`. VALUE may contain "=". */
 function pair({ key, value = "" }: Parameters<Setter>[1]): Readonly<Record<string, string>> {
   const at = value.indexOf("=");
   const name = at < 0 ? value : value.slice(0, at);
@@ -88,7 +87,7 @@ function flag(key: string, value: string | undefined): boolean {
 
 function octal(value: string): number {
   if (!/^[0-7]{1,4}$/.test(value))
-    throw new SwarmError("InvalidArgument", `invalid value for tmpfs-mode: ${value}: it must be octal, as 1777`);
+    throw new SwarmError("InvalidArgument", `invalid value for tmpfs-mode: ${value}: it must be octal, such as 1777`);
   return Number.parseInt(value, 8);
 }
 

@@ -1,4 +1,4 @@
-// `--publish`: the short form `8080:80/tcp` and the long one `published=8080,target=80,mode=host`.
+// Parses `--publish`, in the short form `8080:80/tcp` and the long form `published=8080,target=80,mode=host`.
 
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { PortConfig, PortConfig_Protocol, PortConfig_PublishMode } from "../../../proto/gen/specs.ts";
@@ -7,17 +7,17 @@ import { csvFields } from "../../../proto/base/csv.ts";
 import { expandPortRange } from "../../../proto/parse/port-range.ts";
 
 /**
- * One flag can name ranges, so there may be several ports: `8000-8003:80-83` in pairs, `8000-8003:80` all to the same. Throws
+ * A range yields several ports: `8000-8003:80-83` pairs them up, and `8000-8003:80` maps them all to one target. Throws
  * InvalidArgument.
  */
 export function parsePublish(text: string): readonly PortConfig[] {
   return text.includes("=") ? [longForm(text)] : shortForm(text);
 }
 
-/** "80/tcp" of "80", "80/tcp" or "53/udp": a port inside, as -rm names it. Throws InvalidArgument. */
+/** Normalizes a value of --publish-rm, such as "80" or "53/udp", to PORT/PROTOCOL. Throws InvalidArgument. */
 export function parseTarget(text: string): string {
   const [, port = "", protocol = "tcp"] = /^(\d+)(?:\/(\w+))?$/.exec(text) ?? [];
-  if (port === "") throw refused(text, "it must be the port inside, TARGET[/PROTOCOL], for example 80 or 53/udp");
+  if (port === "") throw refused(text, "it must be the target port, TARGET[/PROTOCOL], for example 80 or 53/udp");
   return `${portNumber(port, text)}/${protocolName(protocolOf(protocol, text))}`;
 }
 
@@ -43,7 +43,7 @@ function longForm(text: string): PortConfig {
         port.published = value === "0" ? 0 : portNumber(value, text);
         break;
       default:
-        throw refused(text, `invalid field key ${key}; there are target, published, protocol and mode`);
+        throw refused(text, `invalid field key ${key}; valid keys are target, published, protocol and mode`);
     }
   }
   if (port.target === 0) throw refused(text, "missing mandatory field target");
@@ -57,7 +57,7 @@ function longForm(text: string): PortConfig {
 
 function shortForm(text: string): readonly PortConfig[] {
   if (/^(\[.*\]|[\d.]+):\d*:/.test(text))
-    throw refused(text, "it names an address to listen on; ports are published on all addresses of a node");
+    throw refused(text, "a listen address is not supported: ports are published on all addresses of a node");
   const match = /^(?:(\d*(?:-\d+)?):)?(\d+(?:-\d+)?)(?:\/(\w+))?$/.exec(text);
   if (match === null)
     throw refused(text, "it must be PUBLISHED:TARGET[/PROTOCOL] or target=PORT,published=PORT,mode=host");
@@ -67,7 +67,7 @@ function shortForm(text: string): readonly PortConfig[] {
   const isAnyPort = /^0*(-|$)/.test(publishedText);
   const published = isAnyPort ? targets.map(() => 0) : portRange(publishedText, text);
   if (targets.length > 1 && published.length !== targets.length)
-    throw refused(text, "the two ranges must be of the same length");
+    throw refused(text, "the two ranges must have the same length");
   return published.map((publishedPort, index) =>
     PortConfig.create({
       protocol,
@@ -82,7 +82,7 @@ function portRange(range: string, text: string): readonly number[] {
   const ports = expandPortRange(range);
   if ((ports[0] ?? 0) > 0) return ports;
   for (const port of range.split("-")) portNumber(port, text);
-  throw refused(text, `the range ${range} ends before it begins`);
+  throw refused(text, `invalid range ${range}: the end is lower than the start`);
 }
 
 function protocolOf(value: string, text: string): PortConfig_Protocol {
@@ -94,7 +94,7 @@ function protocolOf(value: string, text: string): PortConfig_Protocol {
     case "sctp":
       return PortConfig_Protocol.SCTP;
     default:
-      throw refused(text, `invalid protocol value '${value}'; there are tcp, udp and sctp`);
+      throw refused(text, `invalid protocol value '${value}'; valid values are tcp, udp and sctp`);
   }
 }
 
@@ -105,7 +105,7 @@ function modeOf(value: string, text: string): PortConfig_PublishMode {
     case "host":
       return PortConfig_PublishMode.HOST;
     default:
-      throw refused(text, `invalid publish mode value '${value}'; there are ingress and host`);
+      throw refused(text, `invalid publish mode value '${value}'; valid values are ingress and host`);
   }
 }
 

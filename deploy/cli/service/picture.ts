@@ -1,4 +1,4 @@
-// What someone who waits for a service is shown, and when the waiting is over: the words that services and jobs have in common. Pure.
+// The progress types and helpers shared by services and jobs: the lines to display and the outcome of the wait. Pure.
 
 import type { WholeService, WholeTask } from "../../../proto/model/objects.ts";
 import { isGlobal } from "../../../proto/model/service-mode.ts";
@@ -8,43 +8,43 @@ import { TaskState, taskStateName, wantsToRun } from "../../../proto/model/task-
 import { SHORT_ID } from "./ls.ts";
 
 export interface Slot {
-  /** "1/3", or the node's id where tasks belong to nodes. */
+  /** "1/3", or the node ID for a global service. */
   readonly label: string;
-  /** "running", or why it is not. */
+  /** The task's state, or the reason why it is not running. */
   readonly text: string;
-  /** 0 to 1. */
+  /** Progress from 0 to 1. */
   readonly done: number;
 }
 
 export type Outcome =
   | { readonly kind: "waiting" }
-  /** All run; `isOver` says whether the update that brought them there has nothing left to do. */
+  /** All tasks are running. `isOver` is true if no update is still in progress. */
   | { readonly kind: "converged"; readonly isOver: boolean }
-  /** Of a job: there is nothing left to wait for, and nothing that could still fail. */
+  /** Jobs only: nothing is left to wait for, and nothing can still fail. */
   | { readonly kind: "complete"; readonly message: string }
-  /** The update waits for a person, as it was asked to; the message says for what. */
+  /** The update stopped after its canary and waits for the user. The message says what to do. */
   | { readonly kind: "held"; readonly message: string }
-  /** It will not get there by itself soon; the reason is a sentence. */
+  /** The service is not expected to converge without intervention. `reason` is a complete error message. */
   | { readonly kind: "failed"; readonly reason: string };
 
 export interface Picture {
-  /** Tasks that are as they are to be, of a job those that are complete. */
+  /** The number of tasks that are running or, for a job, complete. */
   readonly running: number;
   readonly wanted: number;
-  /** "1 out of 3 tasks". */
+  /** For example "1 out of 3 tasks". */
   readonly standing: string;
   /** The lines above the slots. */
   readonly summary: readonly string[];
   readonly slots: readonly Slot[];
-  /** Is it no bad sign when nothing changes for long? */
+  /** True if a long time without changes is expected and does not mean that the service has stalled. */
   readonly isPatient: boolean;
   readonly outcome: Outcome;
 }
 
-/** The tasks of each slot or, where tasks belong to nodes, of each node, newest first. */
+/** Tasks grouped by slot, or by node for a global service, newest first. */
 export type Places = ReadonlyMap<string, readonly WholeTask[]>;
 
-/** Ended tasks of one slot, since the waiting began, that are reason enough to give up. */
+/** The wait fails once this many tasks of one slot have failed since it began. */
 const FAILURES_MAX = 3;
 
 export function placesOf(tasks: readonly WholeTask[]): Places {
@@ -60,12 +60,12 @@ export function placesOf(tasks: readonly WholeTask[]): Places {
   return places;
 }
 
-/** Slots have numbers, ids of nodes are longer than any of them. */
+/** The slot number or the node ID. They cannot collide, because node IDs are longer than any slot number. */
 export function placeOf({ slot, nodeId }: Pick<WholeTask, "slot" | "nodeId">): string {
   return slot === 0 ? nodeId : String(slot);
 }
 
-/** One line for each place. `last` is the state that fills the bar. */
+/** One line for each slot or node. `last` is the state that fills the bar. */
 export function slotViews(
   places: Places,
   facts: { readonly service: WholeService; readonly wanted: number; readonly last: TaskState },
@@ -83,7 +83,7 @@ function slotView(tasks: readonly WholeTask[], last: TaskState): Pick<Slot, "tex
   if (isComing({ state, error, message })) return { text: message, done: shareOf(state, last) };
   const before = tasks.find((task) => task.status.error !== "");
   if (error !== "") return { text: error, done: 0 };
-  // A new attempt waits: what ended the one before is what people want to read.
+  // While a replacement is pending, the previous task's error is more useful than the state.
   if (state < TaskState.STARTING && before !== undefined) return { text: before.status.error, done: 0 };
   return { text: taskStateName(state), done: shareOf(state, last) };
 }
@@ -98,7 +98,7 @@ function stepOf(state: TaskState): number {
   return STATES.indexOf(state) + 1;
 }
 
-/** The reason when a place has failed too often, or for good, since the waiting began. */
+/** Returns the error if a slot has failed too often, or will not be restarted, since the wait began. */
 export function failureOf(places: Places, sinceMs: number): string | undefined {
   for (const tasks of places.values()) {
     const failed = tasks.filter((task) => task.status.state >= TaskState.FAILED && task.status.atMs >= sinceMs);

@@ -1,4 +1,4 @@
-// Asks the daemon of this machine which image a name refers to (agent/image/lookup.ts decides), and prints what it has to say.
+// Asks the local daemon to resolve an image name to a digest (see agent/image/lookup.ts), and prints its warnings.
 
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import type { ResolveImageRequest, ResolveImageResponse } from "../../../proto/gen/local.ts";
@@ -11,12 +11,12 @@ import { type Context, warn } from "../context.ts";
 import { storedLogin } from "../registry/stored-login.ts";
 import type { Given } from "./flag-types.ts";
 
-/** An empty digest: the name decides on each node. */
+/** An empty digest means that each node resolves the name itself. */
 export type Pinned = Omit<ResolveImageResponse, "warning">;
 
 const UNPINNED: Pinned = { digest: "", platforms: [] };
 
-/** Sets exit status 1 when a service has to keep its digest because its tag could not be looked up. The command goes on. */
+/** Sets exit status 1, without aborting the command, if the lookup failed and the service keeps its current digest. */
 export async function lookUpImage(context: Context, request: ResolveImageRequest): Promise<Pinned> {
   const local = await context.local();
   try {
@@ -25,13 +25,13 @@ export async function lookUpImage(context: Context, request: ResolveImageRequest
     if (found.kept === true) context.exit(1);
     return found;
   } catch (error) {
-    // An older daemon knows no digests.
+    // Older daemons cannot resolve digests.
     if (isSwarmError(error, "FailedPrecondition") && error.message.includes("does not know this call")) return UNPINNED;
     throw error;
   }
 }
 
-/** `service` is the one to be updated. Throws InvalidArgument for an invalid name. */
+/** `service` is the service being updated, if any. Throws InvalidArgument for an invalid name. */
 export async function pinnedImage(
   context: Context,
   { image, given, service }: { readonly image: string; readonly given: Given; readonly service?: WholeService },
@@ -41,7 +41,7 @@ export async function pinnedImage(
   return lookUpImage(context, { reference: image, login, current: service && pinnedImageOf(service) });
 }
 
-/** The image that an update moves the service to; undefined: it keeps the one that it has. */
+/** The image that an update pins the service to, or undefined if it keeps its current image. */
 export async function newlyPinned(context: Context, service: WholeService, given: Given): Promise<Pinned | undefined> {
   const { image } = given;
   if (image === "") throw new SwarmError("InvalidArgument", "--image must not be empty");
@@ -55,11 +55,11 @@ export async function newlyPinned(context: Context, service: WholeService, given
     current,
     onlyIfRebuilt: true,
   });
-  // An older daemon ignores the request's condition and answers with a registry's digest.
+  // An older daemon ignores `onlyIfRebuilt` and returns the registry's digest.
   return found.local === undefined ? undefined : found;
 }
 
-/** The VOLUME paths of the spec's image, from the answer that pinned it or from the images on this node. */
+/** The VOLUME paths of the spec's image, from the lookup that pinned it or from the images on this node. */
 export async function imageVolumesOf(
   context: Context,
   spec: ServiceSpec | undefined,

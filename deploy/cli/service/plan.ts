@@ -1,4 +1,5 @@
-// `--plan` of `service create`, `service update` and `node drain`: what would be different and where tasks would go, printed instead of done.
+// `--plan` of `service create`, `service update` and `node drain`: prints the changes and the task placement without
+// applying them.
 
 import {
   type PlanServiceRequest,
@@ -18,7 +19,7 @@ const ACTIONS: Readonly<Record<PlannedTask_Action, { readonly sign: string; read
   [PlannedTask_Action.REMOVE]: { sign: "-", done: "removed" },
 };
 
-export const PLAN_HELP = "Print what would be different and where tasks would go, and do nothing";
+export const PLAN_HELP = "Show the changes and task placement without applying them";
 
 /** `id` is empty for a service that is to be created. */
 export async function showPlan(context: Context, change: PlanServiceRequest): Promise<void> {
@@ -37,9 +38,8 @@ export async function printPlan(context: Context, plan: PlanServiceResponse): Pr
   );
 }
 
-/** For people. */
 export function planText({ differences, tasks }: PlanServiceResponse, nameOf: (nodeId: string) => string): string {
-  const changes = differences.length === 0 ? ["Nothing would be different."] : differences;
+  const changes = differences.length === 0 ? ["No changes."] : differences;
   const counts = Object.values(PlannedTask_Action).flatMap((action) => {
     const count = tasks.filter((task) => task.action === action).length;
     return count === 0 ? [] : [`${count} ${ACTIONS[action].done}`];

@@ -1,4 +1,4 @@
-// What `service inspect --pretty` says of a service's mode and, of a job, of its runs.
+// The lines of `service inspect --pretty` for a service's mode and a job's status.
 
 import { humanDuration } from "../../../proto/base/units.ts";
 import type { WholeService } from "../../../proto/model/objects.ts";
@@ -24,7 +24,7 @@ const NAMES: Readonly<Record<ServiceMode, string>> = {
 export function modeSections({ spec, jobStatus }: WholeService, nowMs: number): readonly Section[] {
   const schedule = scheduleOf(spec);
   const number = (value: number | undefined): string => (value === undefined ? "" : String(value));
-  // As Docker has it, the name stands beside the heading and what belongs to it below.
+  // As in Docker, the mode is printed next to the heading and its settings below.
   const mode: readonly Section[] = [
     ["Service Mode", NAMES[modeOf(spec)]],
     [" Replicas", number(replicasOf(spec))],

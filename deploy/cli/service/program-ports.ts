@@ -1,4 +1,4 @@
-// Sentences for people whose service does not have its published port on every node.
+// Warns when a service's port is not published on a node because a host process already listens on it.
 
 import { isSwarmError } from "../../../proto/base/errors.ts";
 import type { ProgramPort } from "../../../proto/gen/control.ts";
@@ -9,11 +9,11 @@ export function warnOfProgramPorts(context: Context, ports: readonly ProgramPort
   for (const { nodes, port, serviceName } of ports)
     warn(
       context,
-      `WARNING: port ${port} of service ${serviceName} is not led to it on ${nodes.join(", ")}: a program there listens on it, and its clients keep it`,
+      `WARNING: port ${port} is already in use on ${nodes.join(", ")}, so service ${serviceName} is not published there`,
     );
 }
 
-/** Says it of these services, after what was asked for is done: where nobody can tell, it says nothing. */
+/** Prints the warnings for these services. The command has already succeeded, so a failed query is ignored. */
 export async function warnOfServices(context: Context, serviceIds: ReadonlySet<string>): Promise<void> {
   const control = await context.control();
   const nodes = gather(control.listNodes({ filters: [] }, { signal: context.signal }));

@@ -1,4 +1,4 @@
-// Waiting for a service to converge, with docker's progress bars on a terminal and a line per change elsewhere.
+// Waits for a service to converge. Shows Docker's progress bars on a terminal, and one line per change otherwise.
 
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { StoreChange_Action } from "../../../proto/gen/control.ts";
@@ -14,26 +14,26 @@ import { warnOfServices } from "./program-ports.ts";
 import { type SteadyMessage, steadyWatch } from "./steady-watch.ts";
 import { volumeNotes } from "./volume-notes.ts";
 
-/** Nothing changed for this long, and no update is under way: it will not get there by itself. */
+/** The wait fails if nothing changes for this long while no update is in progress. */
 const STALLED_MS = 60_000;
-/** A task has waited this long for its data: it needs an operator. A node that is only reconnecting is back by then. */
+/** The wait fails if a task waits this long for its data. A node that is only reconnecting is back by then. */
 const BLOCKED_MS = 10_000;
-/** More replicas than this are shown by their number only. */
+/** Above this many replicas, only the count is shown. */
 const BARS_MAX = 20;
 const BAR_WIDTH = 50;
 
 export interface ConvergeOptions {
   readonly serviceId: string;
   readonly quiet: boolean;
-  /** When the last update before this change began; 0: there was none. */
+  /** When the last update before this change started, or 0 if there was none. */
   readonly updateBeforeMs?: number;
-  /** The change is a rollback: that the service goes back is no failure. */
+  /** The user requested a rollback, so rolling back is not a failure. */
   readonly isRollback?: boolean;
 }
 
 /**
- * Settles when the service is up and has stayed so for the monitoring time of its update config, or waits behind its canary; a job
- * when it is complete. Throws FailedPrecondition, which says why, when it does not get there, and when the cluster rolled it back.
+ * Resolves when the service has stayed up for its update monitoring period, when an update stops after its canary, or
+ * when a job is complete. Throws FailedPrecondition with the reason if the service does not converge or is rolled back.
  */
 export async function converge(context: Context, options: ConvergeOptions): Promise<void> {
   const screen = options.quiet ? undefined : new Screen(context);
@@ -53,7 +53,7 @@ export async function converge(context: Context, options: ConvergeOptions): Prom
   }
 }
 
-/** Undefined when it converged, else the reason why not. */
+/** Returns undefined if the service converged, otherwise the reason why it did not. */
 async function watchUntilStable(
   context: Context,
   options: ConvergeOptions,
@@ -75,12 +75,13 @@ async function watchUntilStable(
       const waitMs = leftMs > 0 ? Math.min(1_000, leftMs) : patienceMs > 0 ? patienceMs : STALLED_MS;
       const arrived = await raceTimer(next, blockedSince === undefined ? waitMs : Math.min(1_000, waitMs));
       if (arrived !== undefined) {
-        if (arrived.done === true) return "the daemon ended the watch; use `tsswarm service ps` to check progress";
+        if (arrived.done === true)
+          return "the daemon closed the watch stream; use `tsswarm service ps` to check progress";
         state.take(arrived.value);
         changedAt = context.now();
         next = messages.next();
       }
-      if (state.removed) return "service was removed while it was waited for";
+      if (state.removed) return "service was removed before it converged";
       const view = state.view();
       if (view === undefined) continue;
       const { outcome } = view;
@@ -118,7 +119,7 @@ async function watchUntilStable(
       screen?.show(linesOf(view, [...notes, ...verify]));
     }
   } finally {
-    watching.abort(new SwarmError("Cancelled", "the wait is over"));
+    watching.abort(new SwarmError("Cancelled", "stopped waiting for the service"));
     void next.catch(() => undefined);
     screen?.end();
     for (const note of volumeNotes(state.tasks(), volumeWarningOf)) warn(context, `WARNING: ${note}`);
@@ -127,16 +128,16 @@ async function watchUntilStable(
 
 function blockedReason(obstacles: readonly string[]): string {
   const lines = obstacles.map((obstacle) => `  ${obstacle}`);
-  return ["service did not converge: the change is stored, but tasks wait for their data", ...lines].join("\n");
+  return ["service did not converge: the change is saved, but tasks are waiting for their data", ...lines].join("\n");
 }
 
 function stalledReason(view: Picture): string {
   const stuck = view.slots.find((slot) => slot.done < 1);
   const where = stuck === undefined ? "" : `; ${stuck.label}: ${stuck.text}`;
-  return `service did not converge: ${view.standing}, and nothing changed for ${STALLED_MS / 1000} s${where}; \`tsswarm why\` says more`;
+  return `service did not converge: ${view.standing}, and nothing changed for ${STALLED_MS / 1000} s${where}; run \`tsswarm why\` for details`;
 }
 
-/** The service and its tasks, from the changes that arrive. */
+/** Tracks the service and its tasks from watch events. */
 class Tracked {
   removed = false;
   readonly #options: ConvergeOptions & { readonly sinceMs: number };
@@ -153,7 +154,7 @@ class Tracked {
     return this.#service === undefined ? 0 : currentPlan(this.#service).monitorMs;
   }
 
-  /** Why the cluster goes, or went, back to the spec before, since the waiting began. */
+  /** The reason for an automatic rollback that started during the wait, if any. */
   get rolledBack(): string | undefined {
     return this.#rolledBack;
   }

@@ -1,4 +1,4 @@
-// `tsswarm service rebalance`: running tasks go to nodes that have fewer.
+// `tsswarm service rebalance`: moves running tasks to nodes that have fewer.
 
 import type { Command } from "commander";
 import { type Context, print, warn } from "../context.ts";
@@ -8,12 +8,12 @@ import { wholeNumber } from "../options.ts";
 export function addRebalance(command: Command, context: Context): void {
   command
     .command("rebalance")
-    .description("Move running tasks to nodes that have fewer, each only when its successor runs")
-    .argument("[service...]", "All services when none is named")
-    .option("--max-moves <uint>", "Most moves of this call (default 100)", (text: string) =>
+    .description("Spread running tasks evenly across nodes, starting each replacement first")
+    .argument("[service...]", "Services to rebalance (default all)")
+    .option("--max-moves <uint>", "Maximum number of tasks to move (default 100)", (text: string) =>
       wholeNumber(text, { flag: "--max-moves", min: 1, max: 1_000 }),
     )
-    .option("--dry-run", "Print the moves and do nothing")
+    .option("--dry-run", "Show the moves without applying them")
     .action(async (refs: readonly string[], options: { maxMoves?: number; dryRun?: boolean }) => {
       const { dryRun = false, maxMoves = 0 } = options;
       const control = await context.control();

@@ -1,4 +1,4 @@
-// The verbs of `tsswarm service` about its history: history, diff, rollback.
+// The subcommands of `tsswarm service` that work with revisions: history, diff and rollback.
 
 import type { Command } from "commander";
 import type { Context } from "../context.ts";
@@ -11,7 +11,7 @@ import { rollbackService } from "./rollback.ts";
 export function addRevisions(command: Command, context: Context): void {
   command
     .command("history")
-    .description("Show the revisions of a service: when, by whom and how it was changed")
+    .description("Show the revision history of a service")
     .option("--format <string>", FORMAT_HELP)
     .option("-q, --quiet", "Only display revision numbers")
     .argument("<service>")
@@ -19,7 +19,7 @@ export function addRevisions(command: Command, context: Context): void {
 
   command
     .command("diff")
-    .description("Show what differs between two revisions of a service (default: the last two)")
+    .description("Show the differences between two revisions of a service (default: the last two)")
     .argument("<service>")
     .argument("[revision]")
     .argument("[revision2]")
@@ -32,7 +32,7 @@ export function addRevisions(command: Command, context: Context): void {
     );
 
   quietable(detachable(command.command("rollback").description("Revert changes to a service's configuration")))
-    .option("--to <uint>", "Revision to go back to (default: the one before)")
+    .option("--to <uint>", "Revision to roll back to (default: the previous one)")
     .argument("<service>")
     .action((ref: string, options: { to?: string; detach?: boolean; quiet?: boolean }) =>
       rollbackService(context, ref, {

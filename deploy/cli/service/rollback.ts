@@ -1,4 +1,4 @@
-// `tsswarm service rollback`, and `service update --rollback`: back to the spec before, or to one of the history.
+// `tsswarm service rollback` and `service update --rollback`: restores the previous spec or an earlier revision.
 
 import type { Service } from "../../../proto/gen/objects.ts";
 import type { ServiceSpec } from "../../../proto/gen/specs.ts";
@@ -9,7 +9,7 @@ import { imageVolumesOf } from "./pinned-image.ts";
 import { converge } from "./progress.ts";
 
 export interface RollbackOptions {
-  /** Number of a revision; 0: the spec before. */
+  /** A revision number, or 0 for the previous spec. */
   readonly to: number;
   readonly detach: boolean;
   readonly quiet: boolean;
@@ -37,7 +37,7 @@ async function earlierSpec(
   return revisions.find(({ number }) => number === to)?.spec;
 }
 
-/** What the wait for a change begins with: an update that began before it is not its own. */
+/** The options for waiting on a change. An update that started before the change is not attributed to it. */
 export function waitFor(service: Service | undefined): { readonly serviceId: string; readonly updateBeforeMs: number } {
   return { serviceId: service?.id ?? "", updateBeforeMs: service?.updateStatus?.startedAtMs ?? 0 };
 }

@@ -1,4 +1,4 @@
-// `tsswarm service scale`: another number of tasks for one service or some.
+// `tsswarm service scale`: sets the number of replicas of one or more services.
 
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import { type Context, failureText, print, warn } from "../context.ts";
@@ -16,7 +16,7 @@ interface Wanted {
 
 const REFUSAL = "scale can only be used with replicated or replicated-job mode";
 
-/** "web=3". Throws InvalidArgument. */
+/** Parses "web=3". Throws InvalidArgument. */
 export function parseScale(text: string): Wanted {
   const at = text.indexOf("=");
   if (at <= 0)
@@ -26,7 +26,7 @@ export function parseScale(text: string): Wanted {
   return { ref, replicas: wholeNumber(text.slice(at + 1), { flag, min: 0, max: 4_294_967_295 }) };
 }
 
-/** One that cannot be scaled does not keep the others from it. */
+/** If one service cannot be scaled, the others are still scaled. */
 export async function scaleServices(
   context: Context,
   pairs: readonly string[],
@@ -39,7 +39,7 @@ export async function scaleServices(
         spec: { ...spec, mode: withReplicas(spec.mode, replicas, REFUSAL) },
         imageVolumes: replicas === 1 ? await imageVolumesOf(context, spec) : undefined,
       }));
-      // With one replica, its data becomes exclusive.
+      // A service with one replica uses its data exclusively, which can cause warnings.
       if (replicas === 1) for (const warning of warnings) warn(context, `${ref}: ${warning}`);
       print(context, `${ref} scaled to ${replicas}`);
       scaled.push(waitFor(service));

@@ -1,4 +1,4 @@
-// `tsswarm service`: what people deploy.
+// Registers the subcommands of `tsswarm service`.
 
 import type { Command } from "commander";
 import type { Filter } from "../../../proto/gen/control.ts";
@@ -51,7 +51,7 @@ export function addService(command: Command, context: Context): void {
     .option("--force", "Force update even if no changes require it")
     .option("--plan", PLAN_HELP)
     .option("--rollback", "Rollback to previous specification")
-    .option("--canary <uint>", "Update so many tasks and then wait for `service promote`")
+    .option("--canary <uint>", "Update only this many tasks, then wait for `service promote`")
     .option("-q, --quiet", "Suppress progress output")
     .argument("<service>")
     .action((ref: string, options: Given) => updateService(context, ref, options));
@@ -137,7 +137,7 @@ export function addService(command: Command, context: Context): void {
       "Show logs since timestamp (e.g. 2026-01-02T13:23:37Z) or relative (e.g. 42m for 42 minutes)",
     )
     .option("-t, --timestamps", "Show timestamps")
-    .option("--details", "Show extra details provided to logs (there are none)")
+    .option("--details", "Accepted for compatibility with Docker (logs have no extra details)")
     .option("--raw", "Do not neatly format logs")
     .option("--no-task-ids", "Do not include task IDs in output")
     .option("--no-trunc", "Do not truncate output")

@@ -1,21 +1,21 @@
-// Changes of a service and its tasks, whoever leads: a watch whose manager goes away, or whose daemon is started anew, is begun again.
+// Watches a service and its tasks, and reconnects after a leader change or a daemon restart.
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { isSwarmError } from "../../../proto/base/errors.ts";
 import type { WatchMessage } from "../../../proto/gen/control.ts";
 import type { Context } from "../context.ts";
 
-/** An election, or the start of a daemon, is over by then. */
+/** Long enough for an election or a daemon restart. */
 const PATIENCE_MS = 30_000;
 const PAUSE_MS = 250;
 
 export interface SteadyMessage {
   readonly message: WatchMessage;
-  /** Everything that there is begins here: what was told before counts no more. */
+  /** This message starts a new snapshot, so earlier state must be discarded. */
   readonly isAnew: boolean;
 }
 
-/** Throws NotFound when the service went while nobody could be asked. */
+/** Throws NotFound if the service was removed while the watch was disconnected. */
 export async function* steadyWatch(
   context: Pick<Context, "control" | "signal" | "now">,
   serviceId: string,

@@ -1,4 +1,4 @@
-// `tsswarm service pause|resume|promote`: a person's hand on an update that is under way.
+// `tsswarm service pause|resume|promote`: manual control of an update in progress.
 
 import type { Command } from "commander";
 import { SteerUpdateRequest_Action } from "../../../proto/gen/control.ts";
@@ -16,22 +16,22 @@ export function addSteering(command: Command, context: Context): void {
 
   command
     .command("pause")
-    .description("Hold the update of a service where it is")
+    .description("Pause a service update in progress")
     .argument("<service>")
     .action(async (ref: string) => {
       await steer(context, ref, PAUSE);
     });
 
-  quietable(detachable(command.command("resume").description("Let a paused update of a service go on")))
+  quietable(detachable(command.command("resume").description("Resume a paused service update")))
     .argument("<service>")
     .action(async (ref: string, options: Waiting) => wait(context, await steer(context, ref, RESUME), options));
 
-  quietable(detachable(command.command("promote").description("Let an update go on beyond its canary")))
+  quietable(detachable(command.command("promote").description("Promote a canary and update the remaining tasks")))
     .argument("<service>")
     .action(async (ref: string, options: Waiting) => wait(context, await steer(context, ref, PROMOTE), options));
 }
 
-/** Answers the id of the service. */
+/** Returns the service ID. */
 async function steer(context: Context, ref: string, action: SteerUpdateRequest_Action): Promise<string> {
   const control = await context.control();
   const { id } = await control.steerUpdate({ ref, action }, { signal: context.signal });

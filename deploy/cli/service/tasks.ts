@@ -45,7 +45,7 @@ const COLUMNS: Columns = [
 ];
 
 const ERROR_LENGTH_MAX = 30;
-/** Of one filter, as the manager allows. */
+/** The manager's limit on the number of values in one filter. */
 export const FILTER_VALUES_MAX = 256;
 
 export async function printTasks(context: Context, tasks: readonly Task[], options: TaskListOptions): Promise<void> {
@@ -79,7 +79,7 @@ export async function printTasks(context: Context, tasks: readonly Task[], optio
     );
 }
 
-/** Without nodes: the ids that names stand for. */
+/** Returns IDs instead of names if `nodes` is undefined. */
 function namesOf(
   task: WholeTask,
   nodes: ReadonlyMap<string, WholeNode> | undefined,
@@ -88,7 +88,7 @@ function namesOf(
   return { name: taskName(task), node: nodes.get(task.nodeId)?.description.hostname ?? task.nodeId };
 }
 
-/** The task with its node, when it is to run there and the node is down. */
+/** Pairs the task with its node if the task should be running and the node is down. */
 function lostWith(
   task: WholeTask,
   nodes: ReadonlyMap<string, WholeNode>,
@@ -98,7 +98,7 @@ function lostWith(
   return isLost && !isEnded(task.status.state) ? [[task, node]] : [];
 }
 
-/** By service. */
+/** The specs of the tasks' services, by service ID. */
 async function policiesOf(
   context: Context,
   tasks: readonly WholeTask[],
@@ -115,7 +115,7 @@ async function policiesOf(
   );
 }
 
-/** Why a task that is to run has nobody who could say so. */
+/** The ERROR column for a task whose node is down: says whether and when the task will be replaced. */
 export function disconnectNote(
   node: Pick<WholeNode, "status"> | undefined,
   spec: Pick<WholeServiceSpec, "onDisconnect"> | undefined,
@@ -165,7 +165,7 @@ function taskRow(
   };
 }
 
-/** "Running 5 minutes ago"; of what may take long, also how far it is. */
+/** For example "Running 5 minutes ago". Includes the progress of an image pull. */
 function currentState({ status }: WholeTask, nowMs: number): string {
   const since = `${capital(taskStateName(status.state))} ${humanDuration(Math.max(0, nowMs - status.atMs)).toLowerCase()} ago`;
   return isPulling(status) ? `${since}, ${status.message}` : since;

@@ -25,10 +25,10 @@ import { showPlan } from "./plan.ts";
 import { converge } from "./progress.ts";
 import { rollbackService, waitFor } from "./rollback.ts";
 
-/** Flags that say nothing of the service. */
+/** The flags that may be combined with --rollback, because they do not change the spec. */
 const WITH_ROLLBACK: readonly string[] = ["rollback", "detach", "quiet"];
 
-/** The spec after the flags. Pure. Throws InvalidArgument. */
+/** Applies the flags to the spec. Pure. Throws InvalidArgument. */
 export function updatedSpec(spec: WholeServiceSpec, given: Given, shell: Context["env"]): WholeServiceSpec {
   let changed = applyListFlags(applyFlags(spec, given), given, shell);
   const { image, args } = given;
@@ -63,7 +63,10 @@ export async function updateService(context: Context, ref: string, asked: Given)
   await converge(context, { ...waitFor(service), quiet: given["quiet"] === true });
 }
 
-/** Looks the image up once. The result says what to pin the service to, as it is when the update is written. */
+/**
+ * Looks the image up once. The returned function gives the image to pin, for the spec that is current when the update
+ * is written.
+ */
 async function lookUp(
   context: Context,
   ref: string,
@@ -75,7 +78,7 @@ async function lookUp(
   const followsService = given["image"] === undefined || pinned?.failure !== undefined;
   return ({ task }) => {
     if (!followsService || imageText(task.container) === imageText(seen.spec.task.container)) return pinned;
-    // Another update changed the image during the lookup, and the answer was based on the earlier one.
+    // Another update changed the image during the lookup, so the result is stale.
     if (given["image"] === undefined) return undefined;
     throw new SwarmError("FailedPrecondition", `the image of service ${ref} was changed during the lookup: try again`);
   };
@@ -96,7 +99,7 @@ async function requestFor(
   const spec = pinned === undefined ? updated : withPinned(updated, pinned);
   const { container } = before.task;
   const domain = registryOfImage(container.image);
-  // Removing a mount can uncover a VOLUME, so it is worth asking the registry about an image that stays.
+  // Removing a mount can expose a VOLUME of the image, so query the registry even though the image is unchanged.
   if (pinned !== undefined || given["mountRm"] === undefined || given["resolveImage"] === false || domain === undefined)
     return { spec, imageVolumes: await imageVolumesOf(context, spec, pinned) };
   const registry = { login: await storedLogin(context, domain) };

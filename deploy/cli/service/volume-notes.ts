@@ -1,11 +1,11 @@
-// Whole sentences about the data of tasks. Tables and progress lines truncate them, which would cut off the remedy.
+// Prints the volume messages of tasks in full. Tables and progress lines truncate them, which would cut off the fix.
 
 import type { WholeTask } from "../../../proto/model/objects.ts";
 import { taskName } from "../../../proto/model/task-name.ts";
 
 const NOTES_MAX = 10;
 
-/** "db.1: ..." for each task of which `noteOf` says something, sorted and bounded. */
+/** Returns "db.1: ..." for each task that has a note, sorted and limited to NOTES_MAX. */
 export function volumeNotes(
   tasks: Iterable<WholeTask>,
   noteOf: (task: WholeTask) => string | undefined,

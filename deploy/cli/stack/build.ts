@@ -1,4 +1,4 @@
-// `stack deploy --build`: builds a stack's images on this node, and puts them on the others.
+// `stack deploy --build`: builds a stack's images on this node and pushes them to the other nodes.
 
 import { SwarmError, errorText } from "../../../proto/base/errors.ts";
 import type { ServiceBuild } from "../../compose/stack/builds.ts";
@@ -10,7 +10,7 @@ import { pushToNodes } from "../image/to-nodes.ts";
 import type { Pinned } from "../service/pinned-image.ts";
 import type { Flags } from "./deploy-options.ts";
 
-/** By their names. Services run exactly these, whatever a registry has by those names. */
+/** Returns the images by name. Services run exactly these images, even if a registry has others with the same names. */
 export async function buildImages(
   context: Context,
   builds: readonly ServiceBuild[],
@@ -48,7 +48,7 @@ export async function buildImages(
       local: { node: info.description?.hostname ?? "", createdAtMs },
     });
   }
-  // A node that does not take one now fails no deploy: it asks the others when a task needs it.
+  // A failed push does not fail the deploy, because that node fetches the image from the others when a task needs it.
   const lenient = { ...context, exit: () => undefined };
   for (const name of plan ? [] : built.keys()) await pushToNodes(lenient, name, { nodes: [], quiet });
   return built;

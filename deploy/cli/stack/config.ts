@@ -1,5 +1,4 @@
-// `stack config`: compose files after merging and interpolation.
-// It needs no daemon.
+// `stack config`: prints Compose files after merging and interpolation. It needs no daemon.
 
 import type { Command } from "commander";
 import { type Context, print, warn } from "../context.ts";
@@ -13,7 +12,7 @@ export function addConfig(stack: Command, context: Context): void {
       const project = await readProject(context, options);
       const { printProject } = await import("../../compose/print.ts");
       const { dialect, doubts, warnings } = project.reading;
-      // `docker stack config` is silent about variables that are not set; Compose is not.
+      // Compose warns about unset variables, but `docker stack config` does not.
       for (const line of [...warnings.lines(), ...(dialect === "compose" ? doubts.lines() : [])]) warn(context, line);
       print(context, printProject(project));
     });

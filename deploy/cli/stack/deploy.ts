@@ -1,4 +1,4 @@
-// `tsswarm stack deploy` and `stack diff`: compose files go to the managers, which plan and do the rest.
+// `tsswarm stack deploy` and `stack diff`: sends the stack to the managers, which plan and run the deployment.
 
 import { plainText } from "../../../proto/base/plain-text.ts";
 import { systemRandom } from "../../../proto/base/random.ts";

@@ -1,5 +1,5 @@
-// The files that a stack is read from. Each is read once, for it may be a pipe, and up to a bound. Texts are UTF-8, or UTF-16 with
-// its mark, as PowerShell writes and Docker takes them.
+// Reads a stack's files from disk, up to a size limit. Each file is read only once, because it may be a pipe. Text is
+// UTF-8, or UTF-16 with a byte order mark, which PowerShell writes and Docker accepts.
 
 import { asUtf8 } from "../../../proto/base/saved-text.ts";
 import type { Files } from "../../compose/reading.ts";

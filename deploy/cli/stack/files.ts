@@ -1,5 +1,5 @@
-// The flags that name a stack's files, and what the verbs get of them. The reader of compose files, and the yaml package with it, is
-// loaded only when a verb reads.
+// The flags that name a stack's files, and the functions that read them. The Compose loader and the yaml package are
+// imported only when a subcommand needs them.
 
 import { resolve } from "node:path";
 import { addAbortSignal } from "node:stream";
@@ -24,7 +24,7 @@ export function addFileOptions(command: Command): Command {
   return command
     .option("-c, --compose-file <strings>", 'Path to a Compose file, or "-" to read from stdin', collect)
     .option("--env-file <list>", "Read variables for interpolation from a file, such as .env", collect)
-    .option("--profile <strings>", "Take the services of a profile too", collect);
+    .option("--profile <strings>", "Enable the services of a profile", collect);
 }
 
 export async function readProject(context: Context, options: FileOptions, name?: string): Promise<Project> {
@@ -44,7 +44,7 @@ export async function readProject(context: Context, options: FileOptions, name?:
   });
 }
 
-/** Prints what cannot be honoured. Throws SwarmError, which names the file and the line. */
+/** Prints a warning for each ignored setting. Throws SwarmError, naming the file and the line. */
 export async function readStack(
   context: Context,
   name: string,
@@ -52,7 +52,7 @@ export async function readStack(
 ): Promise<{ readonly spec: StackSpec; readonly builds: readonly ServiceBuild[] }> {
   keepOutOfCoreFiles();
   const project = await readProject(context, options, name);
-  // First: a variable that is not set is often why the rest fails.
+  // Print these first, because an unset variable is often the cause of a later error.
   for (const line of [...project.reading.warnings.lines(), ...project.reading.doubts.lines()]) warn(context, line);
   const { stackOf } = await import("../../compose/stack/stack.ts");
   const { spec, builds, notes } = stackOf(project, name, options);

@@ -1,4 +1,5 @@
-// Shows what the managers do with a deployment, whichever of them leads. It only looks on: leaving changes nothing.
+// Shows the progress of a deployment, across leader changes. It only watches: interrupting it does not affect the
+// deployment.
 
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import { plainText } from "../../../proto/base/plain-text.ts";
@@ -14,13 +15,13 @@ const NAMES_MAX = 5;
 
 export interface FollowOptions {
   readonly quiet?: boolean;
-  /** Says what will be done, and does not wait for it. */
+  /** Prints the planned steps without waiting for them. */
   readonly detach?: boolean;
-  /** Images that could not be looked up: the stack may not be up to date. */
+  /** Images whose lookup failed, so the stack may not be up to date. */
   readonly unchecked?: readonly string[];
 }
 
-/** Until its end. Sets the exit status, and says why, where that is no success. */
+/** Waits until the deployment ends. On failure, prints the reason and sets the exit status. */
 export async function followDeployment(context: Context, request: StackRequest, options: FollowOptions): Promise<void> {
   const { deployment, isChange } = await showSteps(context, request, options);
   if (options.detach === true) return;
@@ -31,7 +32,7 @@ export async function followDeployment(context: Context, request: StackRequest, 
     context.exit(1);
   } else if (unchecked.length > 0) {
     const outcome = `Stack ${deployment.stack} is ${isChange ? "deployed" : "unchanged"}`;
-    const fix = "Deploy again when the registry answers, or use --resolve-image changed to skip the lookup";
+    const fix = "Deploy again when the registry is reachable, or use --resolve-image changed to skip the lookup";
     warn(context, `${outcome}, but ${shortList(unchecked, NAMES_MAX)} could not be looked up. ${fix}.`);
   } else if (!deployment.isRemoval && options.quiet !== true)
     print(context, `Stack ${deployment.stack} is ${isChange ? "deployed" : "up to date"}`);
@@ -60,18 +61,19 @@ export async function showSteps(
         print(context, plainText(`Failed: ${deployment.reason}`));
       last = deployment;
     }
-    throw new SwarmError("Unavailable", "the manager stopped answering");
+    throw new SwarmError("Unavailable", "the manager stopped responding");
   };
   try {
     const deployment = await persisting(context, watch);
     return { deployment, isChange: known.values().some(({ action }) => action !== Action.KEEP) };
   } catch (error) {
-    if (last !== undefined) warn(context, `The managers carry on: "tsswarm stack wait ${stack}" shows how it ends.`);
+    if (last !== undefined)
+      warn(context, `The operation continues in the background. Run "tsswarm stack wait ${stack}" to see the result.`);
     throw error;
   }
 }
 
-/** The last lines that a failed task wrote: its service may be gone by now, and its logs with it. */
+/** Prints a failed task's last output from its capsule, because the service and its logs may already be removed. */
 async function showOutput(context: Context, task: string): Promise<void> {
   if (task === "") return;
   const control = await context.control();
@@ -85,7 +87,7 @@ async function showOutput(context: Context, task: string): Promise<void> {
       return;
     }
   } catch (error) {
-    // The reason is told without it.
+    // The failure is still reported without the output.
     if (!isSwarmError(error)) throw error;
   }
 }

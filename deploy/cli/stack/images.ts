@@ -1,4 +1,4 @@
-// The images of a stack before it is sent: their digests, as --resolve-image says.
+// Resolves the digests of a stack's images before it is deployed, according to --resolve-image.
 
 import type { ImageVolumes, RegistryLogin } from "../../../proto/gen/specs.ts";
 import type { StackService, StackSpec } from "../../../proto/gen/stacks.ts";
@@ -10,16 +10,16 @@ import { storedLogin } from "../registry/stored-login.ts";
 import { type Pinned, imageVolumesOf, lookUpImage } from "../service/pinned-image.ts";
 import { servicesOf } from "./lists.ts";
 
-/** High enough that a registry which does not answer costs a stack one wait. */
+/** High enough that an unresponsive registry costs a stack only one timeout. */
 const LOOKUPS_AT_ONCE = 64;
 
 export interface PinnedStack {
   readonly stack: StackSpec;
-  /** Names whose registry could not say what they refer to. */
+  /** The images whose registry lookup failed. */
   readonly unchecked: readonly string[];
 }
 
-/** A service whose image is not looked up keeps the digest that it has for that name. */
+/** A service whose image is not looked up keeps its current digest for that name. */
 export async function withDigests(
   context: Context,
   stack: StackSpec,
@@ -41,7 +41,7 @@ export async function withDigests(
   return { stack: { ...stack, services }, unchecked: [...new Set(failed.map(([service]) => imageOf(service)))].sort() };
 }
 
-/** Services that go from the same image to the same name share one lookup, and so one digest. */
+/** Services with the same current image and the same new name share one lookup, so they get the same digest. */
 async function lookUp(
   context: Context,
   stack: StackSpec,
@@ -67,7 +67,8 @@ async function lookUp(
       const { reference = "", current } = group[0] ?? {};
       const login = logins.get(parseImageReference(reference).domain);
       const pinned = await lookUpImage(context, { reference, login, current });
-      // Given no digest, the managers keep the one that the service has then, which another deploy may have changed meanwhile.
+      // With an empty digest the managers keep the service's current one, which another deploy may have changed by
+      // then.
       const digest = pinned.kept === true && current?.image === reference ? "" : pinned.digest;
       for (const { service } of group) found.set(service, { ...pinned, digest });
     }

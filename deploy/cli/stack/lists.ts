@@ -1,4 +1,4 @@
-// `tsswarm stack ls`, `ps` and `services`. A stack is what bears its label, whoever deployed it.
+// `tsswarm stack ls`, `ps` and `services`. A stack consists of the services with its label, however they were deployed.
 
 import { SwarmError } from "../../../proto/base/errors.ts";
 import type { ServiceWithCounts } from "../../../proto/gen/control.ts";

@@ -1,4 +1,4 @@
-// Calls about stacks outlast an election or a restart of the daemon: they carry an id, so making one again does no harm.
+// Retries stack requests across an election or a daemon restart. They carry a request ID, so retrying is safe.
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { isSwarmError } from "../../../proto/base/errors.ts";
@@ -7,7 +7,9 @@ import type { Context } from "../context.ts";
 const PATIENCE_MS = 60_000;
 const PAUSE_MS = 250;
 
-/** `heard`: an answer has come, and the patience begins anew. A daemon that never answered is not waited for. */
+/**
+ * `call` invokes `heard` on each response, which resets the timeout. There is no retry if the daemon was never reached.
+ */
 export async function persisting<T>(context: Context, call: (heard: () => void) => Promise<T>): Promise<T> {
   const contact: { wasMade: boolean; lostAt?: number | undefined } = { wasMade: false };
   for (;;) {

@@ -1,16 +1,17 @@
-// A deployment in lines for people: what is done to each object, in Docker's words, how its services come up, and how it ended. Pure.
+// Formats a deployment for the terminal: the action on each object in Docker's wording, service progress, and the
+// result. Pure.
 
 import type { Deployment, DeploymentStep, PlannedStep } from "../../../proto/gen/stacks.ts";
 import { Action, DeploymentState, StepKind, StepState, isRemoval, stepTitle } from "../../../proto/model/stack.ts";
 
-/** What the step does, or will. Nothing of one that keeps its object. */
+/** Describes the step's action. Returns nothing for an unchanged object. */
 export function actionLines(step: DeploymentStep): readonly string[] {
   if (step.action === Action.KEEP) return [];
   if (step.action === Action.UPDATE) return [`Updating ${stepTitle(step)} (id: ${step.objectId})`];
   return [`${isRemoval(step) ? "Removing" : "Creating"} ${stepTitle(step)}`];
 }
 
-/** What is to be said of a step that was `before` when it was last heard of. */
+/** The lines to print for a step whose previous state was `before`. */
 export function stepLines(
   step: DeploymentStep,
   { before, quiet }: { readonly before: DeploymentStep | undefined; readonly quiet: boolean },
@@ -19,17 +20,18 @@ export function stepLines(
   const was = before?.state ?? StepState.WAITING;
   if (state === StepState.WAITING || state === StepState.SKIPPED) return [];
   const isUndone = state === StepState.UNDOING || state === StepState.UNDONE;
-  // A service that was to be pruned may have had to give up a port, and nothing more.
+  // A service that was to be pruned may only have released a port, so it is not reported as removed.
   const lines = was === StepState.WAITING && !(isUndone && action === Action.REMOVE) ? [...actionLines(step)] : [];
   if (isUndone && was < StepState.UNDOING)
     lines.push(`${action === Action.CREATE ? "Removing" : "Rolling back"} ${stepTitle(step)}`);
-  if (state === StepState.DEFERRED && was !== state) lines.push(`${message}: it will be removed as soon as it is free`);
+  if (state === StepState.DEFERRED && was !== state)
+    lines.push(`${message}: it will be removed when it is no longer in use`);
   const isNews = message !== "" && (message !== before?.message || state !== was) && state !== StepState.FAILED;
   if (isNews && !quiet && step.kind === StepKind.SERVICE) lines.push(`  ${step.name}: ${message}`);
   return lines;
 }
 
-/** Of one that has ended, and not well. */
+/** The error message for a deployment that failed. */
 export function failureText({ isRemoval: removes, reason, stack, state }: Deployment): string {
   if (removes) return `Failed to remove some resources from stack: ${stack}\n${reason}`;
   const outcome = state === DeploymentState.ROLLED_BACK ? "was rolled back" : "is partly deployed";

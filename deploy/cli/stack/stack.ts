@@ -1,4 +1,5 @@
-// `tsswarm stack`: whole applications from compose files. Each verb loads what it needs: `stack config` speaks to no daemon.
+// `tsswarm stack`: deploys applications from Compose files. Subcommands import their code lazily, because `stack
+// config` needs no daemon client.
 
 import type { Command } from "commander";
 import type { Context } from "../context.ts";
@@ -65,7 +66,7 @@ export function addStack(command: Command, context: Context): void {
 
   command
     .command("cancel")
-    .description("Stop a deploy that is under way, and roll it back")
+    .description("Cancel a deploy in progress and roll it back")
     .option("-d, --detach", "Do not wait for the rollback")
     .argument("<stack>")
     .action(async (stack: string, options: { detach?: boolean }) =>

@@ -60,7 +60,7 @@ test("an error names the file, the line and the fix", () => {
     ["schedule: 61 * * * *", /x-tsswarm\.schedule: invalid schedule "61 \* \* \* \*"/],
     ["schedule_time_zone: Mars", /it must be an IANA name/],
     ["schedule: '@daily'", /schedule can only be used with replicated-job or global-job mode$/],
-    ["concurrency_policy: allow", /can only be used with a schedule: give one with the key schedule$/],
+    ["concurrency_policy: allow", /can only be used with a schedule: set one with the key schedule$/],
     ["max_concurrent: 2", /max_concurrent can only be used with replicated-job mode$/],
     ["network_addresses: {back: 10.0.0.9}", /not attached to network back: add it to the service's networks$/],
   ] as const) {

@@ -95,7 +95,7 @@ test("a value that no service can have is refused by its flag, before anybody is
     ["--limit-memory", "lots", /^invalid argument "lots" for "--limit-memory" flag: expected a number with/],
     ["--update-order", "up", /^invalid argument "up" for "--update-order" flag: it must be one of/],
     ["--env-add", "=x", /^invalid argument "=x" for "--env-add" flag: invalid environment variable: =x/],
-    ["--publish-rm", "80:80", /^invalid argument "80:80" for "--publish-rm" flag: it must be the port inside/],
+    ["--publish-rm", "80:80", /^invalid argument "80:80" for "--publish-rm" flag: it must be the target port/],
   ];
   for (const [flag, value, message] of cases) {
     const [text, status] = refused("service", "update", flag, value, "web");
@@ -141,7 +141,7 @@ Options:
   -d, --detach    Exit immediately instead of waiting for the service to
                   converge
   -q, --quiet     Suppress progress output
-      --to uint   Revision to go back to (default: the one before)
+      --to uint   Revision to roll back to (default: the previous one)
 `,
   );
   assert.match(help("service", "rm", "--help"), /\n\nAliases:\n {2}tsswarm service rm, tsswarm service remove\n/);

@@ -77,7 +77,7 @@ test("an update that completed without a slot ends the wait as a failure, but no
   const left = service(1, UpdateStatus.create({ state: UpdateStatus_State.COMPLETED, completedAtMs: 10, message }));
   assert.deepEqual(picture(left, [], 5).outcome, {
     kind: "failed",
-    reason: `${message}; "tsswarm why ${left.spec.name}" gives the reason`,
+    reason: `${message}; run "tsswarm why ${left.spec.name}" for details`,
   });
   assert.equal(picture(left, [], 20).outcome.kind, "waiting");
 });
@@ -93,7 +93,7 @@ test("a program that ends well again and again ends the wait with what to use", 
   const next = task(1, TaskState.RUNNING, { madeAt: 9 });
   assert.equal(picture(service(1), [...ended.slice(1), next], 0).outcome.kind, "converged");
   const { outcome } = picture(service(1), [...ended, next], 0);
-  assert.match(outcome.kind === "failed" ? outcome.reason : outcome.kind, /ends by itself each time .* replicated-job/);
+  assert.match(outcome.kind === "failed" ? outcome.reason : outcome.kind, /exits every time .* replicated-job/);
   assert.equal(picture(service(1), [...ended, next], 200).outcome.kind, "converged", "what was before is no reason");
 });
 
@@ -121,7 +121,7 @@ test("a task that ended well and is not started again ends the wait at once", ()
   assert.deepEqual(picture(service(1), [ended], 200).outcome, {
     kind: "failed",
     reason:
-      "task web.1 has ended, and its restart policy does not start it again; for work that ends use --mode replicated-job",
+      "task web.1 exited and its restart policy does not restart it; use --mode replicated-job for tasks that run to completion",
   });
 });
 

@@ -84,7 +84,7 @@ test("a flag that the mode does not have is refused in Docker's words", () => {
   for (const mode of ["replicated", "global", "global-job"]) refused({ mode, maxConcurrent: "2" }, atOnce);
   const schedule = "schedule can only be used with replicated-job or global-job mode";
   for (const mode of ["replicated", "global"]) refused({ mode, schedule: "@daily" }, schedule);
-  const zone = "--schedule-time-zone can only be used with a schedule: give one with --schedule";
+  const zone = "--schedule-time-zone can only be used with a schedule: set one with --schedule";
   refused({ mode: "replicated-job", scheduleTimeZone: "Europe/Berlin" }, zone);
   const policy = 'invalid value "queue" for --concurrency-policy: it must be one of forbid, replace, allow';
   refused({ ...CRON, concurrencyPolicy: "queue" }, policy);

@@ -77,7 +77,7 @@ test("a service is put on networks in the short form and the long one, and taken
     "~ endpoint.mode: dnsrr -> vip",
   ]);
   assert.throws(() => parseNetwork("alias=db"), /the name of the network is missing/);
-  assert.throws(() => parseNetwork("name=a,color=red"), /invalid field key color; there are name, alias and ip/);
+  assert.throws(() => parseNetwork("name=a,color=red"), /invalid field key color; valid keys are name, alias and ip/);
   assert.throws(
     () => service({ endpointMode: "lvs" }),
     /invalid value "lvs" for --endpoint-mode: it must be one of vip, dnsrr/,

@@ -29,7 +29,7 @@ test("ports that a node's program has are named for the services that were asked
     { ...port, serviceId: "s2", serviceName: "other" },
   ];
   const text = await said(() => Promise.resolve({ ...ListNodesResponse.create(), programPorts }));
-  assert.match(text, /^WARNING: port 22\/tcp of service web is not led to it on w1: [^\n]*\n$/);
+  assert.match(text, /^WARNING: port 22\/tcp is already in use on w1, so service web is not published there\n$/);
 });
 
 test("a service that is up is no failure where the leader goes before its ports are looked at", async () => {

@@ -203,10 +203,10 @@ test("ports are read in the short and the long form", () => {
   assert.equal(port?.publishMode, PortConfig_PublishMode.HOST);
   for (const text of ["3868:80/sctp", "published=3868,target=80,protocol=sctp"])
     assert.equal(parsePublish(text)[0]?.protocol, PortConfig_Protocol.SCTP);
-  assert.throws(() => parsePublish("80:80/dccp"), { message: /'dccp'; there are tcp, udp and sctp/ });
+  assert.throws(() => parsePublish("80:80/dccp"), { message: /'dccp'; valid values are tcp, udp and sctp/ });
   assert.throws(() => parsePublish("8080:99999"), { message: /invalid port 99999/ });
   assert.throws(() => parsePublish("8000-8002:80-81"), { message: /same length/ });
-  assert.throws(() => parsePublish("127.0.0.1:8080:80"), { message: /an address to listen on/ });
+  assert.throws(() => parsePublish("127.0.0.1:8080:80"), { message: /a listen address is not supported/ });
   assert.throws(() => parsePublish("published=1,mode=host"), { message: /target/ });
 });
 
@@ -269,8 +269,8 @@ test("a range of published ports may lead to one port inside, and -rm names that
   // By the port outside where none inside is that.
   assert.deepEqual(left("8001"), [8_000, 53, 54]);
   assert.deepEqual(missingRemovals(before, { publishRm: ["8001", "9", "53/udp"], envRm: ["FOO"] }), [
-    "--env-rm FOO: service web has no such thing, nothing was removed",
-    "--publish-rm 9: service web has no such thing, nothing was removed",
+    "--env-rm FOO: not found in service web, nothing was removed",
+    "--publish-rm 9: not found in service web, nothing was removed",
   ]);
 });
 
