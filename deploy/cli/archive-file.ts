@@ -1,4 +1,4 @@
-// Writes an archive into a file that is there when it is whole, or to a program that reads it.
+// Writes an archive to stdout, or to a file that appears only once it is complete.
 
 import { randomBytes } from "node:crypto";
 import { open, rename, rm, stat } from "node:fs/promises";
@@ -7,9 +7,9 @@ import { SwarmError, errorText } from "../../proto/base/errors.ts";
 import { type Context, writeAll } from "./context.ts";
 
 interface Output {
-  /** Empty: the standard output. */
+  /** Empty for stdout. */
   readonly path: string;
-  /** For errors: "save image". */
+  /** The action to name in errors, such as "save image". */
   readonly doing: string;
 }
 
@@ -46,7 +46,9 @@ async function writeArchive(output: Output, pieces: AsyncIterable<Uint8Array>): 
   }
 }
 
-/** Whether it is a device or a pipe, which is written to as it is. Throws InvalidArgument for what no file can be at. */
+/**
+ * Returns true for a device or pipe, which is written in place. Throws InvalidArgument if the path cannot hold a file.
+ */
 async function mustBeWritable({ doing, path }: Output): Promise<boolean> {
   const folder = dirname(path);
   const isFolder = await stat(folder).then(

@@ -1,17 +1,17 @@
-// Runs the bundled command: main.ts and all that it reaches, as one script. V8 can keep the code that it has compiled of a script after
-// a run; of modules it keeps only their top level, and each of them costs a search on the disk.
+// Runs the bundled CLI: main.ts and its imports as a single script. V8 can cache all the code that it compiled while
+// running a script. For modules it caches only the top level, and each module costs a disk lookup.
 
-// An import would load all that these modules offer, streams and promises included.
+// An import would load everything that these modules export, including streams and promises.
 const { readFileSync } = process.getBuiltinModule("node:fs");
 const { createRequire } = process.getBuiltinModule("node:module");
 const { Script } = process.getBuiltinModule("node:vm");
 
-/** What deploy/bundle.mjs wraps the script in. */
+/** The wrapper function that deploy/bundle.mjs puts around the script. */
 type Wrapped = (require: NodeJS.Require, meta: Pick<ImportMeta, "dirname" | "url">) => typeof import("./main.ts");
 
 /**
- * `meta` is that of a module in the bundle's folder. `cachedData` of another Node is passed over. Settles when the command has ended,
- * with the way to what is compiled by then.
+ * `meta` belongs to a module in the bundle's directory. `cachedData` from another Node version is ignored. Resolves
+ * after the command ends, with a function that returns the code cache.
  */
 export async function runBundled(meta: Parameters<Wrapped>[1], cachedData?: Buffer): Promise<() => Buffer> {
   const filename = `${meta.dirname}/command.js`;

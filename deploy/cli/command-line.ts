@@ -1,24 +1,25 @@
-// Reads a command line by the rules of docker's flags: `--flag value`, `--flag=value`, `-dq`, `-p80:80`, `-p=80:80`, `--detach=false`, flags
-// after arguments. Answers it in the one form that commander reads alike, and refuses what cannot be read in docker's words.
+// Parses a command line by Docker's rules: `--flag value`, `--flag=value`, `-dq`, `-p80:80`, `-p=80:80`,
+// `--detach=false` and flags after arguments. Returns a normalized form for commander, and rejects invalid input with
+// Docker's messages.
 
 import { type Command, InvalidArgumentError, type Option } from "commander";
 import { isSwarmError } from "../../proto/base/errors.ts";
 import { INSTEAD } from "./instead.ts";
 import { UsageError, endsInCommand, nameOf, pathOf, visibleCommands } from "./usage.ts";
 
-/** Exit status of a flag that was not understood, as docker's; other mistakes in calling a command are 1. */
+/** Exit code for an invalid flag, as in Docker. Other usage errors exit with 1. */
 export const FLAG_EXIT = 125;
 const CALL_EXIT = 1;
 
 export interface CommandLine {
   readonly command: Command;
-  /** For commander. */
+  /** The normalized arguments for commander. */
   readonly argv: readonly string[];
-  /** Is the command to be explained, not run? */
+  /** Whether to print help instead of running the command. */
   readonly wantsHelp: boolean;
 }
 
-/** Follows the words from a program to one of its commands. Throws UsageError. */
+/** Resolves the arguments to a subcommand of `command`. Throws UsageError. */
 export function readCommandLine(command: Command, words: readonly string[]): CommandLine {
   const { flags, args, wantsHelp } = readFlags(command, words);
   const [name, ...others] = args;
@@ -30,20 +31,23 @@ export function readCommandLine(command: Command, words: readonly string[]): Com
   if (name === undefined) return { command, argv: flags, wantsHelp: !flags.includes("--version") };
   const next = command.commands.find((each) => each.name() === name || each.aliases().includes(name));
   if (next === undefined) throw unknownCommand(command, name);
-  // A verb that is not shown is one of docker's that is not here: whatever is said behind it, the answer is the same.
+  // A hidden subcommand is an unsupported Docker command. It prints the same error whatever arguments follow.
   if (!visibleCommands(command).includes(next)) return { command: next, argv: [...flags, name], wantsHelp };
   const rest = readCommandLine(next, others);
   return { ...rest, argv: [...flags, name, ...rest.argv] };
 }
 
 export interface Flags {
-  /** "--name=value", "--switch" */
+  /** Each is "--name=value" or "--switch". */
   readonly flags: readonly string[];
   readonly args: readonly string[];
   readonly wantsHelp: boolean;
 }
 
-/** The flags of one command and what is left: with commands below it, or another command behind it, all from its first argument on. */
+/**
+ * Separates a command's flags from its arguments. If it has subcommands or takes a command to run, flags end at the
+ * first argument.
+ */
 export function readFlags(command: Command, words: readonly string[]): Flags {
   const reader = new FlagReader(command, words);
   const args: string[] = [];
@@ -63,7 +67,7 @@ class FlagReader {
   readonly #command: Command;
   readonly #words: string[];
   readonly #values: string[] = [];
-  /** The last word counts. */
+  /** The last occurrence of a switch wins. */
   readonly #switches = new Map<Option, boolean>();
 
   constructor(command: Command, words: readonly string[]) {
@@ -79,7 +83,7 @@ class FlagReader {
     return this.#words.splice(0);
   }
 
-  /** Throws UsageError when one that must be given is missing. */
+  /** Throws UsageError if a required flag is missing. */
   flags(): readonly string[] {
     const missing = this.#command.options.find(
       (option) => option.mandatory && !this.#values.some((word) => word.startsWith(`${nameOf(option)}=`)),
@@ -104,7 +108,7 @@ class FlagReader {
     }
   }
 
-  /** Some letters in one word; the last may have a value. */
+  /** Reads combined short flags. The last one may take a value. */
   readShort(word: string): void {
     for (let rest = word.slice(1); rest !== "";) {
       const letter = rest.charAt(0);
@@ -138,12 +142,12 @@ class FlagReader {
     this.#switches.set(option, isOn);
   }
 
-  /** What the flag's own reader refuses is told with its name. */
+  /** Runs the flag's parser and adds the flag's name to its error. */
   #check(option: Option, value: string): void {
     try {
       option.parseArg?.(value, undefined);
     } catch (error) {
-      // A flag that is not shown is one of docker's that is not here, and says so itself.
+      // A hidden flag is an unsupported Docker flag, whose error already names it.
       const isWrongValue = error instanceof InvalidArgumentError || isSwarmError(error, "InvalidArgument");
       if (!isWrongValue || option.hidden) throw error;
       throw this.#refused(
@@ -152,7 +156,7 @@ class FlagReader {
     }
   }
 
-  /** A switch that was set back is said only where there is a word for it. */
+  /** A switch set to false is passed on only if it has a --no- form. */
   #switchWord(option: Option, isOn: boolean): readonly string[] {
     if (isOn) return [nameOf(option)];
     const back = nameOf(option).replace(/^--/, "--no-");
@@ -168,7 +172,7 @@ class FlagReader {
   }
 }
 
-/** What a reader says, without its own naming of the value: `invalid duration "5": write ...` */
+/** Strips a prefix such as `invalid duration "5": ` from a parser's message. */
 function reasonOf(message: string, value: string): string {
   const at = message.startsWith("invalid ") ? message.indexOf(`"${value}"`) : -1;
   const end = at < 0 ? -1 : message.indexOf(": ", at + value.length + 2);
@@ -179,7 +183,7 @@ function takesValue(option: Option): boolean {
   return option.required || option.optional;
 }
 
-/** "-p, --publish" */
+/** For example "-p, --publish". */
 function shownName(option: Option): string {
   return [option.short, option.long].filter((name) => name !== undefined).join(", ");
 }

@@ -3,18 +3,17 @@
 import type { Command } from "commander";
 import type { Context } from "./context.ts";
 
-/** Adds a noun's verbs to its command. */
+/** Adds subcommands, or flags and an action, to a top-level command. */
 export type AddVerbs = (command: Command, context: Context) => void;
 
 export interface Noun {
   readonly name: string;
-  /** Absent: it is a command itself. */
   readonly group?: "Management Commands";
   readonly description: string;
   readonly load: () => Promise<AddVerbs>;
 }
 
 export interface ShortForm extends Noun {
-  /** What it is short for, its aliases behind it. */
+  /** The full command that this one is short for, followed by its aliases. */
   readonly is: readonly string[];
 }

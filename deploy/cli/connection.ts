@@ -1,4 +1,4 @@
-// The connection to the daemon, in a file of its own so that help and version answers do not load the RPC library.
+// The gRPC connection to the daemon. It is a separate module so that --help and --version do not load the RPC library.
 
 import { SwarmError, isSwarmError } from "../../proto/base/errors.ts";
 import { rpcSocketOf } from "../../proto/base/socket-links.ts";
@@ -15,7 +15,7 @@ export interface Connection {
   close(): void;
 }
 
-/** `sudoUser`: who became root to run the command. */
+/** `sudoUser` is the user who ran the command with sudo. */
 export function openConnection(path: string, sudoUser = ""): Connection {
   const user = sudoUser === "" || sudoUser === "root" ? undefined : `${sudoUser} (as root)`;
   const channel = unixChannel(rpcSocketOf(path));
@@ -28,7 +28,7 @@ export function openConnection(path: string, sudoUser = ""): Connection {
 
 type Method = (request: unknown, options: unknown) => Promise<unknown> | AsyncIterable<unknown>;
 
-/** The client with its errors worded for a person: those of the daemon marked as such, a missing daemon named. */
+/** Wraps a client to send the user's name, mark the daemon's errors as such and explain an unreachable daemon. */
 function naming<C extends object>(
   client: C,
   daemon: { readonly path: string; readonly peer: string },
@@ -37,7 +37,7 @@ function naming<C extends object>(
   const { path, peer } = daemon;
   const reword = (error: unknown): unknown => {
     if (!isSwarmError(error) || error.code === "Cancelled") return error;
-    // A daemon may say the same of another machine that it could not reach.
+    // The daemon may report the same error for another node that it could not reach.
     const missing = error.code === "Unavailable" && error.message.startsWith(`Cannot connect to ${peer}:`);
     if (!missing)
       return new SwarmError(error.code, error.message, { cause: error, details: { ...error.details, from: "daemon" } });

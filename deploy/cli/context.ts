@@ -1,5 +1,5 @@
-// What a verb is given: the way to the daemon, the terminal, a signal that aborts on Ctrl-C. Verbs never touch process.*
-// themselves, so that they can be run in a test.
+// A command's environment: the daemon client, the standard streams and a signal that aborts on Ctrl-C. Commands never
+// use process.* directly, so that tests can run them.
 
 import type { Readable, Writable } from "node:stream";
 import { errorText, isSwarmError } from "../../proto/base/errors.ts";
@@ -8,7 +8,7 @@ import type { DaemonClient } from "./client/client.ts";
 
 export interface Context extends DaemonClient {
   readonly signal: AbortSignal;
-  /** From now on signals go to `hear`, and no longer end the command. */
+  /** Passes subsequent signals to `hear` instead of ending the command. */
   takeSignals(hear: (name: string) => void): void;
   readonly stdin: Readable & { readonly isTTY?: boolean; setRawMode?(raw: boolean): unknown };
   readonly stdout: Writable & { readonly isTTY?: boolean; readonly columns?: number; readonly rows?: number };
@@ -20,7 +20,7 @@ export interface Context extends DaemonClient {
   exit(code: number): void;
 }
 
-/** Settles when the reader is ready for more. */
+/** Resolves when the stream can accept more data. */
 export async function writeAll(target: Writable, data: Uint8Array | string): Promise<void> {
   if (!target.write(data)) await new Promise((resolve) => target.once("drain", resolve));
 }
@@ -34,7 +34,7 @@ export function warn(context: Context, text: string): void {
   context.stderr.write(plain.endsWith("\n") ? plain : `${plain}\n`);
 }
 
-/** An error as a person reads it: what the daemon said is marked as such. */
+/** Formats an error for the user, with a prefix if the daemon reported it. */
 export function failureText(error: unknown): string {
   const isDaemons = isSwarmError(error) && error.details["from"] === "daemon";
   return `${isDaemons ? "Error response from daemon: " : ""}${plainText(errorText(error))}`;

@@ -1,10 +1,10 @@
-// Keeps what the command reads out of a core file, should it crash.
+// Keeps secrets out of a core dump if the CLI crashes.
 
 import { existsSync, writeFileSync } from "node:fs";
 
 const FILTER = "/proc/self/coredump_filter";
 
-/** Before a secret is read. Not for every verb: programs that the command starts inherit it. */
+/** Call it before reading a secret. It is not the default, because child processes inherit the setting. */
 export function keepOutOfCoreFiles(): void {
   if (existsSync(FILTER)) writeFileSync(FILTER, "0");
 }

@@ -1,21 +1,21 @@
-// What `--help` prints, in the shape of docker's: usage, aliases, flags in the order of their names, commands. Pure.
+// Formats `--help` like Docker: usage, aliases, flags sorted by name, subcommands and examples. Pure.
 
 import type { Command, Option } from "commander";
 import { namesOfVerb } from "./short-forms.ts";
 import { nameOf, pathOf, usageOf, visibleCommands, visibleOptions } from "./usage.ts";
 
-/** The last line of a text may be so much longer, so that no word stands alone. */
+/** The last line may be this much longer than the others, to avoid a lone word. */
 const SLACK = 5;
-/** Less room than this beside the flags is not worth it. */
+/** Descriptions are not wrapped if less room than this is left beside the flags. */
 const TEXT_WIDTH_MIN = 24;
 const NAME_WIDTH_MIN = 11;
 
-/** Columns of what is written to; docker's 80 where it is no terminal. */
+/** Returns the stream's width, or 80 like Docker if it is not a terminal. */
 export function terminalWidth(stream: { readonly columns?: number }): number {
   return stream.columns ?? 80;
 }
 
-/** `width`: columns of the terminal. */
+/** `width` is the terminal's width in columns. */
 export function helpText(command: Command, width: number): string {
   const isProgram = command.parent === null;
   const described = command.registeredArguments.filter(({ description }) => description !== "");
@@ -52,7 +52,7 @@ function aliasLines(command: Command): readonly string[] {
   return names.length < 2 ? [] : [`  ${names.map((name) => `${parent} ${name}`).join(", ")}`];
 }
 
-/** By group, where the program has some; one column for all of them. */
+/** Lists subcommands by group, with the same column width in all groups. */
 function commandSections(command: Command): readonly (readonly [string, readonly string[]])[] {
   const sorted = visibleCommands(command);
   const column = Math.max(NAME_WIDTH_MIN, ...sorted.map((each) => each.name().length));
@@ -72,7 +72,7 @@ function optionLines(command: Command, width: number): readonly string[] {
   );
 }
 
-/** "  -p, --publish port" */
+/** For example "  -p, --publish port". */
 function flagText(option: Option): string {
   const [, type] = /[<[](.+?)[>\]]/.exec(option.flags) ?? [];
   const short = option.short === undefined || option.long === undefined ? "  " : `${option.short},`;
@@ -84,7 +84,7 @@ function defaultText({ defaultValue }: Option): string {
   return ` (default ${/^\d+$/.test(defaultValue) ? defaultValue : `"${defaultValue}"`})`;
 }
 
-/** Two columns; the second is wrapped, and its lines begin below each other. */
+/** Formats two columns. The second is wrapped with a hanging indent. */
 function rows(pairs: readonly (readonly [string, string])[], width: number): readonly string[] {
   const column = Math.max(0, ...pairs.map(([left]) => left.length)) + 3;
   const room = width - 1 - column;

@@ -1,5 +1,5 @@
-// What every `inspect` does: get each object, go on past the ones that are missing, print all as JSON, by template or for
-// people.
+// Shared by all `inspect` commands: fetches each object, continues past missing ones, and prints JSON, a template or
+// the --pretty form.
 
 import { SwarmError, errorText, isSwarmError } from "../../proto/base/errors.ts";
 import type { Json } from "../docker/json.ts";
@@ -9,13 +9,13 @@ import { compileTemplate } from "../../proto/base/template.ts";
 export interface InspectRequest<T> {
   readonly refs: readonly string[];
   readonly format: string | undefined;
-  /** Given when the form for people is wanted. */
+  /** Set for --pretty. */
   readonly pretty: ((object: T) => string) | undefined;
   readonly get: (ref: string) => Promise<T>;
   readonly json: (object: T) => Json;
 }
 
-/** Throws InvalidArgument, before anybody is asked, for a form that cannot be. */
+/** Throws InvalidArgument for an invalid format before making any request. */
 export async function inspectObjects<T>(context: Context, request: InspectRequest<T>): Promise<void> {
   const { pretty, format, json } = request;
   if (pretty !== undefined && format !== undefined)

@@ -1,4 +1,4 @@
-// The command `tsswarm`. It loads only the noun that it is asked for, so that it answers at once; no code of the daemon is ever loaded.
+// The `tsswarm` entry point. To start quickly, it loads only the requested top-level command and never any daemon code.
 
 import { CommanderError } from "commander";
 import { SwarmError, errorText, isSwarmError } from "../../proto/base/errors.ts";
@@ -10,11 +10,11 @@ import { NOUNS, createProgram } from "./program.ts";
 import { checkWords } from "./text.ts";
 import { UsageError } from "./usage.ts";
 
-/** What shells call with the words that are being typed; not for people. */
+/** The hidden command that shell completion scripts call. */
 const COMPLETE = "__complete";
 const PASSED_ON = ["SIGINT", "SIGTERM", "SIGHUP", "SIGQUIT", "SIGUSR1", "SIGUSR2"] as const;
 
-/** The context of this process. The connection is made by the first verb that needs one. */
+/** Creates this process's context. The daemon connection opens on first use. */
 function openContext(
   host: string | undefined,
   signal: AbortSignal,
@@ -26,7 +26,7 @@ function openContext(
     takeSignals: (hear) => {
       for (const name of PASSED_ON) process.on(name, () => hear(name)).removeListener(name, stop);
     },
-    // Opening it takes milliseconds, and few verbs read.
+    // Opening stdin takes milliseconds, and few commands read it.
     get stdin() {
       return process.stdin;
     },
@@ -87,13 +87,14 @@ const stop = (): void => interrupt.abort(new SwarmError("Cancelled", "interrupte
 process.on("SIGINT", stop);
 process.on("SIGTERM", stop);
 process.stdout.on("error", (error: NodeJS.ErrnoException) => {
-  // A reader that goes away (`| head`) ends the command quietly. On a full disk a backup would be cut short in silence.
+  // A closed pipe (`| head`) ends the command quietly. Other errors must be reported, or a full disk would silently
+  // truncate a backup.
   if (error.code === "EPIPE") process.exit(0);
   process.stderr.write(`cannot write the output: ${errorText(error)}\n`);
   process.exit(1);
 });
 
-/** Not awaited here: the bundle is a script, which cannot wait at its top level. */
+/** Not awaited here, because the bundle is a script and cannot use top-level await. */
 export const ended: Promise<void> = run(withoutHelpWord(process.argv.slice(2)), interrupt.signal)
   .catch((error: unknown) => {
     process.exitCode = report(error);

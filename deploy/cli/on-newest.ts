@@ -1,11 +1,10 @@
-// A change as a person means it: made from what the object is now, and made again when somebody else, or the cluster itself, wrote in
-// between.
+// Retries a read-modify-write when another user or the cluster wrote the object in between.
 
 import { isSwarmError } from "../../proto/base/errors.ts";
 
 const ATTEMPTS_MAX = 5;
 
-/** `change` reads the object and writes it. Throws OutOfSequence when others write faster. */
+/** `change` reads and writes the object. Throws OutOfSequence if every attempt conflicts. */
 export async function onNewest<T>(change: () => Promise<T>): Promise<T> {
   for (let attempt = 1; ; attempt += 1) {
     try {

@@ -1,4 +1,4 @@
-// Pieces that many verbs share: repeatable flags, filters, KEY=VALUE lists.
+// Flag helpers that many commands share: repeatable flags, filters and KEY=VALUE lists.
 
 import { type Command, Option } from "commander";
 import { SwarmError } from "../../proto/base/errors.ts";
@@ -10,12 +10,15 @@ import { parseEnvFile } from "../../proto/parse/env-file.ts";
 import { readLines } from "./text.ts";
 import { UsageError } from "./usage.ts";
 
-/** For commander: gathers a flag that may be given many times. */
+/** A commander parser that collects the values of a repeatable flag. */
 export function collect(value: string, previous: readonly string[] | undefined): readonly string[] {
   return [...(previous ?? []), value];
 }
 
-/** For commander: keeps a value as it was typed when `read` can read it, so that it is refused by its flag. */
+/**
+ * Returns a commander parser that validates a value with `read` and leaves it unchanged, so that the error names the
+ * flag.
+ */
 export function readableBy(read: (value: string) => unknown): (value: string) => string {
   return (value) => {
     read(value);
@@ -23,7 +26,7 @@ export function readableBy(read: (value: string) => unknown): (value: string) =>
   };
 }
 
-/** A whole number in a range. Throws InvalidArgument naming the flag. */
+/** Parses an integer in a range. Throws InvalidArgument naming the flag. */
 export function wholeNumber(
   text: string,
   range: { readonly flag: string; readonly min: number; readonly max: number },
@@ -31,13 +34,13 @@ export function wholeNumber(
   return parseInteger(text, range.flag, range);
 }
 
-/** `collect`, for --filter. Throws InvalidArgument for what is no KEY=VALUE. */
+/** Like `collect`, for --filter. Throws InvalidArgument unless the value is KEY=VALUE. */
 export function collectFilter(value: string, previous: readonly string[] | undefined): readonly string[] {
   filtersOf([value]);
   return collect(value, previous);
 }
 
-/** `--filter name=web --filter label=a=b` as requests carry them. */
+/** Converts `--filter name=web --filter label=a=b` to request filters. */
 export function filtersOf(given: readonly string[] | undefined): readonly Filter[] {
   const values = new Map<string, string[]>();
   for (const text of given ?? []) {
@@ -49,12 +52,12 @@ export function filtersOf(given: readonly string[] | undefined): readonly Filter
   return requestFilters(values);
 }
 
-/** KEY=VALUE (or KEY alone, which is empty) as an object; a later one wins. */
+/** Converts KEY=VALUE entries to an object. A bare KEY has an empty value, and later entries win. */
 export function labelsOf(given: readonly string[] | undefined): Record<string, string> {
   return Object.fromEntries((given ?? []).map(parsePair));
 }
 
-/** KEY=VALUE entries of --env; KEY alone takes the value from this shell and is left out when that has none. */
+/** Resolves --env entries. A bare KEY takes its value from the environment and is omitted if unset. */
 export function envOf(
   given: readonly string[] | undefined,
   shell: Readonly<Record<string, string | undefined>>,
@@ -70,7 +73,7 @@ export function envOf(
   });
 }
 
-/** The variables of --env-file: one KEY=VALUE a line, # begins a comment line. */
+/** Reads an --env-file, which has one KEY=VALUE per line. Lines starting with # are comments. */
 export function envFile(path: string, shell: Readonly<Record<string, string | undefined>>): readonly string[] {
   const invalidName = (line: number, name: string): Error =>
     new SwarmError(
@@ -82,7 +85,7 @@ export function envFile(path: string, shell: Readonly<Record<string, string | un
   );
 }
 
-/** Of --env-file and --env together; of two with one name the later counts. */
+/** Combines --env-file and --env. The later of two entries with the same name wins. */
 export function variablesOf(
   flags: { readonly env?: readonly string[]; readonly envFile?: readonly string[] },
   shell: Readonly<Record<string, string | undefined>>,
@@ -90,13 +93,16 @@ export function variablesOf(
   return [...(flags.envFile ?? []).flatMap((path) => envFile(path, shell)), ...envOf(flags.env, shell)];
 }
 
-/** A flag that is on or off, and that may be set back: `--tty=false` of a service that has one. */
+/** Adds a boolean flag that can also be turned off explicitly, as in `--tty=false`. */
 export function addSwitch(command: Command, option: { readonly flag: string; readonly help: string }): Command {
   const long = /--([a-z-]+)/.exec(option.flag)?.[1] ?? "";
   return command.option(option.flag, option.help).addOption(new Option(`--no-${long}`).hideHelp());
 }
 
-/** Flags of Docker's for what is not here, "--isolation <value>", with the reason that who gives one is told. */
+/**
+ * Adds hidden Docker flags that fail as unsupported. `reasons` maps a form such as "--isolation <value>" to its
+ * explanation.
+ */
 export function addAbsentFlags(command: Command, reasons: Readonly<Record<string, string>>, exitCode = 1): Command {
   for (const [form, why] of Object.entries(reasons)) {
     const name = new Option(form).long ?? form;
@@ -108,5 +114,5 @@ export function addAbsentFlags(command: Command, reasons: Readonly<Record<string
   return command;
 }
 
-/** `--format` and friends are the same everywhere. */
+/** The help text of `--format`. */
 export const FORMAT_HELP = "Format output: 'table', 'table TEMPLATE', 'json', or a Go template";

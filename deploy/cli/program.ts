@@ -1,5 +1,4 @@
-// What `tsswarm` can be asked: its nouns by name, each with the way to load its verbs. Nothing is run here, and a noun's code is loaded only
-// when it is asked for.
+// The table of top-level commands. Nothing runs here, and each command's code is loaded only when it is used.
 
 import { Command } from "commander";
 import { VERSION } from "../version.ts";
@@ -43,13 +42,13 @@ export const NOUNS: readonly Noun[] = [
   {
     name: "stack",
     group: MANAGEMENT,
-    description: "Manage applications that are deployed from Compose files",
+    description: "Manage stacks deployed from Compose files",
     load: async () => withAt((await import("./stack/stack.ts")).addStack, ["ls", "ps", "services"]),
   },
   {
     name: "capsule",
     group: MANAGEMENT,
-    description: "Show what is left of tasks that have ended",
+    description: "Inspect the records of exited tasks",
     load: async () => (await import("./capsule/capsule.ts")).addCapsule,
   },
   {
@@ -105,7 +104,7 @@ export const NOUNS: readonly Noun[] = [
   },
   {
     name: "why",
-    description: "Say why a task or a service does not run, or where it does",
+    description: "Explain where a task or service runs, or why it does not",
     load: async () => withAt((await import("./why.ts")).addWhy),
   },
   {
@@ -116,12 +115,12 @@ export const NOUNS: readonly Noun[] = [
   {
     name: "system",
     group: MANAGEMENT,
-    description: "Manage this node's disk, and back up the cluster's state",
+    description: "Manage disk space, events and backups",
     load: async () => (await import("./system/system.ts")).addSystem,
   },
   {
     name: "version",
-    description: "Show the versions of the command and the daemon",
+    description: "Show the CLI and daemon versions",
     load: async () => (await import("./system/version.ts")).addVersion,
   },
   {
@@ -132,22 +131,22 @@ export const NOUNS: readonly Noun[] = [
   },
   {
     name: "doctor",
-    description: "Check that this machine can run containers",
+    description: "Check that this host can run containers",
     load: async () => (await import("../doctor/doctor.ts")).addDoctor,
   },
   {
     name: "lab",
     group: MANAGEMENT,
-    description: "Try a whole cluster on this one machine",
+    description: "Run a test cluster on this host",
     load: async () => (await import("../lab/cli.ts")).addLab,
   },
 ];
 
-/** Its nouns have no verbs yet. */
+/** The top-level commands have no flags or subcommands until they are loaded. */
 export function createProgram(): Command {
   const program = new Command("tsswarm");
   program
-    .description("Run containers on a cluster of machines")
+    .description("Run containers on a cluster of hosts")
     .version(`tsswarm version ${VERSION}`, "-v, --version", "Print version information and quit")
     .option("-H, --host <string>", "Daemon socket to connect to (unix:///run/tsswarm/tsswarmd.sock)")
     .enablePositionalOptions()

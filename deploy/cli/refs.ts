@@ -1,4 +1,4 @@
-// Verbs that take many names (`rm a b c`) do what they can, say what failed, and exit with 1.
+// Runs a command for each of several names (`rm a b c`). It reports failures, continues, and exits with 1.
 
 import { errorText, isSwarmError } from "../../proto/base/errors.ts";
 import { type Context, warn } from "./context.ts";

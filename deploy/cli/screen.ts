@@ -1,4 +1,4 @@
-// Lines that change while something is waited for: redrawn in place on a terminal, elsewhere printed when they are new.
+// Displays changing status lines. A terminal is redrawn in place, and other outputs get only new lines.
 
 import { plainLine } from "../../proto/base/plain-text.ts";
 import type { Context } from "./context.ts";
@@ -17,7 +17,7 @@ export class Screen {
     const lines = texts.map(plainLine);
     const { stdout } = this.#context;
     if (stdout.isTTY === true) {
-      // A terminal that does not know its size says 0.
+      // A terminal of unknown size reports 0.
       const width = stdout.columns === undefined || stdout.columns === 0 ? 80 : stdout.columns;
       const up = this.#shown.length > 0 ? `\x1b[${this.#shown.length}A` : "";
       stdout.write(`${up}\x1b[J${lines.map((line) => `${line.slice(0, width - 1)}\n`).join("")}`);
@@ -32,7 +32,7 @@ export class Screen {
   }
 }
 
-/** Undefined when nothing came of it within so long; it goes on then. */
+/** Returns undefined on timeout, without canceling the promise. */
 export async function raceTimer<T>(value: Promise<T>, ms: number): Promise<T | undefined> {
   let timer: NodeJS.Timeout | undefined;
   const late = new Promise<undefined>((resolve) => (timer = setTimeout(() => resolve(undefined), ms)));

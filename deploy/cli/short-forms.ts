@@ -1,4 +1,4 @@
-// Verbs that people type without their noun, as with docker: `tsswarm pull` is `tsswarm image pull`.
+// Top-level shortcuts for subcommands, as in Docker: `tsswarm pull` is `tsswarm image pull`.
 
 import type { ShortForm } from "./command-types.ts";
 import { CONTAINER_VERBS } from "./container/verbs.ts";
@@ -8,7 +8,7 @@ export const SHORT_FORMS: readonly ShortForm[] = [
   {
     name: "diff",
     is: ["container diff"],
-    description: "Show what changed in the cluster, or the files that a container changed",
+    description: "Show changes to the cluster, or to a container's files",
     load: async () => (await import("./past/diff.ts")).addDiff,
   },
   {
@@ -20,7 +20,7 @@ export const SHORT_FORMS: readonly ShortForm[] = [
   {
     name: "events",
     is: ["system events"],
-    description: "Show what happens, and what has happened",
+    description: "Show live and past events",
     load: async () => (await import("./system/events.ts")).addEvents,
   },
   {
@@ -79,7 +79,7 @@ export const SHORT_FORMS: readonly ShortForm[] = [
   },
 ];
 
-/** All names of a verb that has more than one: "image pull", "pull". */
+/** Returns all names of a command that has a shortcut, such as "image pull" and "pull". */
 export function namesOfVerb(path: string): readonly string[] {
   const form = SHORT_FORMS.find(({ is, name }) => name === path || is.includes(path));
   return form === undefined ? [] : [...form.is, form.name];

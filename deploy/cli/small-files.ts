@@ -1,4 +1,4 @@
-// Files and input that are read whole, up to a bound. A file may be a pipe.
+// Reads a file or stdin completely, up to a size limit. The file may be a pipe.
 
 import { closeSync, openSync, readSync } from "node:fs";
 import { SwarmError, errorText } from "../../proto/base/errors.ts";
@@ -26,7 +26,7 @@ function bounded(name: string, content: Buffer): Buffer {
   throw new SwarmError("ResourceExhausted", `${name} is larger than ${printBytes(BYTES_MAX)}`);
 }
 
-/** One byte more than may be, at most. */
+/** Reads at most one byte more than the limit. */
 function readStart(path: string): Buffer {
   let descriptor: number | undefined;
   try {

@@ -1,5 +1,5 @@
-// Where the bundled command begins: with the code that V8 compiled of it when the bundle was made, so that it answers sooner.
-// Nothing is written at run time.
+// The entry point of the bundled CLI. It starts faster by using V8's code cache from build time. Nothing is written at
+// run time.
 
 import { runBundled } from "./bundled.ts";
 

@@ -1,16 +1,16 @@
-// This command's terminal, while a program in a container has it.
+// Manages the CLI's terminal while it is attached to a process in a container.
 
 import { spawnSync } from "node:child_process";
 import { SwarmError } from "../../proto/base/errors.ts";
 import type { Context } from "./context.ts";
 
-/** A terminal that does not know its size says 0. */
+/** A terminal of unknown size reports 0. */
 export function terminalSize(context: Context): { columns: number; rows: number } {
   const { columns = 0, rows = 0 } = context.stdout;
   return { columns: columns > 0 ? columns : 80, rows: rows > 0 ? rows : 24 };
 }
 
-/** As Docker's API has it, for a program that gets a terminal. */
+/** Returns the size in the form of Docker's API, or undefined without a TTY. */
 export function consoleSize(context: Context, { tty }: { readonly tty?: boolean }): readonly number[] | undefined {
   const { columns, rows } = terminalSize(context);
   return tty === true ? [rows, columns] : undefined;
@@ -22,16 +22,16 @@ export function checkTerminal(context: Context, wanted: { readonly tty: boolean;
     throw new SwarmError("InvalidArgument", "the input device is not a TTY");
 }
 
-/** Every key goes through as it is, until `releaseInput`. */
+/** Passes all keys through unchanged until `releaseInput` is called. */
 export function makeRaw({ stdin }: Context): void {
   stdin.setRawMode?.(true);
-  // Node's raw mode leaves one thing on: the terminal would add a return to each line feed that the command wrote.
+  // Node's raw mode leaves output processing on, which would add a carriage return to each line feed.
   spawnSync("stty", ["-opost"], { stdio: ["inherit", "ignore", "ignore"] });
 }
 
 export function releaseInput({ stdin }: Context): void {
   stdin.setRawMode?.(false);
   stdin.pause();
-  // An open terminal would keep the command alive.
+  // An open stdin would keep the process alive.
   stdin.destroy();
 }

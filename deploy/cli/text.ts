@@ -1,12 +1,15 @@
-// Text that people hand in, as files and as words of the command line. All of it is UTF-8; what is not is refused with the place and the
-// encoding that it seems to have, for read as UTF-8 it would be garbled without a word.
+// Validates user text from files and arguments as UTF-8. Other encodings would be silently garbled, so they are
+// rejected with the location and the likely encoding.
 
 import { readFileSync } from "node:fs";
 import { SwarmError, errorText } from "../../proto/base/errors.ts";
 
 const REPLACEMENT = "\uFFFD";
 
-/** The lines of a file, without a byte-order mark and without their ends. Throws InvalidArgument, which names the flag and the file. */
+/**
+ * Returns a file's lines without a byte-order mark or line endings. Throws InvalidArgument naming the flag and the
+ * file.
+ */
 export function readLines(path: string, flag: string): readonly string[] {
   let bytes: Buffer;
   try {
@@ -17,7 +20,7 @@ export function readLines(path: string, flag: string): readonly string[] {
   return linesOf(bytes, `${flag} ${path}`);
 }
 
-/** `name` says in messages what the text is. */
+/** `name` identifies the text in errors. */
 export function linesOf(bytes: Buffer, name: string): readonly string[] {
   if (isUtf16(bytes))
     throw new SwarmError("InvalidArgument", `${name}: line 1 is UTF-16, not UTF-8: save the file as UTF-8`);
@@ -31,18 +34,20 @@ export function linesOf(bytes: Buffer, name: string): readonly string[] {
       `${name}: line ${strange + 1} is not UTF-8 but looks like Latin-1 (Windows-1252): save the file as UTF-8`,
     );
   const zero = text.includes("\0") ? lines.findIndex((line) => line.includes("\0")) : -1;
-  if (zero >= 0) throw new SwarmError("InvalidArgument", `${name}: line ${zero + 1} has a zero byte: it is no text`);
+  if (zero >= 0) throw new SwarmError("InvalidArgument", `${name}: line ${zero + 1} has a zero byte: not a text file`);
   return lines;
 }
 
-/** By its mark, or by the zero bytes that every second letter of most languages has there. */
+/** Detects a byte-order mark, or the zero byte that is half of each Latin character. */
 function isUtf16(bytes: Buffer): boolean {
   const [first, second] = bytes;
   if (first === undefined || second === undefined) return false;
   return (first === 0xff && second === 0xfe) || (first === 0xfe && second === 0xff) || (first === 0) !== (second === 0);
 }
 
-/** Refuses words of this process's command line that are not UTF-8, which Node has replaced letters in. Throws InvalidArgument. */
+/**
+ * Throws InvalidArgument if an argument of this process is not UTF-8, in which case Node has replaced characters in it.
+ */
 export function checkWords(words: readonly string[]): void {
   const strange = words.find((word) => word.includes(REPLACEMENT));
   if (strange === undefined || isUtf8(readFileSync("/proc/self/cmdline"))) return;

@@ -1,10 +1,9 @@
-// How a command is called, as docker writes it ("tsswarm service create [OPTIONS] IMAGE [COMMAND] [ARG...]"), and the error of somebody who
-// called it otherwise.
+// Usage lines in Docker's form ("tsswarm service create [OPTIONS] IMAGE [COMMAND] [ARG...]"), and usage errors.
 
 import type { Argument, Command, Option } from "commander";
 import { SwarmError } from "../../proto/base/errors.ts";
 
-/** What was typed cannot be read. The message ends with the usage of the command, where one is given. */
+/** An invalid command line. If a command is given, the message ends with its usage. */
 export class UsageError extends SwarmError {
   readonly exitCode: number;
 
@@ -15,7 +14,7 @@ export class UsageError extends SwarmError {
   }
 }
 
-/** "tsswarm service create" */
+/** For example "tsswarm service create". */
 export function pathOf(command: Command): string {
   return command.parent === null ? command.name() : `${pathOf(command.parent)} ${command.name()}`;
 }
@@ -26,23 +25,23 @@ export function usageOf(command: Command): string {
   return [pathOf(command), ...flags, ...(isNoun ? ["COMMAND"] : command.registeredArguments.map(wordsOf))].join(" ");
 }
 
-/** In the order of their names. */
+/** Sorted by name. */
 export function visibleOptions(command: Command): readonly Option[] {
   return command.options.filter(({ hidden }) => !hidden).sort((a, b) => (nameOf(a) < nameOf(b) ? -1 : 1));
 }
 
-/** In the order of their names. */
+/** Sorted by name. */
 export function visibleCommands(command: Command): readonly Command[] {
   const visible = command.createHelp().visibleCommands(command);
   return command.commands.filter((each) => visible.includes(each)).sort((a, b) => (a.name() < b.name() ? -1 : 1));
 }
 
-/** "--publish" */
+/** For example "--publish". */
 export function nameOf(option: Option): string {
   return option.long ?? option.short ?? "";
 }
 
-/** Does the command end in another command, whose flags are not ours? */
+/** Whether the last arguments are a command to run, which has flags of its own. */
 export function endsInCommand({ registeredArguments }: Command): boolean {
   const last = registeredArguments.at(-1);
   return last?.variadic === true && ["command", "arg"].includes(last.name());
@@ -50,7 +49,7 @@ export function endsInCommand({ registeredArguments }: Command): boolean {
 
 function wordsOf(argument: Argument): string {
   const name = argument.name();
-  // A name with capitals or brackets is written as it is to be shown.
+  // A name with capitals or parentheses is already in display form.
   const word = /[A-Z(]/.test(name) ? name : name.toUpperCase();
   if (!argument.variadic) return argument.required ? word : `[${word}]`;
   if (name === "command") return argument.required ? "COMMAND [ARG...]" : "[COMMAND] [ARG...]";

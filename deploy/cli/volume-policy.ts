@@ -1,4 +1,4 @@
-// The flag --on-volume-unavailable, which services and the cluster share: its values, and the check that the daemon knows it.
+// Parses --on-volume-unavailable for services and the cluster, and checks that the daemon supports it.
 
 import { SwarmError } from "../../proto/base/errors.ts";
 import { parseWord } from "../../proto/fields/text-forms.ts";
@@ -13,7 +13,7 @@ type PolicyName = keyof typeof VOLUME_POLICIES;
 export const VOLUME_POLICY_FLAG = "--on-volume-unavailable <string>";
 export const CLUSTER_POLICIES: readonly PolicyName[] = ["wait", "empty"];
 
-/** Throws InvalidArgument for a word that is not among `choices`. */
+/** Throws InvalidArgument for a value that is not in `choices`. */
 export function parseVolumePolicy(text: string, choices: readonly PolicyName[]): VolumePolicy {
   return parseWord(
     text,
@@ -32,6 +32,6 @@ export async function checkVolumePolicyKnown(
   if (levelOfVersion(version) >= VOLUME_POLICY.level) return;
   throw new SwarmError(
     "FailedPrecondition",
-    `${VOLUME_POLICY.what} needs tsswarm ${releaseOf(VOLUME_POLICY.level)} or later, and the daemon of this machine runs ${version}: upgrade it first`,
+    `${VOLUME_POLICY.what} needs tsswarm ${releaseOf(VOLUME_POLICY.level)} or later, and the local daemon runs ${version}: upgrade it first`,
   );
 }

@@ -1,4 +1,4 @@
-// `tsswarm why`: what holds up a task or a service, what every node says to it, and the least that would help.
+// `tsswarm why`: explains what blocks a task or service, each node's verdict, and the smallest change that would help.
 
 import type { Command } from "commander";
 import { SwarmError } from "../../proto/base/errors.ts";
@@ -15,7 +15,7 @@ import { table } from "./format/table.ts";
 
 export function addWhy(command: Command, context: Context): void {
   command
-    .description("Say why a task, or each task of a service, is where it is, or does not run")
+    .description("Explain where a task or service runs, or why it does not")
     .option("--format <format>", "Format output: 'table' or 'json'", "table")
     .argument("<task|service>")
     .action(async (ref: string, { format }: { readonly format: string }) => {
@@ -29,7 +29,6 @@ export function addWhy(command: Command, context: Context): void {
     });
 }
 
-/** For people. */
 export function whyText(answer: WhyResponse, options: { readonly ref: string; readonly nowMs: number }): string {
   const parts = answer.tasks.map((task) => taskText(task, options.nowMs));
   if (answer.reason !== "") parts.unshift(`${options.ref}: ${answer.reason}\n`);
@@ -82,7 +81,7 @@ function indented(text: string): string {
 }
 
 function noTask(): never {
-  throw new SwarmError("Internal", "the manager's answer has no task in it");
+  throw new SwarmError("Internal", "the manager's response contains no task");
 }
 
 function whyJson({ reason, tasks }: WhyResponse): Json {

@@ -46,7 +46,7 @@ test("how a task ended can be read when the task is gone: exit code, signal, mem
   const missing = await lab.tsswarm("m1", ["capsule", "inspect", "nosuch"]);
   assert.deepEqual(
     [missing.code, missing.stderr],
-    [1, "Error: nothing is left of a task nosuch: it has not ended, or it ended too long ago\n"],
+    [1, "Error: no capsule found for task nosuch: the task has not exited, or its capsule has expired\n"],
   );
 });
 

@@ -92,7 +92,7 @@ test("a healthy cluster is told to be so, with every way tried in both direction
   assert.ok(found.Paths.every((path) => path.VXLAN && path.OtherUDP && path.PathMTU === 1_500));
   const ran = await lab.tsswarm("m1", ["network", "doctor"]);
   assert.equal(ran.code, 0, ran.stdout + ran.stderr);
-  assert.match(ran.stdout, /^No problems found: 3 nodes of 3, 6 ways between them/m);
+  assert.match(ran.stdout, /^No problems found: 3 nodes of 3, 6 paths between them/m);
   for (const node of ["m1", "w1", "w2"])
     assert.match(ran.stdout, new RegExp(`^${node} +${lab.address(node)} +2/2 +2/2 +1500 +\\S+ms`, "m"));
   assert.equal((await lab.tsswarm("m1", ["node", "ls"])).stderr, "");

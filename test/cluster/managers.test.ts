@@ -207,7 +207,7 @@ test("a restored backup is the cluster of that moment, and what is no backup is 
   const cut = `${lab.scratch}/cut.backup`;
   writeFileSync(cut, readFileSync(backup).subarray(0, -7));
   assert.match(await refused("m2", "system", "restore", cut), /the backup cannot be used: it is truncated/);
-  assert.match(await refused("m2", "system", "restore", "/dev/null"), /is no file/);
+  assert.match(await refused("m2", "system", "restore", "/dev/null"), /is not a regular file/);
   assert.match(await refused("m2", "system", "restore", `${cut}.none`), /cannot read the backup/);
   assert.equal((await lab.local("m2").info({}, { signal: bound() })).state, InfoResponse_LocalNodeState.INACTIVE);
   lab.door = "m2";

@@ -20,6 +20,6 @@ test("a follower tells what was just done, and still does when the quorum is los
   await lab.kill("m1");
   const { stdout, stderr } = await lab.tsswarm("m2", ["service", "ps", "web", "--no-trunc", "--at", then]);
   assert.match(stdout, new RegExp(`${task?.id} +web.1 .* Running +Running`));
-  assert.match(stderr, /^As of .*\nWARNING: this manager reaches no leader/);
+  assert.match(stderr, /^As of .*\nWARNING: this manager cannot reach a leader/);
   assert.equal(await lab.run(...roles, "--at", then), rolesThen);
 });

@@ -171,7 +171,7 @@ test("its text is in no file of any node, in no backup and in no answer", async 
 test("a sealed backup brings its secrets back with its passphrase; a plain one names those that it lacks", async () => {
   await lab.run("swarm", "leave", "--force");
   const plain = await lab.tsswarm("m1", ["system", "restore", `${lab.scratch}/plain`]);
-  assert.match(plain.stderr, /did not hold the contents of these secrets: db\./);
+  assert.match(plain.stderr, /did not include the contents of these secrets: db\./);
   await lab.run("swarm", "leave", "--force");
   const restore = ["system", "restore", `${lab.scratch}/sealed`, "--passphrase-file"];
   assert.match(

@@ -1,4 +1,4 @@
-// `tsswarm builder`: builds, and the cache that they leave on this node.
+// `tsswarm builder`: runs builds and manages this node's build cache.
 
 import type { Command } from "commander";
 import { parseBytes, printDecimalBytes } from "../../../proto/base/units.ts";

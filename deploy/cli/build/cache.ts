@@ -1,4 +1,4 @@
-// The build cache of this node, for `builder` and `system`.
+// Lists and prunes this node's build cache, for `builder` and `system`.
 
 import { humanDuration, printDecimalBytes } from "../../../proto/base/units.ts";
 import { parseUntil } from "../../../proto/model/prune-filters.ts";
@@ -45,13 +45,13 @@ export function cacheRow(record: BuildCacheRecord, nowMs: number): Row {
   };
 }
 
-/** Prints what went. */
+/** Prints the IDs of the removed records. */
 export async function pruneCache(
   context: Context,
   { all = false, filter, keepStorage }: CachePruning,
 ): Promise<{ readonly ids: ReadonlySet<string>; readonly sizeBytes: number }> {
   const filters = filtersOf(filter);
-  // A daemon of 0.2.0 would accept several times, and prune up to the latest.
+  // A 0.2.0 daemon would accept several times and prune up to the latest one.
   for (const { key, values } of filters)
     if (key === "until" || key === "unused-for") parseUntil(values, { key, nowMs: context.now() });
   const pruned = await (await context.builds()).pruneCache({ all, filters, keepBytes: keepStorage });

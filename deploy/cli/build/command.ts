@@ -1,4 +1,4 @@
-// `tsswarm build`: flags as a job, and what is done with its result.
+// `tsswarm build`: turns the flags into a build job and delivers the result.
 
 import { accessSync, constants, existsSync, lstatSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
@@ -29,7 +29,7 @@ async function buildAndDeliver(context: Context, path: string, flags: BuildFlags
   const tags = [...(flags.tag ?? []), ...(isImage ? output.tags : [])];
   const pushes = flags.push === true || (isImage && output.pushes);
   if (!isImage && (pushes || iidfile !== ""))
-    throw invalid("--push and --iidfile need an image, and this build makes none");
+    throw invalid("--push and --iidfile require an image, but this build does not produce one");
   if (pushes && tags.length === 0) throw invalid("tag is needed when pushing to registry");
   const job = { ...jobOf(flags, context.env), context: path, tags };
   for (const file of [iidfile, metadataFile]) if (file !== "") clearResultFile(file);
@@ -48,7 +48,7 @@ async function buildAndDeliver(context: Context, path: string, flags: BuildFlags
 function jobOf(flags: BuildFlags, env: Context["env"]): Omit<BuildJob, "context" | "tags"> {
   const { buildContext = [], secret = [], provenance = "false", sbom = "false" } = flags;
   if (![provenance, sbom].every((value) => /^(?:false|0)$/.test(value)))
-    throw invalid("--provenance and --sbom can only be false: images get no attestations");
+    throw invalid("--provenance and --sbom can only be false: attestations are not supported");
   const nameless = buildContext.find((text) => !/^[^=]+=./.test(text));
   if (nameless !== undefined) throw invalid(`invalid context value: ${nameless}, expected key=value`);
   if (secret.length > 0) keepOutOfCoreFiles();
@@ -62,7 +62,9 @@ function jobOf(flags: BuildFlags, env: Context["env"]): Omit<BuildJob, "context"
   };
 }
 
-/** Before the build: it is not run in vain, and when it fails no script takes an earlier result for its own. */
+/**
+ * Runs before the build, so that a bad path fails early and a failed build leaves no stale result for scripts to read.
+ */
 function clearResultFile(path: string): void {
   try {
     if (lstatSync(path, { throwIfNoEntry: false })?.isFile() === true) rmSync(path);

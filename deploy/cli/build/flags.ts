@@ -1,4 +1,4 @@
-// The flags of `tsswarm build`. What builds is loaded only when one is asked for.
+// The flags of `tsswarm build`. The build code is loaded only when a build runs.
 
 import { type Command, Option } from "commander";
 import { parseBytes } from "../../../proto/base/units.ts";
@@ -6,7 +6,7 @@ import type { Context } from "../context.ts";
 import { addAbsentFlags, collect } from "../options.ts";
 import type { BuildFlags } from "./options.ts";
 
-/** Scripts have them, and they ask for what is done anyway. */
+/** Accepted for existing scripts. They request the default behavior. */
 const WITHOUT_EFFECT = ["--load", "--rm", "--force-rm", "--compress", "--provenance <string>", "--sbom <string>"];
 
 export function addBuild(command: Command, context: Context): void {
@@ -24,7 +24,7 @@ export function addBuild(command: Command, context: Context): void {
       collect,
     )
     .option("--cgroup-parent <string>", "Set the parent cgroup for the RUN instructions")
-    .option("--check", "Check the Dockerfile, and run nothing")
+    .option("--check", "Check the Dockerfile without building")
     .option("-f, --file <string>", 'Name of the Dockerfile (default "PATH/Dockerfile"), or "-" to read from stdin')
     .option("--iidfile <string>", "Write the image ID to a file")
     .option("--label <list>", "Set metadata for an image", collect)
@@ -32,7 +32,11 @@ export function addBuild(command: Command, context: Context): void {
     .option("--network <string>", "Set the networking mode for the RUN instructions")
     .option("--no-cache", "Do not use cache when building the image")
     .option("--no-cache-filter <list>", "Do not cache specified stages", collect)
-    .option("-o, --output <string>", 'Write files instead of an image (a folder, "-", "type=tar,dest=path")', collect)
+    .option(
+      "-o, --output <string>",
+      'Export files instead of an image (a directory, "-", "type=tar,dest=path")',
+      collect,
+    )
     .option("--platform <string>", "Set target platform for build", collect)
     .option("--progress <string>", 'Set type of progress output ("auto", "plain", "tty", "quiet")')
     .option("--pull", "Always attempt to pull all referenced images")
@@ -48,8 +52,8 @@ export function addBuild(command: Command, context: Context): void {
   for (const form of WITHOUT_EFFECT) command.addOption(new Option(form).hideHelp());
   addAbsentFlags(command, {
     "--annotation <list>": "use --label",
-    "--attest <list>": "images get no attestations",
-    "--builder <string>": "the daemon of this machine builds",
-    "--squash": "copy the result into a last stage instead",
+    "--attest <list>": "attestations are not supported",
+    "--builder <string>": "builds always run in the local daemon",
+    "--squash": "copy the result into a final stage instead",
   });
 }

@@ -1,4 +1,4 @@
-// A job in BuildKit's words, with what the shell and Docker's configuration add to every build.
+// Converts a build job to a BuildKit request, adding settings from the environment and Docker's configuration.
 
 import { errorText, invalid } from "../../../proto/base/errors.ts";
 import { SolveRequest, type TypedOption } from "../../../proto/gen/buildkit.ts";
@@ -11,7 +11,7 @@ import { type Output, cacheOptions, parted } from "./values.ts";
 
 type Texts = Record<string, string>;
 
-/** Without its ids, and without the options that say where files are. */
+/** The caller adds the IDs and the source options. */
 export async function requestOf(context: Context, job: BuildJob, output: Output): Promise<SolveRequest> {
   const { SOURCE_DATE_EPOCH, DOCKER_DEFAULT_PLATFORM } = context.env;
   const options = {
@@ -73,7 +73,7 @@ async function proxies(context: Context): Promise<Texts> {
       if (typeof value === "string") found[`${kind}_proxy`] = found[`${kind.toUpperCase()}_PROXY`] = value;
     }
   } catch (error) {
-    warn(context, `WARNING: going on without the proxies of Docker's configuration: ${errorText(error)}`);
+    warn(context, `WARNING: ignoring the proxies in Docker's configuration: ${errorText(error)}`);
   }
   return found;
 }

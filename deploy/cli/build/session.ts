@@ -1,4 +1,4 @@
-// What the daemon may ask of the command during a build: the contexts and secrets that were named, logins, and to take the result.
+// Serves the daemon's callbacks during a build: contexts, secrets, registry credentials and the exported result.
 
 import { mkdirSync, realpathSync } from "node:fs";
 import { invalid } from "../../../proto/base/errors.ts";
@@ -61,7 +61,7 @@ export function offered<T>(value: T | undefined, what: string): T {
   return value;
 }
 
-/** Rejects where the call was broken off, so that a part is never taken for the whole. */
+/** Rejects if the call was aborted, so that partial data is never treated as complete. */
 export async function* bytesOf(
   call: AsyncIterable<Chunk> & { readonly signal: AbortSignal },
 ): AsyncGenerator<Uint8Array> {

@@ -1,4 +1,5 @@
-// Runs one build in the daemon, as buildx does: one connection asks for it and follows it, on another the daemon asks for what it needs.
+// Runs a build in the daemon like buildx. One connection starts and follows the build, and the daemon calls back on a
+// second one.
 
 import { SwarmError, errorText } from "../../../proto/base/errors.ts";
 import { systemRandom } from "../../../proto/base/random.ts";
@@ -18,17 +19,17 @@ import { outputHandlers, sessionHandlers } from "./session.ts";
 import { sshHandlers } from "./ssh.ts";
 import type { Output } from "./values.ts";
 
-/** Progress ends with its build, unless that was refused before it began. */
+/** The progress stream ends with the build, unless the build was rejected before it started. */
 const LAST_PROGRESS_MS = 5_000;
 
 export interface Built {
-  /** Empty where the output is no image. */
+  /** Empty if the output is not an image. */
   readonly imageId: string;
   readonly exported: Readonly<Record<string, string>>;
   readonly warnings: number;
 }
 
-/** Shows progress, and of a failure all but the sentence that it rejects with. */
+/** Displays progress and the details of a failure. The caller prints the error message. */
 export async function solve(
   context: Context,
   job: BuildJob,
@@ -68,7 +69,7 @@ async function follow(
   const watch = async (): Promise<void> => {
     for await (const news of client.stream(CONTROL.status, { name: request.ref }, { signal })) await display.show(news);
   };
-  // What breaks the progress off fails the build too, which tells of it.
+  // If the progress stream fails, the build fails too and reports the error.
   const watched = watch().catch(() => undefined);
   try {
     const { exported } = await client.unary(CONTROL.solve, request, { signal });

@@ -1,4 +1,4 @@
-// --ssh: leads a step's connections to an SSH agent of this machine. Key files go into an ssh-agent that lasts as long as the build.
+// --ssh: forwards a step's connections to a local SSH agent. Key files are loaded into a temporary ssh-agent.
 
 import { spawn } from "node:child_process";
 import { once } from "node:events";
@@ -16,10 +16,10 @@ import { labelsOf } from "../options.ts";
 import { bytesOf, offered } from "./session.ts";
 import { parted } from "./values.ts";
 
-/** It ends, and the agent with it, when its input closes: also where the command is killed. */
+/** The script stops the agent when its stdin closes, which also happens if the CLI is killed. */
 const HOLD_KEYS = 'ssh-add -q "$@" </dev/null && echo "$SSH_AUTH_SOCK" && read _; kill "$SSH_AGENT_PID"';
 
-/** `given`: "ID", "ID=SOCKET" or "ID=KEY,KEY" each. */
+/** Each entry of `given` is "ID", "ID=SOCKET" or "ID=KEY,KEY". */
 export async function sshHandlers(
   context: Context,
   given: readonly string[],
@@ -30,7 +30,7 @@ export async function sshHandlers(
     const paths = parted([written || (context.env["SSH_AUTH_SOCK"] ?? "")]).map((path) => resolve(path));
     const [first] = paths;
     if (first === undefined)
-      throw invalid(`invalid empty ssh agent socket: make sure SSH_AUTH_SOCK is set, or write --ssh ${id}=KEYFILE`);
+      throw invalid(`invalid empty ssh agent socket: make sure SSH_AUTH_SOCK is set, or use --ssh ${id}=KEYFILE`);
     const found = statSync(first, { throwIfNoEntry: false });
     if (found === undefined) throw invalid(`--ssh ${id}: ${first} does not exist`);
     sockets.set(id, found.isSocket() && paths.length === 1 ? first : await agentWith(context, paths, held));
@@ -43,7 +43,7 @@ export async function sshHandlers(
     }),
     streaming(SESSION.forwardAgent, async (call) => {
       const agent = connect({ path: socketOf(call.metadata("buildkit.ssh.id")[0]), signal: call.signal });
-      // Its failure destroys the socket, which the loop learns of.
+      // A failure destroys the socket, which ends the loop below.
       pipeline(bytesOf(call), agent).catch(() => undefined);
       for await (const data of agent as AsyncIterable<Buffer>) await call.send({ data });
     }),
@@ -54,7 +54,7 @@ async function agentWith({ env, signal }: Context, keys: readonly string[], held
   const child = spawn("ssh-agent", ["sh", "-c", HOLD_KEYS, "sh", ...keys], { env });
   await once(child, "spawn").catch(() => {
     throw invalid(
-      "--ssh with key files needs ssh-agent (package openssh-client): install it, or name an agent's socket",
+      "--ssh with key files needs ssh-agent (package openssh-client): install it, or specify an agent socket",
     );
   });
   held.defer(() => child.stdin.destroy());

@@ -1,4 +1,5 @@
-// The values of --secret, --cache-from, --cache-to and --output: lists of KEY=VALUE, most with a short form.
+// Parses the values of --secret, --cache-from, --cache-to and --output. They are KEY=VALUE lists, and most have a short
+// form.
 
 import { csvFields } from "../../../proto/base/csv.ts";
 import { invalid } from "../../../proto/base/errors.ts";
@@ -8,13 +9,13 @@ import { readBounded } from "../small-files.ts";
 
 export type Output =
   | { readonly kind: "image"; readonly tags: readonly string[]; readonly pushes: boolean }
-  /** An archive without a path goes to the standard output. */
+  /** An archive without a path is written to stdout. */
   | { readonly kind: "folder" | "archive"; readonly path: string }
   | { readonly kind: "cache" | "check" };
 
 export const IMAGE: Output = { kind: "image", tags: [], pushes: false };
 
-/** Messages name keys alone: a value may be a secret that was typed in the wrong place. */
+/** Errors mention only keys, because a value may be a secret typed in the wrong place. */
 function attributesOf(
   text: string,
   { flag, keys }: { readonly flag: string; readonly keys?: readonly string[] },
@@ -22,22 +23,22 @@ function attributesOf(
   const pairs = csvFields(text).map(({ key, value }) => {
     if (value === undefined) throw invalid(`invalid ${flag}: each of its fields must be a key=value pair`);
     if (keys?.includes(key) === false)
-      throw invalid(`unexpected key '${key}' in ${flag}: there are ${keys.join(", ")}`);
+      throw invalid(`unexpected key '${key}' in ${flag}: must be one of ${keys.join(", ")}`);
     return [key, value] as const;
   });
   return Object.fromEntries(pairs);
 }
 
-/** Its id and its content. An id alone is a variable where one is set, else a file. */
+/** Returns the secret's ID and content. A bare ID names an environment variable if one is set, and otherwise a file. */
 export function readSecret(text: string, shell: Context["env"]): readonly [string, Uint8Array] {
   const keys = ["id", "src", "source", "env", "type"];
   const { id = "", source, src = source, env, type } = attributesOf(text, { flag: "--secret", keys });
-  if (id === "") throw invalid("--secret needs an id: write id=NAME,src=PATH or id=NAME,env=VARIABLE");
+  if (id === "") throw invalid("--secret needs an id: use id=NAME,src=PATH or id=NAME,env=VARIABLE");
   if (![undefined, "file", "env"].includes(type)) throw invalid(`secret ${id}: its type must be file or env`);
   const name = env ?? src ?? id;
   const value = Object.hasOwn(shell, name) ? shell[name] : undefined;
   const isVariable = env !== undefined || type === "env" || ((src ?? type) === undefined && value !== undefined);
-  // As with Docker, a variable that is not set is an empty secret: CI has none for builds of forks.
+  // As in Docker, an unset variable is an empty secret, because CI provides no secrets when it builds forks.
   return [id, isVariable ? Buffer.from(value ?? "") : readBounded(name)];
 }
 
@@ -45,7 +46,7 @@ export function cacheOptions(given: readonly string[] | undefined, flag: string)
   return (given ?? []).flatMap((text): readonly TypedOption[] => {
     if (!text.includes("=")) return parted([text]).map((ref) => ({ type: "registry", attributes: { ref } }));
     const { type, ...attributes } = attributesOf(text, { flag });
-    if (type === undefined) throw invalid(`${flag} needs a type: write type=registry,ref=NAME`);
+    if (type === undefined) throw invalid(`${flag} needs a type: use type=registry,ref=NAME`);
     return [{ type, attributes }];
   });
 }
@@ -53,7 +54,7 @@ export function cacheOptions(given: readonly string[] | undefined, flag: string)
 export function outputOf([text, ...more]: readonly string[] = []): Output {
   if (text === undefined) return IMAGE;
   if (more.length > 0)
-    throw invalid("--output can be given once: build again for another, which the cache makes quick");
+    throw invalid("--output can be given once: run the build again for each output (cached steps are reused)");
   const keys = ["type", "dest", "name", "push", "rewrite-timestamp"];
   const short: Record<string, string> = { type: text === "-" ? "tar" : "local", dest: text };
   const {
@@ -65,17 +66,17 @@ export function outputOf([text, ...more]: readonly string[] = []): Output {
   if (type === "cacheonly") return { kind: "cache" };
   if (type === "tar") return { kind: "archive", path: dest === "-" ? "" : dest };
   if (type === "local") {
-    if (dest === "" || dest === "-") throw invalid("--output type=local needs a folder: add dest=PATH");
+    if (dest === "" || dest === "-") throw invalid("--output type=local needs a directory: add dest=PATH");
     return { kind: "folder", path: dest };
   }
   if (!["image", "docker", "registry"].includes(type) || dest !== "")
     throw invalid(
-      `--output ${text} is not supported: there are local, tar, image, registry and cacheonly; \`tsswarm save\` writes an image to a file`,
+      `--output ${text} is not supported: use local, tar, image, registry or cacheonly, or \`tsswarm save\` to write an image to a file`,
     );
   return { kind: "image", tags: parted([name]), pushes: type === "registry" || push === "true" };
 }
 
-/** Of a flag that is repeated or has commas. */
+/** Flattens the values of a repeated or comma-separated flag. */
 export function parted(given: readonly string[] = []): readonly string[] {
   return given.flatMap((text) => text.split(",")).filter((text) => text !== "");
 }

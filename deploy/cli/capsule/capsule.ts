@@ -1,4 +1,4 @@
-// `tsswarm capsule`: what is left of tasks that have ended, for as long as their nodes keep it.
+// `tsswarm capsule`: shows the records that nodes retain of exited tasks.
 
 import type { Command } from "commander";
 import { SwarmError } from "../../../proto/base/errors.ts";
@@ -31,7 +31,7 @@ export function addCapsule(command: Command, context: Context): void {
   command
     .command("ls")
     .alias("list")
-    .description("List what is left of tasks that have ended, the newest first")
+    .description("List capsules of exited tasks, newest first")
     .option("-f, --filter <filter>", "Filter output based on conditions provided (service, node, task)", collectFilter)
     .option("--format <string>", FORMAT_HELP)
     .option("--no-trunc", "Do not truncate output")
@@ -40,8 +40,8 @@ export function addCapsule(command: Command, context: Context): void {
 
   command
     .command("inspect")
-    .description("Show how tasks ended: exit code, last health checks, end of the log")
-    .argument("<task...>", "A task's id, the beginning of one, or its name (web.1), whose last end is shown")
+    .description("Display the exit code, last health checks and last log lines of tasks")
+    .argument("<task...>", "Task ID, ID prefix or name (a name such as web.1 selects its latest exit)")
     .option("-f, --format <string>", FORMAT_HELP)
     .option("--pretty", "Print the information in a human friendly format")
     .action((refs: readonly string[], options: { format?: string; pretty?: boolean }) =>
@@ -68,12 +68,12 @@ function wantedBy(filter: readonly string[] | undefined): Pick<CapsulesRequest, 
     if (values.length !== 1) throw new SwarmError("InvalidArgument", `filter ${key} takes one value`);
     if (key === "task" || key === "service") wanted[key] = value;
     else if (key === "node") wanted.nodeRef = value;
-    else throw new SwarmError("InvalidArgument", `invalid filter '${key}': there are service, node and task`);
+    else throw new SwarmError("InvalidArgument", `invalid filter '${key}': must be service, node or task`);
   }
   return wanted;
 }
 
-/** Of all nodes, the newest first; a node that does not answer is named. */
+/** Reads from all nodes, newest first, and warns about nodes that do not respond. */
 async function readCapsules(context: Context, request: CapsulesRequest): Promise<readonly NodeCapsule[]> {
   const control = await context.control();
   const found: NodeCapsule[] = [];
@@ -87,7 +87,10 @@ async function readCapsules(context: Context, request: CapsulesRequest): Promise
 async function newest(context: Context, ref: string): Promise<NodeCapsule> {
   const [found] = await readCapsules(context, { task: ref, service: "", nodeRef: "", withLog: true });
   if (found !== undefined) return found;
-  throw new SwarmError("NotFound", `nothing is left of a task ${ref}: it has not ended, or it ended too long ago`);
+  throw new SwarmError(
+    "NotFound",
+    `no capsule found for task ${ref}: the task has not exited, or its capsule has expired`,
+  );
 }
 
 function rowOf(

@@ -1,11 +1,11 @@
-// What is left of an ended task, as JSON and for people. Pure.
+// Formats a capsule as JSON or readable text. Pure.
 
 import { signalName } from "../../../proto/base/signals.ts";
 import type { NodeCapsule } from "../../../proto/gen/control.ts";
 import { Capsule, type LogLine } from "../../../proto/gen/streams.ts";
 import { type Json, isoTime } from "../../docker/json.ts";
 
-/** "exit 3", "killed by SIGKILL (out of memory)". */
+/** For example "exit 3" or "killed by SIGKILL (out of memory)". */
 export function endText({ exitCode, oomKilled, signal }: Capsule): string {
   const end = signal === 0 ? `exit ${exitCode}` : `killed by ${signalName(signal) ?? `signal ${signal}`}`;
   return oomKilled ? `${end} (out of memory)` : end;
@@ -52,13 +52,11 @@ export function prettyCapsule({ capsule = Capsule.create(), nodeName }: NodeCaps
   return [
     ...head.filter(([, value]) => value !== "").map(([name = "", value = ""]) => name.padEnd(8) + value),
     ...(checks.length === 0 ? [] : ["Health:", ...checks]),
-    ...(capsule.log.length === 0
-      ? ["Log: nothing was said"]
-      : ["Log:", ...linesOf(capsule.log).map((line) => `  ${line}`)]),
+    ...(capsule.log.length === 0 ? ["Log: (empty)"] : ["Log:", ...linesOf(capsule.log).map((line) => `  ${line}`)]),
   ].join("\n");
 }
 
-/** Parts of one line are put together. */
+/** Joins partial log entries into lines. */
 function linesOf(log: readonly LogLine[]): string[] {
   const lines: string[] = [];
   const open = new Map<boolean, string>();

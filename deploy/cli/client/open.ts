@@ -14,8 +14,8 @@ export interface Target {
 const SOCKET_DEFAULT = "/run/tsswarm/tsswarmd.sock";
 
 /**
- * Path of the daemon's socket: -H, then TSSWARM_HOST, then the default. A "unix://" before it is allowed; other ways to a daemon are
- * refused with InvalidArgument.
+ * Returns the path of the daemon's socket from -H, TSSWARM_HOST or the default. A "unix://" prefix is allowed. Throws
+ * InvalidArgument for other schemes.
  */
 function socketPath(options: Target): string {
   const host = options.host ?? options.env["TSSWARM_HOST"] ?? SOCKET_DEFAULT;
@@ -23,7 +23,7 @@ function socketPath(options: Target): string {
   if (scheme !== "unix")
     throw new SwarmError(
       "InvalidArgument",
-      `a daemon is reached by its socket on the same machine, not by ${scheme}:// (${host}): use unix:///PATH, or run the command there (ssh HOST tsswarm ...)`,
+      `unsupported scheme ${scheme}:// in daemon address ${host}: use unix:///PATH, or run the command on that host (ssh HOST tsswarm ...)`,
     );
   return host.replace(/^unix:\/\//, "");
 }

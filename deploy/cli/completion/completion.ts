@@ -1,4 +1,4 @@
-// `tsswarm completion`: scripts that shells read, and the answers to what these ask.
+// `tsswarm completion`: prints shell completion scripts and answers their queries.
 
 import type { Command } from "commander";
 import type { Noun } from "../command-types.ts";
@@ -11,11 +11,11 @@ export function addCompletion(command: Command, context: Context): void {
   for (const [name, { script, use }] of Object.entries(SHELLS))
     command
       .command(name)
-      .description(`Generate the autocompletion script for ${name} (for this shell alone: ${use})`)
+      .description(`Generate the autocompletion script for ${name} (load it with: ${use})`)
       .action(() => print(context, script));
 }
 
-/** `words`: a line that is being typed, without the program's name. */
+/** `words` is the line being typed, without the program name. */
 export async function printSuggestions(
   { program, nouns }: { readonly program: Command; readonly nouns: readonly Noun[] },
   words: readonly string[],

@@ -1,5 +1,4 @@
-// Names of what there is now, for a line that is being typed: asked of the daemon of this machine, and nothing where it does not answer
-// at once.
+// Fetches object names from the local daemon for completion. Returns none if the daemon does not respond quickly.
 
 import { abortable } from "../../../proto/base/abort.ts";
 import { FileKind } from "../../../proto/gen/files.ts";
@@ -8,7 +7,7 @@ import { taskName } from "../../../proto/model/task-name.ts";
 import { gather } from "../../../proto/rpc/pages.ts";
 import type { Context } from "../context.ts";
 
-/** Somebody waits with a finger on the key. */
+/** Short, because the user is waiting at the prompt. */
 const PATIENCE_MS = 1_000;
 const NAMES_MAX = 1_000;
 
@@ -61,12 +60,12 @@ const KINDS: Readonly<Record<string, Ask>> = {
   },
 };
 
-/** Of a kind that there is none of, or whose daemon does not answer, no names. */
+/** Returns no names if the kind is unknown or the daemon does not respond. */
 export async function namesOf(context: Context, kind: string): Promise<readonly string[]> {
   const ask = Object.hasOwn(KINDS, kind) ? KINDS[kind] : undefined;
   if (ask === undefined) return [];
   const signal = AbortSignal.any([context.signal, AbortSignal.timeout(PATIENCE_MS)]);
-  // Whoever is typing is helped by no message.
+  // An error message would only disturb the user's typing.
   const names = await ask(context, signal).catch(() => []);
   const known = names.filter((name) => name !== undefined && name !== "") as readonly string[];
   return [...new Set(known)].sort().slice(0, NAMES_MAX);

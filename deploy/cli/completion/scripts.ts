@@ -1,9 +1,9 @@
-// What shells are told so that they complete `tsswarm`: to ask the command itself, which knows its verbs, flags and names. A line of its
-// answer is a word, a tab and what there is to say about it.
+// Shell completion scripts. They call `tsswarm __complete`, which prints one line per suggestion: a word, a tab and a
+// description.
 
 const BASH = `# bash completion for tsswarm
 _tsswarm() {
-    # By spaces alone: bash would break words at = and : too, and names of images have a colon.
+    # Split on spaces only. Bash also splits at = and :, but image names contain colons.
     local line=\${COMP_LINE:0:COMP_POINT} words=() word part
     read -ra words <<< "$line"
     [[ $line != *[[:space:]] ]] || words+=("")
@@ -12,7 +12,7 @@ _tsswarm() {
     while IFS=$'\\t' read -r part _; do
         COMPREPLY+=("$part")
     done < <("$1" __complete "\${words[@]:1}" 2> /dev/null)
-    # Bash puts in what stands behind the last of its breaks only.
+    # Bash replaces only the text after its last word break.
     part=\${COMP_WORDS[COMP_CWORD]}
     [[ $part != [=:]* ]] || part=
     part=\${word%"$part"}
@@ -35,7 +35,7 @@ _tsswarm() {
         _files
     fi
 }
-# In a folder of completions this file is the function; where it is read by source, it only makes it known.
+# When autoloaded, this file is the completion function. When sourced, it only registers the function.
 if [[ $funcstack[1] == _tsswarm ]]; then
     _tsswarm "$@"
 else
@@ -59,7 +59,7 @@ complete -c tsswarm -f -a '(__tsswarm_complete)'
 
 export interface Shell {
   readonly script: string;
-  /** How it is used at once, without a file. */
+  /** The command that loads the script into the current shell. */
   readonly use: string;
 }
 

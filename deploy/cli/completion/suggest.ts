@@ -1,34 +1,34 @@
-// What may stand next on a command line: verbs, flags, values and names, by what commander was told of the commands. It never refuses a
-// line: where it does not know its way, it suggests nothing.
+// Suggests the next subcommand, flag, value or name from commander's definitions. An unrecognized line gives no
+// suggestions instead of an error.
 
 import type { Command, Option } from "commander";
 import { endsInCommand, nameOf, visibleCommands, visibleOptions } from "../usage.ts";
 
 export interface Suggestion {
-  /** The whole word that would stand there. */
+  /** The complete word. */
   readonly word: string;
-  /** Empty: there is nothing to say. */
+  /** A description, which may be empty. */
   readonly about: string;
 }
 
 export interface Surroundings {
-  /** Adds the verbs of a noun of the program. */
+  /** Loads a top-level command's definition. */
   readonly load: (noun: Command) => Promise<void>;
-  /** The names of all that there is of a kind, "service"; nothing for words that are no kind. */
+  /** Returns the names of all objects of a kind, such as "service", or none for an unknown kind. */
   readonly namesOf: (kind: string) => Promise<readonly string[]>;
 }
 
-/** The place on the line where the last word begins. */
+/** The parser's state at the start of the last word. */
 interface Place {
   readonly command: Command;
-  /** How many arguments of the command stand before it. */
+  /** The number of arguments before it. */
   readonly args: number;
-  /** Its value is what comes next. */
+  /** The flag whose value comes next. */
   readonly flag: Option | undefined;
   readonly onlyArguments: boolean;
 }
 
-/** `words`: all behind the program's name, the last one half typed or empty. */
+/** `words` follow the program name. The last one is partial or empty. */
 export async function suggest(
   program: Command,
   words: readonly string[],
@@ -41,7 +41,7 @@ export async function suggest(
   return all.filter(({ word }) => word.startsWith(typed));
 }
 
-/** Undefined: the words lead nowhere. */
+/** Returns undefined for an unknown subcommand. */
 async function follow(program: Command, words: readonly string[], { load }: Surroundings): Promise<Place | undefined> {
   let [command, args, onlyArguments] = [program, 0, false];
   let flag: Option | undefined;
@@ -59,14 +59,14 @@ async function follow(program: Command, words: readonly string[], { load }: Surr
       command = next;
     } else {
       args += 1;
-      // What follows may be another command, whose flags are not ours.
+      // The rest may be a command to run, with flags of its own.
       onlyArguments ||= endsInCommand(command);
     }
   }
   return { command, args, flag, onlyArguments };
 }
 
-/** The flag of a word like `--name` or `-qf` that takes the next word for its value. */
+/** Returns the flag in a word like `--name` or `-qf` that takes the next word as its value. */
 function flagWithoutValue(command: Command, word: string): Option | undefined {
   const takesValue = (option: Option | undefined): boolean => option?.required === true || option?.optional === true;
   if (word.startsWith("--")) return command.options.find((option) => option.long === word && takesValue(option));
@@ -108,12 +108,15 @@ function flagsOf(command: Command): readonly Suggestion[] {
 async function valuesOf(option: Option, namesOf: Surroundings["namesOf"]): Promise<readonly Suggestion[]> {
   if (option.argChoices !== undefined) return option.argChoices.map((word) => ({ word, about: "" }));
   const [, type = ""] = /[<[](.+?)[>\]]/.exec(option.flags) ?? [];
-  // A flag may be of docker's type "list" and yet named after what it wants, as --network is.
+  // A flag of Docker's type "list", such as --network, may name the kind of its values.
   const ofType = await named(type, namesOf);
   return ofType.length > 0 ? ofType : named(nameOf(option).replace(/^--|-(add|rm)$/g, ""), namesOf);
 }
 
-/** For a name like "service", "service|task" or "(worker|manager)": names of these kinds, or the words themselves. */
+/**
+ * For "service" or "service|task", suggests the names of such objects. For "(worker|manager)", suggests the listed
+ * words.
+ */
 async function named(name: string, namesOf: Surroundings["namesOf"]): Promise<readonly Suggestion[]> {
   const parts = name.replace(/[()]|\.\.\.$|=.*$/g, "").split("|");
   if (name.startsWith("(")) return parts.map((word) => ({ word, about: "" }));

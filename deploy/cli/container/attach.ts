@@ -1,4 +1,5 @@
-// `tsswarm attach`, and being attached as `run` and `start` are: streams, signals, and the container's exit status as the command's.
+// `tsswarm attach`, and attachment for `run` and `start`. Forwards streams and signals, and exits with the container's
+// exit code.
 
 import type { Command } from "commander";
 import { SwarmError } from "../../../proto/base/errors.ts";
@@ -21,14 +22,14 @@ export interface Attachment extends AttachFlags {
   readonly streams: Streams;
   readonly tty: boolean;
   readonly autoRemove: boolean;
-  /** It is started once nothing of it can be missed. */
+  /** Whether to start the container once attached, so that no output is missed. */
   readonly starts: boolean;
-  /** For a ctrl-c that comes before the program can be given it. */
+  /** Cleans up after a Ctrl-C that arrives before signals are forwarded. */
   readonly undo?: () => Promise<void>;
 }
 
 export function addDetachKeys(command: Command): Command {
-  const help = 'Keys that leave the container running (default "ctrl-p,ctrl-q")';
+  const help = 'Key sequence that detaches and leaves the container running (default "ctrl-p,ctrl-q")';
   return command.option(
     "--detach-keys <string>",
     help,
@@ -39,7 +40,7 @@ export function addDetachKeys(command: Command): Command {
 export function addAttachFlags(command: Command): Command {
   return addSwitch(addDetachKeys(command), {
     flag: "--sig-proxy",
-    help: "Pass signals on to the process (default true)",
+    help: "Forward signals to the process (default true)",
   });
 }
 
@@ -78,7 +79,7 @@ export async function attend(context: Context, attachment: Attachment): Promise<
     throw error;
   });
   if (attachment.sigProxy !== false && (starts || !tty))
-    // One that has ended takes no signal, and its end is on its way here.
+    // Signaling an exited container fails, and its exit code is about to arrive.
     context.takeSignals((signal) => void containers.changeState(id, "kill", { signal }).catch(() => undefined));
   const outcome = await hold(context, {
     connection,

@@ -1,4 +1,4 @@
-// `tsswarm container`: all verbs of this machine's containers under their noun.
+// `tsswarm container`: the subcommands for this node's containers.
 
 import type { AddVerbs } from "../command-types.ts";
 import { addContainerInspect } from "./inspect.ts";

@@ -1,4 +1,4 @@
-// `tsswarm create`: a container that does not run yet, of an image that is pulled where it is missing.
+// `tsswarm create`: creates a container without starting it, and pulls its image if necessary.
 
 import { rm, writeFile } from "node:fs/promises";
 import type { Command } from "commander";
@@ -14,7 +14,7 @@ export function addCreate(command: Command, context: Context): void {
   );
 }
 
-/** Answers its id. */
+/** Returns the container's ID. */
 export async function createContainer(context: Context, wanted: Wanted): Promise<string> {
   const { cidfile = "" } = wanted.flags;
   if (cidfile === "") return create(context, wanted);
@@ -56,7 +56,7 @@ async function create(context: Context, wanted: Wanted): Promise<string> {
   return Id;
 }
 
-/** The standard output is the container's, so progress goes to the other. */
+/** Progress goes to stderr, because stdout carries the container's output. */
 async function pull(context: Context, { flags, image }: Wanted): Promise<void> {
   const { domain } = namedImage(context, image, { ...flags, quiet: true });
   await pullImage({ ...context, stdout: context.stderr }, { text: image, domain }, flags);

@@ -51,7 +51,7 @@ async function find(context: Context, ref: string, { size = false, type }: Inspe
     try {
       return await system.inspect(kind, ref, { size });
     } catch (error) {
-      // What no image can be called may be the name of something else.
+      // An invalid image reference may still name another kind of object.
       const isAbsent = isSwarmError(error, "NotFound") || (kind === "image" && isSwarmError(error, "InvalidArgument"));
       if (type !== undefined || !isAbsent) throw error;
     }
@@ -64,7 +64,7 @@ async function* kindsHere(context: Context): AsyncGenerator<ObjectKind> {
   if (await (await context.system()).isManager()) yield* OF_CLUSTER;
 }
 
-/** Docker's templates know `.Id` as `.ID` too; JSON does not show it. */
+/** Docker's templates accept `.ID` for `.Id`. The alias is hidden from JSON output. */
 function withGoName(object: Described): Json {
   return "Id" in object ? Object.defineProperty({ ...object }, "ID", { value: object["Id"] }) : object;
 }

@@ -1,4 +1,4 @@
-// The verbs that keep a container's files: commit as an image, export as an archive.
+// `tsswarm commit` and `tsswarm export`, which save a container's files as an image or an archive.
 
 import type { Command } from "commander";
 import { SwarmError } from "../../../proto/base/errors.ts";

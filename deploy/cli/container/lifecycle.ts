@@ -1,4 +1,4 @@
-// The verbs that change the state of containers and print their names: stop, restart, kill, pause, unpause, rm, update; rename and wait.
+// The container lifecycle commands: stop, restart, kill, pause, unpause, rm, update, rename and wait.
 
 import { type Command, Option } from "commander";
 import { isSwarmError, invalid } from "../../../proto/base/errors.ts";
@@ -12,7 +12,7 @@ import { LIMIT_FLAGS } from "./flags/limits.ts";
 /** Each container may take ten seconds to stop. */
 const AT_ONCE_MAX = 50;
 
-/** Prints what `act` answers, in the order in which they were named. */
+/** Runs `act` concurrently and prints the results in argument order. */
 async function sideBySide(
   context: Context,
   refs: readonly string[],
@@ -20,7 +20,7 @@ async function sideBySide(
 ): Promise<void> {
   const slots = new Slots(AT_ONCE_MAX);
   const outcomes = refs.map((ref) => slots.run(() => act(ref), context.signal));
-  // Each failure is told at its turn.
+  // Each failure is reported below, in order.
   void Promise.allSettled(outcomes);
   await forEachRef(context, refs, async () => void context.stdout.write((await outcomes.shift()) ?? ""));
 }
@@ -90,8 +90,8 @@ export function addUpdate(command: Command, context: Context): void {
 export function addRm(command: Command, context: Context): void {
   command
     .argument("<container...>")
-    .option("-f, --force", "Kill a container that runs, and pass over one that is not there")
-    .option("-v, --volumes", "Remove its anonymous volumes too")
+    .option("-f, --force", "Kill running containers first, and ignore missing ones")
+    .option("-v, --volumes", "Also remove the container's anonymous volumes")
     .action(async (refs: readonly string[], { force, volumes }: { force?: boolean; volumes?: boolean }) => {
       const containers = await context.containers();
       await sideBySide(context, refs, async (ref) => {

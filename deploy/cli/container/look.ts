@@ -1,4 +1,4 @@
-// The verbs that look into one container: logs and diff.
+// `tsswarm logs` and `tsswarm container diff`.
 
 import type { Command } from "commander";
 import { plainLine } from "../../../proto/base/plain-text.ts";
@@ -13,7 +13,7 @@ export function addLogs(command: Command, context: Context): void {
     .argument("<container>")
     .option("--details", "Show extra details provided to logs")
     .option("-f, --follow", "Follow log output")
-    .option("--since <string>", "Show logs since a time (2026-01-02T13:23:37Z) or so long ago (42m)")
+    .option("--since <string>", "Show logs since a timestamp (2026-01-02T13:23:37Z) or relative time (42m)")
     .option(
       "-n, --tail <string>",
       "Number of lines to show from the end",
@@ -21,7 +21,7 @@ export function addLogs(command: Command, context: Context): void {
       "all",
     )
     .option("-t, --timestamps", "Show timestamps")
-    .option("--until <string>", "Show logs before a time or so long ago")
+    .option("--until <string>", "Show logs before a timestamp or relative time")
     .action(async (ref: string, flags: Period) => {
       const query = { ...flags, ...periodQuery(flags, context.now()) };
       const containers = await context.containers();

@@ -1,4 +1,4 @@
-// A container's ports as `tsswarm port` and `tsswarm ps` show them.
+// Formats a container's ports for `tsswarm port` and `tsswarm ps`.
 
 import type { Command } from "commander";
 import { SwarmError } from "../../../proto/base/errors.ts";
@@ -25,7 +25,7 @@ export function addPort(command: Command, context: Context): void {
     });
 }
 
-/** Neighbours that keep their numbers are joined: "80-81/tcp, 0.0.0.0:8443->443/tcp". */
+/** Consecutive ports that are not remapped are merged into ranges: "80-81/tcp, 0.0.0.0:8443->443/tcp". */
 export function portsText(ports: readonly ListedPort[]): string {
   const ranges: { readonly ip: string; readonly type: string; readonly first: number; last: number }[] = [];
   const moved: string[] = [];

@@ -1,4 +1,4 @@
-// Removing the containers that do not run, for `container prune` and `system prune`.
+// Removes stopped containers, for `container prune` and `system prune`.
 
 import type { Command } from "commander";
 import { printDecimalBytes } from "../../../proto/base/units.ts";
@@ -16,7 +16,7 @@ export function addPrune(command: Command, context: Context): void {
     });
 }
 
-/** Names each, and answers how many bytes came free. */
+/** Prints the removed IDs and returns the number of bytes reclaimed. */
 export async function pruneContainers(context: Context, filter: readonly string[] | undefined): Promise<number> {
   const pruned = await (await context.containers()).prune(filtersOf(filter));
   const ids = pruned.ContainersDeleted ?? [];

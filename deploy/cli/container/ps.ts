@@ -1,4 +1,4 @@
-// `tsswarm ps`: the containers of this machine, those of tasks among them.
+// `tsswarm ps`: lists this node's containers, including task containers.
 
 import type { Command } from "commander";
 import { humanDuration, printDecimalBytes } from "../../../proto/base/units.ts";
@@ -32,11 +32,11 @@ const COLUMNS: Columns = [
 
 export function addPs(command: Command, context: Context): void {
   command
-    .option("-a, --all", "Show all containers, not only those that run")
+    .option("-a, --all", "Show all containers, including stopped ones")
     .option("-f, --filter <filter>", "Filter output based on conditions provided", collectFilter)
     .option("--format <string>", FORMAT_HELP)
-    .option("-n, --last <int>", "Show the n containers that were created last", integer(-1))
-    .option("-l, --latest", "Show the container that was created last")
+    .option("-n, --last <int>", "Show the n most recently created containers", integer(-1))
+    .option("-l, --latest", "Show the most recently created container")
     .option("--no-trunc", "Don't truncate output")
     .option("-q, --quiet", "Only display container IDs")
     .option("-s, --size", "Display total file sizes")

@@ -30,7 +30,7 @@ async function run(context: Context, wanted: Wanted & { readonly flags: AttachFl
   const id = await createContainer(context, wanted);
   if (!streams.stdout && !streams.stderr) print(context, id);
   const containers = (await context.containers()).patient();
-  // It may not have started, or be over already.
+  // Errors are ignored, because the container may not have started or may have exited.
   const undo = (): Promise<void> =>
     (flags.rm === true ? containers.remove(id, { force: true }) : containers.changeState(id, "kill")).catch(
       () => undefined,
@@ -48,7 +48,7 @@ async function run(context: Context, wanted: Wanted & { readonly flags: AttachFl
     });
 }
 
-/** The API tells by its words alone that the program is missing (127) or cannot be run (126). */
+/** Only the API's message tells whether the executable is missing (127) or cannot be run (126). */
 function failureStatus(message: string): number {
   if (!message.includes("exec")) return 125;
   if (/executable file not found|no such file or directory/.test(message)) return 127;

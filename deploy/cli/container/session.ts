@@ -1,4 +1,4 @@
-// Joins this command's streams and terminal to a container or an exec, until its output ends or the person detaches.
+// Connects the CLI's streams and terminal to a container or exec until its output ends or the user detaches.
 
 import { DetachKeys } from "../../docker/detach-keys.ts";
 import type { Hijacked, TerminalSize } from "../client/containers.ts";
@@ -17,7 +17,7 @@ export interface Session {
 export async function hold(context: Context, session: Session): Promise<"ended" | "detached"> {
   const { connection, stdin, tty } = session;
   const resize = (): void => {
-    // A program that has just ended has no size.
+    // Resizing fails if the process has just exited.
     session.resize(terminalSize(context)).catch(() => undefined);
   };
   if (tty && context.stdout.isTTY === true) {

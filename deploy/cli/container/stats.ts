@@ -1,4 +1,4 @@
-// `tsswarm stats`: what containers use, asked once a second. Those that start meanwhile join the table.
+// `tsswarm stats`: polls containers' resource usage once a second. Newly started containers are added to the table.
 
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Command } from "commander";
@@ -33,9 +33,9 @@ const COLUMNS: Columns = [
 export function addStats(command: Command, context: Context): void {
   command
     .argument("[container...]")
-    .option("-a, --all", "Show all containers, not only those that run")
+    .option("-a, --all", "Show all containers, including stopped ones")
     .option("--format <string>", FORMAT_HELP)
-    .option("--no-stream", "Print one table and end")
+    .option("--no-stream", "Print one result and exit")
     .option("--no-trunc", "Do not truncate output")
     .action(async (refs: readonly string[], flags: StatsFlags) => {
       for (const ref of refs) await (await context.containers()).inspect(ref);
@@ -73,7 +73,7 @@ async function sampled(
 
 function rowOf({ sample, before }: Readonly<Record<"sample" | "before", ContainerStats>>, { trunc }: StatsFlags): Row {
   const { usage = 0, limit = 0, stats = {} } = sample.memory_stats;
-  // Cached files that the kernel can take back at once do not count.
+  // Inactive page cache is not counted, because the kernel can reclaim it immediately.
   const memory = Math.max(0, usage - (stats["total_inactive_file"] ?? stats["inactive_file"] ?? 0));
   const cpuMs = (sample.cpu_stats.cpu_usage.total_usage - before.cpu_stats.cpu_usage.total_usage) / 1_000_000;
   const devices = Object.values(sample.networks ?? {});

@@ -1,4 +1,4 @@
-// `top`: the processes of a container; as a command by itself and without one, the cluster's nodes and services.
+// `top`: lists a container's processes. `tsswarm top` without a container shows the cluster's nodes and services.
 
 import type { Command } from "commander";
 import { SwarmError } from "../../../proto/base/errors.ts";
@@ -13,16 +13,16 @@ export function addTop(command: Command, context: Context): void {
   else
     command
       .argument("[container]")
-      .option("--no-stream", "Print nodes and services once and end")
-      .option("--sort <string>", "Order nodes and services by cpu (default), memory or connections", parseSort);
+      .option("--no-stream", "Print nodes and services once and exit")
+      .option("--sort <string>", "Sort nodes and services by cpu (default), memory or connections", parseSort);
   command
-    .argument("[arg...]", "options of ps")
+    .argument("[arg...]", "Options for ps")
     .action(async (ref: string | undefined, words: readonly string[], flags: TopFlags) => {
       if (ref === undefined) return (await import("../stats/top.ts")).showTop(context, flags);
       if (flags.sort !== undefined)
         throw new SwarmError(
           "InvalidArgument",
-          "--sort orders nodes and services: options of ps go after the container",
+          "--sort applies to nodes and services: put ps options after the container",
         );
       const top = await (await context.containers()).top(ref, words.join(" "));
       context.stdout.write(table([top.Titles, ...top.Processes]));

@@ -1,8 +1,8 @@
-// The verbs of `tsswarm container` that are commands by themselves too, each with the way to load it.
+// The subcommands of `tsswarm container` that are also top-level commands, with their loaders.
 
 import type { ShortForm } from "../command-types.ts";
 
-/** `names`: under `container`, with blanks between them; the first is the command by itself. */
+/** `names` are the space-separated names under `container`. The first is also the top-level name. */
 function verb(names: string, description: string, load: ShortForm["load"]): ShortForm {
   const all = names.split(" ");
   return { name: all[0] ?? "", is: all.map((name) => `container ${name}`), description, load };
@@ -15,12 +15,12 @@ export const CONTAINER_VERBS: readonly ShortForm[] = [
     async () => (await import("./attach.ts")).addAttach,
   ),
   verb("commit", "Create an image from a container's changes", async () => (await import("./keep.ts")).addCommit),
-  verb("cp", "Copy files between a container and this machine", async () => (await import("./copy/cp.ts")).addCp),
+  verb("cp", "Copy files between a container and the host", async () => (await import("./copy/cp.ts")).addCp),
   verb("create", "Create a container", async () => (await import("./create.ts")).addCreate),
   verb("diff", "List the files that a container has changed", async () => (await import("./look.ts")).addDiff),
   verb(
     "exec",
-    "Execute a command in a container, or in a task wherever it runs",
+    "Execute a command in a container, or in a task on any node",
     async () => (await import("../exec/exec.ts")).addExec,
   ),
   verb("export", "Export a container's files as a tar archive", async () => (await import("./keep.ts")).addExport),
@@ -32,24 +32,24 @@ export const CONTAINER_VERBS: readonly ShortForm[] = [
   verb("rename", "Rename a container", async () => (await import("./lifecycle.ts")).addRename),
   verb("restart", "Restart one or more containers", async () => (await import("./lifecycle.ts")).addStop),
   verb("rm remove", "Remove one or more containers", async () => (await import("./lifecycle.ts")).addRm),
-  verb("run", "Create and run a container on this machine", async () => (await import("./run.ts")).addRun),
+  verb("run", "Create and run a container on this node", async () => (await import("./run.ts")).addRun),
   verb("start", "Start one or more stopped containers", async () => (await import("./run.ts")).addStart),
-  verb("stats", "Show live what containers use", async () => (await import("./stats.ts")).addStats),
+  verb("stats", "Display live resource usage of containers", async () => (await import("./stats.ts")).addStats),
   verb("stop", "Stop one or more running containers", async () => (await import("./lifecycle.ts")).addStop),
   verb(
     "top",
     "Show the busiest nodes and services, or the processes of a container",
     async () => (await import("./top.ts")).addTop,
   ),
-  verb("unpause", "Let one or more paused containers go on", async () => (await import("./lifecycle.ts")).addPause),
+  verb("unpause", "Resume one or more paused containers", async () => (await import("./lifecycle.ts")).addPause),
   verb(
     "update",
-    "Change limits and restart policy of one or more containers",
+    "Update the limits and restart policy of one or more containers",
     async () => (await import("./lifecycle.ts")).addUpdate,
   ),
   verb(
     "wait",
-    "Wait until containers stop, and print their exit codes",
+    "Wait for containers to stop and print their exit codes",
     async () => (await import("./lifecycle.ts")).addWait,
   ),
 ];

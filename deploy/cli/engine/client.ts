@@ -1,4 +1,4 @@
-// The command's client of Docker's HTTP API, on the daemon's unix socket. Refusals become errors that are marked as the daemon's.
+// Sends requests to Docker's HTTP API on the daemon's Unix socket. Error responses are thrown as daemon errors.
 
 import { type ClientRequest, type IncomingMessage, request } from "node:http";
 import type { Socket } from "node:net";
@@ -16,7 +16,7 @@ export type Route = `${"GET" | "HEAD" | "POST" | "PUT" | "DELETE"} /${string}`;
 export interface Call {
   /** Replaces `{ref}` in the route. */
   readonly ref?: string;
-  /** What is undefined or false is left out; a list repeats its key. */
+  /** Undefined and false values are omitted. A list repeats its key. */
   readonly query?: Readonly<Record<string, string | number | boolean | readonly string[] | undefined>>;
   /** Sent as JSON. */
   readonly body?: object;
@@ -31,13 +31,13 @@ export class EngineClient {
   readonly #socketPath: string;
   readonly #signal: AbortSignal;
 
-  /** All calls end when `signal` aborts. */
+  /** All calls are canceled when `signal` aborts. */
   constructor(socketPath: string, signal: AbortSignal) {
     this.#socketPath = socketPath;
     this.#signal = signal;
   }
 
-  /** For calls whose outcome must be known: after ctrl-c they have a while to finish. */
+  /** For calls whose outcome must be known: they get a few seconds to finish after Ctrl-C. */
   patient(): EngineClient {
     const late = new AbortController();
     void aborted(this.#signal).then(() => setTimeout(() => late.abort(this.#signal.reason), FINISH_MS).unref());
@@ -64,7 +64,7 @@ export class EngineClient {
     return jsonLines<Responses[Key]>(await this.stream(route, call));
   }
 
-  /** Settles when the headers are there. */
+  /** Resolves when the headers have arrived. */
   async stream(route: Route, call: Call = {}): Promise<AsyncIterable<Buffer>> {
     return this.#piecesOf(await this.#answerTo(this.#request(route, call, {})));
   }
@@ -74,7 +74,7 @@ export class EngineClient {
     return String(answer.resume().headers[call.name] ?? "");
   }
 
-  /** The connection itself, for bytes both ways. */
+  /** Upgrades the connection and returns the raw socket. */
   async hijack(route: Route, call: Call, headers: Readonly<Record<string, string>> = {}): Promise<Socket> {
     const sent = this.#request(route, call, { Connection: "Upgrade", Upgrade: "tcp", ...headers });
     const { socket } = await this.#answerTo(sent);

@@ -1,5 +1,6 @@
-// A connection with a program's input and output. When the program ends without having read all its input, the daemon closes it: writes
-// fail, and reads end in a reset. Neither may cost output that a slow reader has not taken yet.
+// A hijacked connection that carries a process's input and output. If the process exits with unread input, the daemon
+// closes the connection, so writes fail and reads end with a reset. Neither may lose output that a slow reader has not
+// consumed yet.
 
 import type { Socket } from "node:net";
 import type { Writable } from "node:stream";
@@ -7,19 +8,20 @@ import type { Writable } from "node:stream";
 export interface Hijacked {
   /** Destroying it closes the connection. */
   readonly input: Writable;
-  /** It ends with the connection; how the program ended is asked afterwards. */
+  /** Ends when the connection closes. The exit code is queried afterwards. */
   readonly output: AsyncIterable<Buffer>;
 }
 
 export function hijacked(socket: Socket): Hijacked {
-  // Node closes a socket whose write has failed, with all that the kernel holds to be read. So such a write never finishes.
+  // After a failed write, Node closes the socket and discards the unread data in the kernel. So a failed write is never
+  // completed.
   const write = socket._write.bind(socket);
   const _write: typeof write = (piece, encoding, done) =>
     write(piece, encoding, (error) => {
       if (!(error instanceof Error)) done();
     });
   Object.assign(socket, { _write, _writev: undefined, allowHalfOpen: true });
-  // The reader of the output finds it.
+  // The output's reader sees the error.
   socket.on("error", () => undefined);
   return { input: socket, output: untilClosed(socket) };
 }

@@ -17,6 +17,6 @@ export function openEngine(socket: string, signal: AbortSignal): EngineClient {
   }
   throw new SwarmError(
     "Unavailable",
-    `unix://${socket} is no socket of a tsswarm daemon that runs containers of its own: that takes version 0.2.0 or later`,
+    `unix://${socket} does not serve standalone containers: a tsswarm daemon of version 0.2.0 or later is required`,
   );
 }

@@ -1,4 +1,5 @@
-// A container's output on its way to this command's: bytes as they are from a terminal, else in frames that say whose they are.
+// Copies a container's output to the CLI's streams. It is raw with a TTY, and otherwise multiplexed in stdout and
+// stderr frames.
 
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { type Context, writeAll } from "../context.ts";
@@ -17,7 +18,7 @@ export async function showOutput(
       await writeAll(stream === STDOUT ? context.stdout : context.stderr, data);
 }
 
-/** Hands on what has come of a frame without waiting for its end. */
+/** Yields partial frames without waiting for the rest. */
 async function* unframed(pieces: AsyncIterable<Buffer>): AsyncGenerator<readonly [stream: number, data: Buffer]> {
   let rest: Buffer = Buffer.alloc(0);
   let [stream, missing] = [STDOUT, 0];
@@ -32,5 +33,5 @@ async function* unframed(pieces: AsyncIterable<Buffer>): AsyncGenerator<readonly
     }
   }
   if (missing > 0 || rest.length > 0)
-    throw new SwarmError("Unavailable", "the connection to the daemon was lost in the midst of the output");
+    throw new SwarmError("Unavailable", "the connection to the daemon was lost in the middle of the output");
 }

@@ -1,4 +1,4 @@
-// `tsswarm exec`: a command in a container of this machine, or in a task on whichever node it runs. Decides which of them is meant.
+// `tsswarm exec`: resolves the target to a local container or a task on any node, and runs a command in it.
 
 import type { Command } from "commander";
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
@@ -10,7 +10,7 @@ import { execInContainer } from "./in-container.ts";
 import { execInTask } from "./in-task.ts";
 import type { ExecFlags } from "./request.ts";
 
-/** As `ps` shows an id; fewer letters may begin a task's as well. */
+/** The length of an ID in `ps`. A shorter prefix may also match a task. */
 const SHORT_ID = 12;
 
 export function addExec(command: Command, context: Context): void {
@@ -20,13 +20,10 @@ export function addExec(command: Command, context: Context): void {
     .option("-t, --tty", "Allocate a pseudo-TTY")
     .option("-e, --env <variable>", "Set environment variables", collect)
     .option("--env-file <list>", "Read in a file of environment variables", collect)
-    .option("--privileged", "Give the command all capabilities")
+    .option("--privileged", "Grant the command all capabilities")
     .option("-u, --user <user>", 'Username or UID (format: "<name|uid>[:<group|gid>]")')
     .option("-w, --workdir <dir>", "Working directory inside the container")
-    .argument(
-      "<container|task>",
-      "a container of this machine; or a task's id, a unique prefix of one, or service.slot",
-    )
+    .argument("<container|task>", "A container on this node, or a task's ID, unique ID prefix or service.slot")
     .argument("<command>")
     .argument("[arg...]")
     .action(async (ref: string, program: string, args: readonly string[], flags: ExecFlags) => {
@@ -40,7 +37,7 @@ async function meantBy(
   context: Context,
   ref: string,
 ): Promise<{ readonly id: string; readonly exec: typeof execInTask }> {
-  // A daemon of the first release knows no containers, and one that is away is missed again below.
+  // A 0.1.0 daemon has no container API. An unreachable daemon is reported by the call below.
   const found = await context
     .containers()
     .then((containers) => containers.inspect(ref))
@@ -53,6 +50,10 @@ async function meantBy(
   } catch (error) {
     if (container !== undefined && isSwarmError(error)) return container;
     if (!isSwarmError(error, "FailedPrecondition")) throw error;
-    throw new SwarmError("NotFound", `No such container: ${ref}\nTasks are found by managers: ${error.message}`, error);
+    throw new SwarmError(
+      "NotFound",
+      `No such container: ${ref}\nLooking up tasks requires a manager: ${error.message}`,
+      error,
+    );
   }
 }

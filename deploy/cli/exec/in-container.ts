@@ -1,4 +1,4 @@
-// A command in a container of this machine.
+// Runs a command in a container on this node.
 
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { hold } from "../container/session.ts";

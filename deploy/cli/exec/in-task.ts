@@ -1,4 +1,4 @@
-// A command in a running task, on whichever node it runs: through a manager.
+// Runs a command in a running task on any node, through a manager.
 
 import type { ExecOpen, StreamFrame } from "../../../proto/gen/streams.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
@@ -8,11 +8,11 @@ import { variablesOf } from "../options.ts";
 import { makeRaw, releaseInput, terminalSize } from "../terminal.ts";
 import type { ExecRequest } from "./request.ts";
 
-/** Largest piece of input in one frame. */
+/** Maximum size of an input frame. */
 const CHUNK_BYTES = 32_768;
-/** Frames of input that wait for the connection before the terminal is held back. */
+/** Maximum number of queued input frames before stdin is paused. */
 const FRAMES_MAX = 64;
-/** What shells use for "no such command" and "not executable". */
+/** The exit codes that shells use for "command not found" and "not executable". */
 const EXIT_STATUS: Readonly<Record<string, number>> = { NotFound: 127, PermissionDenied: 126 };
 
 export async function execInTask(context: Context, request: ExecRequest): Promise<void> {
@@ -22,7 +22,7 @@ export async function execInTask(context: Context, request: ExecRequest): Promis
   if (flags.detach === true || flags.privileged === true || flags.detachKeys !== undefined)
     throw new SwarmError(
       "InvalidArgument",
-      "--detach, --detach-keys and --privileged are for containers: on the task's node, `tsswarm ps` names its container",
+      "--detach, --detach-keys and --privileged are for containers: run `tsswarm ps` on the task's node to find its container",
     );
   const control = await context.control();
   const exec: ExecOpen = {
@@ -49,7 +49,7 @@ export async function execInTask(context: Context, request: ExecRequest): Promis
   }
 }
 
-/** Sends what is typed, and the terminal's size when it changes. The answer undoes it all. */
+/** Sends input and terminal size changes. Returns a function that stops doing so. */
 function feedInput(
   context: Context,
   options: { readonly frames: Queue<StreamFrame>; readonly tty: boolean },
@@ -63,7 +63,7 @@ function feedInput(
       await send({ $case: "stdin", value: bytes.subarray(at, at + CHUNK_BYTES) });
     stdin.resume();
   };
-  // An aborted put means the command is over: there is nothing left to send to.
+  // An aborted put means that the command has ended, so the frame is not needed.
   const unlessOver = (sending: Promise<void>): void => void sending.catch(() => undefined);
   const onData = (data: Buffer | string): void =>
     unlessOver(sendAll(typeof data === "string" ? Buffer.from(data) : data));

@@ -1,4 +1,4 @@
-// What `tsswarm exec` was asked, for a container or a task alike.
+// The arguments of `tsswarm exec`, for containers and tasks.
 
 export interface ExecFlags {
   readonly detach?: boolean;
@@ -13,7 +13,7 @@ export interface ExecFlags {
 }
 
 export interface ExecRequest {
-  /** Of the container or the task. */
+  /** The ID of the container or task. */
   readonly id: string;
   readonly argv: readonly string[];
   readonly flags: ExecFlags;

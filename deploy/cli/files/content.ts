@@ -1,4 +1,4 @@
-// Reads something secret from a file or from standard input, byte for byte and up to a bound.
+// Reads sensitive content unmodified from a file or stdin, up to a size limit.
 
 import { createReadStream } from "node:fs";
 import { addAbortSignal } from "node:stream";
@@ -6,14 +6,17 @@ import { SwarmError, errorText } from "../../../proto/base/errors.ts";
 import type { Context } from "../context.ts";
 import { keepOutOfCoreFiles } from "../core-files.ts";
 
-/** "-" is standard input; so is no path, unless that is a terminal. Throws InvalidArgument, also for nothing and for too much. */
+/**
+ * Reads stdin for "-", or for no path if stdin is not a terminal. Throws InvalidArgument, including for empty or
+ * oversized content.
+ */
 export async function readContent(
   { signal, stdin }: Context,
   path: string | undefined,
   { bytesMax, what }: { readonly what: string; readonly bytesMax: number },
 ): Promise<Buffer> {
   if (path === undefined && stdin.isTTY === true)
-    throw new SwarmError("InvalidArgument", `name the file that holds the ${what}, or - to read it from STDIN`);
+    throw new SwarmError("InvalidArgument", `specify the file that contains the ${what}, or - to read it from STDIN`);
   keepOutOfCoreFiles();
   const isStdin = path === undefined || path === "-";
   const failure = (why: string): SwarmError =>
@@ -34,6 +37,6 @@ export async function readContent(
     throw failure(errorText(error));
   }
   if (sizeBytes === 0) throw failure("data is empty");
-  if (sizeBytes > bytesMax) throw failure(`a ${what} may have ${bytesMax / 1024} KiB at most`);
+  if (sizeBytes > bytesMax) throw failure(`a ${what} must not exceed ${bytesMax / 1024} KiB`);
   return Buffer.concat(pieces);
 }

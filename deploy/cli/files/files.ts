@@ -1,4 +1,4 @@
-// `tsswarm secret` and `tsswarm config`, which have the same verbs.
+// `tsswarm secret` and `tsswarm config`, which have the same subcommands.
 
 import type { Command } from "commander";
 import { FILE_BYTES_MAX, FILE_KINDS, type FileNoun } from "../../../proto/model/files.ts";
@@ -37,7 +37,7 @@ function addWrites(command: Command, context: Context, noun: FileNoun): void {
     .description(`Create a ${noun} from a file or STDIN as content`)
     .argument("<name>")
     .argument("[file]")
-    .option("-l, --label <list>", `Labels of the ${noun}`, collect)
+    .option("-l, --label <list>", `Set labels on the ${noun}`, collect)
     .option("--template-driver <string>", 'Template driver ("golang")')
     .action(async (name: string, path: string | undefined, { label, templateDriver = "" }: CreateOptions) => {
       const request = { kind, spec: { name, labels: labelsOf(label), templateDriver }, data: await read(path) };
@@ -47,7 +47,7 @@ function addWrites(command: Command, context: Context, noun: FileNoun): void {
 
   command
     .command("set")
-    .description(`Give a ${noun} new content from a file or STDIN, and update the services that use it`)
+    .description(`Replace a ${noun}'s content from a file or STDIN and update the services that use it`)
     .argument(`<${noun}>`)
     .argument("[file]")
     .option("-d, --detach", "Exit immediately instead of waiting for the services to converge")

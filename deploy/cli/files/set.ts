@@ -1,4 +1,4 @@
-// `tsswarm secret set` and `config set`: the new content, then the wait for the services that the managers update.
+// `tsswarm secret set` and `config set`: stores the new content, then waits for the services that the managers update.
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { isSwarmError } from "../../../proto/base/errors.ts";
@@ -17,7 +17,7 @@ export interface SetOptions {
 const POLL_MS = 50;
 const WATCHES_MAX = 32;
 
-/** The exit status is 1 when a service does not get there; the others are waited for all the same. */
+/** Exits with 1 if a service fails to converge, but still waits for the others. */
 export async function setFile(context: Context, request: SetFileRequest, options: SetOptions): Promise<void> {
   const { signal } = context;
   const { file, serviceIds, unchanged } = await (await context.control()).setFile(request, { signal });
@@ -33,7 +33,10 @@ export async function setFile(context: Context, request: SetFileRequest, options
   await Promise.all(serviceIds.map((serviceId) => watches.run(() => waitFor(context, serviceId, shown), signal)));
 }
 
-/** Until then a service would seem to have converged, and a rollback would take back the change before this one. */
+/**
+ * Waits until the services' specs use the new version. Before that, a service would seem converged, and a rollback
+ * would revert the previous change.
+ */
 async function untilInSpecs(context: Context, request: FileRequest): Promise<void> {
   const { signal } = context;
   const control = await context.control();
@@ -54,8 +57,8 @@ async function waitFor(
     name = spec.name;
     if (!isJob(spec)) await converge(context, { serviceId, quiet: quiet || !isAlone });
     const reach =
-      (updateStatus?.canary ?? 0) > 0 ? "its canary has it, the other tasks wait for `service promote`" : "updated";
-    if (!quiet && !signal.aborted) print(context, `${name}: ${isJob(spec) ? "its next run has it" : reach}`);
+      (updateStatus?.canary ?? 0) > 0 ? "canary updated, the other tasks wait for `service promote`" : "updated";
+    if (!quiet && !signal.aborted) print(context, `${name}: ${isJob(spec) ? "applies from the next run" : reach}`);
   } catch (error) {
     if (!isSwarmError(error, "FailedPrecondition", "NotFound")) throw error;
     warn(context, `${name}: ${failureText(error)}`);

@@ -1,4 +1,4 @@
-// Secrets and configs for people: the rows of `ls`, and `inspect --pretty`.
+// Formats secrets and configs for `ls` and `inspect --pretty`.
 
 import { plainText } from "../../../proto/base/plain-text.ts";
 import { humanDuration } from "../../../proto/base/units.ts";
@@ -38,7 +38,7 @@ export function prettyFile({ data, file, isEmpty, versions }: FileDetails): stri
     ["Template driver", spec.templateDriver],
     ["Created at", isoTime(meta.createdAtMs)],
     ["Updated at", isoTime(meta.updatedAtMs)],
-    ["Content", isEmpty ? "none: it was restored from a backup that was not sealed" : ""],
+    ["Content", isEmpty ? "none (restored from an unencrypted backup)" : ""],
     ["Versions", versions.map(versionText)],
   ]);
   return data.length === 0

@@ -1,4 +1,4 @@
-// A text cut to the width of its column.
+// Truncates text to a column's width.
 
 export function ellipsis(text: string, width: number): string {
   const letters = Array.from(text);

@@ -1,4 +1,4 @@
-// Labels as people write them: "tier=db".
+// Formats labels as KEY=VALUE, such as "tier=db".
 
 export function labelTexts(labels: Readonly<Record<string, string>>): readonly string[] {
   return Object.entries(labels).map(([key, value]) => `${key}=${value}`);

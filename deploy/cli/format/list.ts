@@ -1,4 +1,4 @@
-// Printing a list as Docker does: a table, ids alone with -q, a template per row, or JSON per row.
+// Formats a list like Docker: as a table, only IDs with -q, or one template or JSON line per row.
 
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { type Template, compileTemplate } from "../../../proto/base/template.ts";
@@ -12,7 +12,7 @@ export interface ListOptions {
   readonly quiet?: boolean | undefined;
 }
 
-/** Column heading and the row's field under it, with what the table alone adds to it. */
+/** Each column has a heading, a row field and an optional formatter that only the default table uses. */
 export type Columns = readonly (readonly [heading: string, field: string, cell?: (row: Row) => string])[];
 
 export function formatList(
@@ -20,7 +20,7 @@ export function formatList(
     readonly rows: readonly Row[];
     readonly columns: Columns;
     readonly id: string;
-    /** Of each row, for {{.Label "name"}}. */
+    /** Each row's labels, for {{.Label "name"}}. */
     readonly labels?: readonly Readonly<Record<string, string>>[];
   },
   options: ListOptions,
@@ -51,7 +51,7 @@ export function formatList(
   return table([template({ ...all, Label: labelHeading }), ...lines].map((line) => line.split("\t")));
 }
 
-/** "NODE ID" of "com.example.node-id". */
+/** "com.example.node-id" becomes "NODE ID". */
 function labelHeading(name: string): string {
   return name
     .slice(name.lastIndexOf(".") + 1)
@@ -59,14 +59,14 @@ function labelHeading(name: string): string {
     .toUpperCase();
 }
 
-/** All rows have all fields: another name is a mistake. Throws InvalidArgument. */
+/** Throws InvalidArgument for an unknown field. Checking one row is enough, because all rows have the same fields. */
 function checkFields(fields: Template["fields"], row: object | undefined): void {
   const wrong = fields.find(([name]) => name !== undefined && row !== undefined && !Object.hasOwn(row, name));
   if (wrong === undefined) return;
   const known = Object.keys(row ?? {}).map((name) => `.${name}`);
   throw new SwarmError(
     "InvalidArgument",
-    `template parsing error: can't evaluate field ${wrong[0] ?? ""}: there are ${known.join(", ")}`,
+    `template parsing error: can't evaluate field ${wrong[0] ?? ""}: available fields are ${known.join(", ")}`,
   );
 }
 

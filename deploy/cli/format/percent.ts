@@ -1,4 +1,4 @@
-// A share as `docker stats` prints it: "12.50%" of 0.125.
+// Formats a fraction like `docker stats`: 0.125 becomes "12.50%".
 
 export function percent(part: number): string {
   return `${(Number.isFinite(part) && part > 0 ? part * 100 : 0).toFixed(2)}%`;

@@ -1,5 +1,4 @@
-// The indented form of `inspect --pretty`: a name and a value, or a name and an indented group below it. Empty values are
-// left out.
+// Formats `inspect --pretty` output: names with values or indented groups. Empty values are omitted.
 
 import { plainText } from "../../../proto/base/plain-text.ts";
 

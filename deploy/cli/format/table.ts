@@ -1,11 +1,11 @@
-// Docker's tables: columns as wide as their longest cell and three blanks, at least ten.
+// Formats tables like Docker. A column is as wide as its longest cell plus three spaces, and at least ten characters.
 
 import { plainLine } from "../../../proto/base/plain-text.ts";
 
 const COLUMN_MIN = 10;
 const PADDING = 3;
 
-/** Lines of cells laid out in columns; the last cell of a line is not padded. */
+/** The last cell of a line is not padded. */
 export function table(cells: readonly (readonly string[])[]): string {
   const lines = cells.map((line) => line.map(plainLine));
   const columns = Math.max(0, ...lines.map((line) => line.length));

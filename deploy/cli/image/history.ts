@@ -16,7 +16,7 @@ interface HistoryOptions {
   readonly trunc: boolean;
 }
 
-/** Steps before it say no real time. */
+/** Earlier timestamps are placeholders. */
 const EPOCH_MS = Date.UTC(2000, 0, 1);
 const CREATED_BY_MAX = 45;
 

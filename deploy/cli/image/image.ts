@@ -1,4 +1,4 @@
-// `tsswarm image`: the images of this node. Each verb is a file; most are commands of their own as well (short-forms.ts).
+// `tsswarm image`: manages this node's images. Most subcommands are also top-level commands (short-forms.ts).
 
 import type { Command } from "commander";
 import { addBuild } from "../build/flags.ts";

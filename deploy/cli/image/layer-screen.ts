@@ -1,21 +1,21 @@
-// The layers of an image on their way, a line for each: redrawn in place on a terminal of any size, and elsewhere a line for each new
-// status, as docker prints them.
+// Displays transfer progress per layer like Docker. A terminal of any size is redrawn in place, and other outputs get a
+// line per status change.
 
 import { plainLine } from "../../../proto/base/plain-text.ts";
 import type { ImageProgress } from "../../../proto/gen/local.ts";
 import { progressText } from "../../docker/image-progress.ts";
 import type { Context } from "../context.ts";
 
-/** Redrawing more often shows nothing more. */
+/** Minimum time between redraws. */
 const PAUSE_MS = 100;
-/** Narrower terminals have figures without a bar. */
+/** Narrower terminals show sizes without a progress bar. */
 const BAR_COLUMNS_MIN = 110;
 
 export class LayerScreen {
   readonly #context: Context;
-  /** By layer, in the order in which they came. */
+  /** The latest progress of each layer, in order of arrival. */
   readonly #layers = new Map<string, ImageProgress>();
-  /** What stands above the cursor and is to be drawn over. */
+  /** The lines above the cursor that the next draw replaces. */
   #drawn: readonly string[] = [];
   #drawnAtMs = 0;
 
@@ -39,7 +39,7 @@ export class LayerScreen {
     }
   }
 
-  /** All layers as they are now stay where they stand. */
+  /** Draws the final state of all layers and leaves it on the screen. */
   end(): void {
     if (this.#context.stdout.isTTY === true && this.#layers.size > 0) this.#draw([...this.#layers.values()]);
     this.#layers.clear();
@@ -48,7 +48,8 @@ export class LayerScreen {
 
   #draw(steps: readonly ImageProgress[]): void {
     const { columns, rows } = this.#size();
-    // Where the terminal has become smaller, nobody knows on which rows the old lines are: they stay, and others begin below.
+    // If the terminal has shrunk, the position of the old lines is unknown. They are left alone, and drawing continues
+    // below.
     const isLost = this.#drawn.length >= rows || this.#drawn.some((line) => line.length >= columns);
     const up = isLost || this.#drawn.length === 0 ? "" : `\x1b[${this.#drawn.length}A`;
     const lines = steps.map((step) => lineOf(step, columns).slice(0, columns - 1));
@@ -57,7 +58,7 @@ export class LayerScreen {
     this.#drawnAtMs = this.#context.now();
   }
 
-  /** As many as the terminal has rows for: those without figures go first. */
+  /** Returns as many layers as fit on the terminal. Layers without byte counts are dropped first. */
   #fitting(): readonly ImageProgress[] {
     const steps = [...this.#layers.values()];
     const room = Math.max(1, this.#size().rows - 1);
@@ -66,7 +67,7 @@ export class LayerScreen {
     return open.slice(-room);
   }
 
-  /** A terminal that does not know its size says 0. */
+  /** A terminal of unknown size reports 0. */
   #size(): { readonly columns: number; readonly rows: number } {
     const { columns = 0, rows = 0 } = this.#context.stdout;
     return { columns: columns > 0 ? columns : 80, rows: rows > 0 ? rows : 24 };

@@ -1,4 +1,4 @@
-// `tsswarm image load` and `import`: images from files.
+// `tsswarm image load` and `import`: create images from archives.
 
 import { createReadStream } from "node:fs";
 import { stat } from "node:fs/promises";
@@ -22,12 +22,12 @@ export function addLoad(command: Command, context: Context): void {
     .option("--demo", "Load the images that come with tsswarm (tsswarm/demo:1 and :2)")
     .action(async (options: { input?: string; quiet?: boolean; demo?: boolean }) => {
       if (options.demo === true && options.input !== undefined)
-        throw new SwarmError("InvalidArgument", "--demo and --input name two archives; give one of them");
+        throw new SwarmError("InvalidArgument", "--demo and --input cannot be used together");
       const file = options.demo === true ? DEMO_IMAGE : options.input;
       if (file === undefined && context.stdin.isTTY === true) {
         throw new SwarmError(
           "InvalidArgument",
-          "requested load from stdin, but stdin is a terminal; name a file with -i",
+          "requested load from stdin, but stdin is a terminal; specify a file with -i",
         );
       }
       const local = await context.local();
@@ -46,7 +46,7 @@ export function addImport(command: Command, context: Context): void {
     .description("Import the contents from a tarball to create a filesystem image")
     .option("-c, --change <instruction>", "Apply Dockerfile instruction to the created image", collect)
     .option("-m, --message <text>", "Set commit message for imported image", "")
-    .argument("<file>", "A path or a URL; '-' is STDIN")
+    .argument("<file>", "A path, a URL, or '-' for STDIN")
     .argument("[name]", "REPOSITORY[:TAG]", "")
     .action(async (file: string, reference: string, options: { change?: readonly string[]; message: string }) => {
       const header = { reference, changes: options.change ?? [], message: options.message };
@@ -58,10 +58,10 @@ export function addImport(command: Command, context: Context): void {
       const upload = await uploadOf(context, { file: file === "-" ? undefined : file, header });
       await showProgress(new LayerScreen(context), local.importImage(upload, { signal }), false);
     });
-  addAbsentFlags(command, { "--platform <string>": "an imported image is for this machine's" });
+  addAbsentFlags(command, { "--platform <string>": "imported images always have this host's platform" });
 }
 
-/** Its file is looked at first: what is wrong with that is no error of the daemon. */
+/** Checks the file first, so that a problem with it is not reported as a daemon error. */
 async function uploadOf(
   context: Context,
   source: Parameters<typeof uploadParts>[1],
@@ -82,7 +82,7 @@ async function* uploadParts(
   yield* imageUpload(source.header, input as AsyncIterable<Buffer>);
 }
 
-/** Shows how much of a file the daemon has taken: it says nothing itself until an image is whole. */
+/** Displays upload progress, because the daemon reports nothing until an image is complete. */
 async function* shownUpload(
   upload: AsyncIterable<ImageUpload>,
   { path, screen }: { readonly path: string; readonly screen: LayerScreen },
@@ -109,7 +109,7 @@ async function mustBeFile(path: string): Promise<void> {
   }
 }
 
-/** A quiet one says what came of it, as Docker's does. */
+/** With `quiet`, only the result is printed, as in Docker. */
 async function showProgress(
   screen: LayerScreen,
   messages: AsyncIterable<ImageProgress>,

@@ -27,7 +27,7 @@ const OTHERS: Columns = [
   ["CREATED", "CreatedSince"],
   ["SIZE", "Size"],
 ];
-/** Who types `images ls` means another command. */
+/** A user who types `images ls` means `image ls`. */
 const VERBS: ReadonlySet<string> = new Set([
   "history",
   "import",
@@ -47,7 +47,7 @@ export function addLs(command: Command, context: Context): void {
   command
     .description("List images")
     .argument("[REPOSITORY[:TAG]]")
-    .option("-a, --all", "Show all images (none are hidden here)")
+    .option("-a, --all", "Show all images (no effect: images are never hidden)")
     .option("--digests", "Show digests")
     .option(
       "-f, --filter <filter>",
@@ -58,7 +58,7 @@ export function addLs(command: Command, context: Context): void {
     .option("--no-trunc", "Don't truncate output")
     .option("-q, --quiet", "Only show image IDs")
     .action((name: string | undefined, options: LsOptions) => listImages(context, name, options));
-  addAbsentFlags(command, { "--tree": "a node has each image for one platform" });
+  addAbsentFlags(command, { "--tree": "a node stores each image for only one platform" });
 }
 
 async function listImages(context: Context, name: string | undefined, options: LsOptions): Promise<void> {
@@ -81,7 +81,7 @@ interface View {
   readonly withDigests: boolean;
 }
 
-/** A row for each name, and for each digest of its repository where these are wanted. */
+/** Returns a row per tag and, if digests are requested, per digest of the tag's repository. */
 export function imageRows(image: Image, view: View): readonly Row[] {
   const digests = image.repoDigests.map((name) => splitAt(name, name.indexOf("@")));
   const tags = image.tags.map((name) => splitAt(name, name.lastIndexOf(":")));
@@ -89,7 +89,7 @@ export function imageRows(image: Image, view: View): readonly Row[] {
     const own = view.withDigests ? digests.filter(([other]) => other === repository) : [];
     return own.length === 0 ? [[repository, tag, NONE]] : own.map(([, digest]) => [repository, tag, digest]);
   });
-  // Digests are also kept of repositories whose tags were taken away: they name the image only where nothing else does.
+  // Digests remain after a repository's tags are removed. They are shown only if the image has no tags.
   const untagged = tags.length > 0 ? [] : digests.map(([repository, digest]) => [repository, NONE, digest]);
   const all = [...named, ...untagged];
   return (all.length === 0 ? [[NONE, NONE, NONE]] : all).map(([Repository = NONE, Tag = NONE, Digest = NONE]) => ({

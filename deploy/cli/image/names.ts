@@ -1,4 +1,4 @@
-// `tsswarm image inspect`, `tag` and `rm`: verbs that take names of images.
+// `tsswarm image inspect`, `tag` and `rm`.
 
 import type { Command } from "commander";
 import { isSwarmError } from "../../../proto/base/errors.ts";
@@ -47,7 +47,7 @@ export function addRm(command: Command, context: Context): void {
   command
     .description("Remove one or more images")
     .option("-f, --force", "Force removal of the image")
-    .option("--no-prune", "Do not delete untagged parents (there are none here)")
+    .option("--no-prune", "Do not delete untagged parents (no effect: images have no parents)")
     .argument("<image...>")
     .action(async (refs: readonly string[], { force = false }: { force?: boolean }) => {
       const local = await context.local();
@@ -57,7 +57,7 @@ export function addRm(command: Command, context: Context): void {
           for (const tag of untagged) print(context, `Untagged: ${tag}`);
           for (const id of deleted) print(context, `Deleted: ${id}`);
         } catch (error) {
-          // With force it is enough that the image is not there.
+          // With --force, a missing image is only a warning.
           if (!force || !isSwarmError(error, "NotFound")) throw error;
           warn(context, failureText(error));
         }

@@ -1,12 +1,12 @@
-// Platforms as docker's flags name them: "linux/arm/v7". A node has an image for one platform, and so has no choice to offer.
+// Validates --platform values such as "linux/arm/v7". A node stores each image for only one platform.
 
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { checkImagePlatform } from "../../docker/image.ts";
 import type { Context } from "../context.ts";
 
-export const ONE_PLATFORM = "a node has each image for one platform";
+export const ONE_PLATFORM = "a node stores each image for only one platform";
 
-/** Refuses what cannot be one. Throws InvalidArgument. */
+/** Throws InvalidArgument for a malformed platform. */
 export function checkPlatform(text: string): void {
   if (!/^[\w.-]+(?:\/[\w.-]+){0,2}$/.test(text))
     throw new SwarmError(
@@ -15,7 +15,7 @@ export function checkPlatform(text: string): void {
     );
 }
 
-/** Throws NotFound when an image is here for another platform than the one that is asked for. */
+/** Throws NotFound if a local image has a different platform. */
 export async function mustBeFor(
   context: Context,
   platform: string | undefined,

@@ -1,4 +1,4 @@
-// `tsswarm image prune`, which `system prune` does as well.
+// `tsswarm image prune`, also used by `system prune`.
 
 import type { Command } from "commander";
 import { printDecimalBytes } from "../../../proto/base/units.ts";
@@ -13,7 +13,7 @@ export interface PruneOptions {
   readonly force?: boolean;
 }
 
-/** Many layers have many files. */
+/** Removing many layers can take minutes. */
 const PRUNE_MS = 600_000;
 const ALL = "WARNING! This will remove all images without at least one container associated to them.";
 const DANGLING = "WARNING! This will remove all dangling images.";
@@ -31,7 +31,7 @@ export function addPrune(command: Command, context: Context): void {
     });
 }
 
-/** Removes them, names them, and answers how many bytes came free. */
+/** Prints the removed images and returns the number of bytes reclaimed. */
 export async function pruneImages(context: Context, { all, filter }: PruneOptions): Promise<number> {
   const request = pruneRequest(filtersOf([...(filter ?? []), `dangling=${all !== true}`]), context.now());
   const local = await context.local();

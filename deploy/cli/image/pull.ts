@@ -31,7 +31,7 @@ export async function pullImage(
   const login = await storedLogin(context, domain);
   const local = await context.local();
   const { allTags = false, quiet = false } = options;
-  // The system alone says nothing: there is no other here.
+  // "linux" alone selects nothing, because no other OS is supported.
   const platform = options.platform === "linux" ? "" : (options.platform ?? "");
   const steps = local.pullImage({ reference: text, login, allTags, platform }, { signal: context.signal });
   await showTransfer(context, steps, { isQuiet: quiet, name: undefined });

@@ -14,14 +14,13 @@ export function addPush(command: Command, context: Context): void {
     .description("Upload an image to a registry")
     .argument("<NAME[:TAG]>")
     .option("-a, --all-tags", "Push all tags of an image to the repository")
-    .option("--platform <string>", "Push only if the image is here for this platform", readableBy(checkPlatform))
+    .option("--platform <string>", "Push only if the local image has this platform", readableBy(checkPlatform))
     .option("-q, --quiet", "Suppress verbose output")
-    .option("--to-nodes", "Put the image on other nodes of the cluster instead")
-    .option("--node <node>", "With --to-nodes: a node that gets it (default every node that is up)", collect)
+    .option("--to-nodes", "Copy the image to other cluster nodes instead of a registry")
+    .option("--node <node>", "Target node for --to-nodes (default all nodes that are up)", collect)
     .action(async (text: string, options: TransferOptions & { toNodes?: boolean; node?: readonly string[] }) => {
       const { node: nodes = [], toNodes = false } = options;
-      if (nodes.length > 0 && !toNodes)
-        throw new SwarmError("InvalidArgument", "--node goes with --to-nodes: registries have no nodes");
+      if (nodes.length > 0 && !toNodes) throw new SwarmError("InvalidArgument", "--node requires --to-nodes");
       if (toNodes) {
         await pushToNodes(context, text, { nodes, quiet: options.quiet === true });
         return;

@@ -1,4 +1,4 @@
-// `tsswarm image save`: images as one archive.
+// `tsswarm image save`: writes images to one archive.
 
 import type { Command } from "commander";
 import { saveArchive } from "../archive-file.ts";
@@ -11,7 +11,7 @@ export function addSave(command: Command, context: Context): void {
     .description("Save one or more images to a tar archive (streamed to STDOUT by default)")
     .argument("<image...>")
     .option("-o, --output <string>", "Write to a file, instead of STDOUT")
-    .option("--platform <string>", "Save only if the images are here for this platform", readableBy(checkPlatform))
+    .option("--platform <string>", "Save only if the local images have this platform", readableBy(checkPlatform))
     .action((refs: readonly string[], { output = "", platform }: { output?: string; platform?: string }) =>
       saveArchive(context, { path: output, doing: "save image" }, saved(context, refs, platform)),
     );

@@ -1,4 +1,4 @@
-// `tsswarm image push --to-nodes`: puts an image of this node on others, so that tasks there begin at once.
+// `tsswarm image push --to-nodes`: copies a local image to other nodes, so that tasks there start without a pull.
 
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { printDecimalBytes } from "../../../proto/base/units.ts";
@@ -7,12 +7,12 @@ import { type Context, print } from "../context.ts";
 import { Screen } from "../screen.ts";
 
 export interface ToNodesOptions {
-  /** Empty: every node that is up. */
+  /** Empty means all nodes that are up. */
   readonly nodes: readonly string[];
   readonly quiet: boolean;
 }
 
-/** Shows how far each node is. The exit status is 1 when one of them does not have the image in the end. */
+/** Displays each node's progress. Exits with 1 if any node did not receive the image. */
 export async function pushToNodes(context: Context, ref: string, { nodes, quiet }: ToNodesOptions): Promise<void> {
   const { signal, stdout } = context;
   const { image } = await (await context.local()).inspectImage({ ref }, { signal });
@@ -20,12 +20,12 @@ export async function pushToNodes(context: Context, ref: string, { nodes, quiet 
   if (image.digest === "")
     throw new SwarmError(
       "FailedPrecondition",
-      `image ${ref} was loaded by a version of tsswarm that kept no digests, and cannot be named to other nodes: load it again`,
+      `image ${ref} has no digest because an older tsswarm version loaded it, so it cannot be sent to other nodes: load it again`,
     );
-  // An id means nothing elsewhere.
+  // Other nodes need a name, because an ID is only valid locally.
   const name = image.tags.find((tag) => tag === ref || tag === `${ref}:latest`) ?? image.tags[0];
   if (name === undefined)
-    throw new SwarmError("FailedPrecondition", `image ${ref} has no name: give it one with tsswarm image tag`);
+    throw new SwarmError("FailedPrecondition", `image ${ref} has no name: add one with tsswarm image tag`);
   const control = await context.control();
   const screen = new Screen(context);
   const latest = new Map<string, SendImageMessage>();

@@ -1,4 +1,4 @@
-// What pull and push share: the name as docker reads it, the login that goes along, and the progress.
+// Shared by pull and push: image name parsing, content trust flags and progress display.
 
 import type { Command } from "commander";
 import { SwarmError } from "../../../proto/base/errors.ts";
@@ -14,24 +14,27 @@ export interface TransferOptions {
   readonly quiet?: boolean;
 }
 
-/** docker's flag for signatures, which nobody checks here. */
+/** Accepts Docker's content trust flag. Signatures are never verified. */
 export function addContentTrust(command: Command): void {
   command.addOption(command.createOption("--disable-content-trust").hideHelp());
   command.addOption(command.createOption("--no-disable-content-trust").hideHelp());
 }
 
-/** Whoever wants signatures to be checked must not take an image for a checked one. Throws FailedPrecondition. */
+/**
+ * Throws FailedPrecondition if the user asked for signature verification, so that an unverified image is not mistaken
+ * for a verified one.
+ */
 function refuseContentTrust({ env }: Context, { disableContentTrust }: TransferOptions): void {
   const isWanted =
     disableContentTrust === undefined ? /^(1|t|true)$/i.test(env["DOCKER_CONTENT_TRUST"] ?? "") : !disableContentTrust;
   if (isWanted)
     throw new SwarmError(
       "FailedPrecondition",
-      "signatures of images are not checked here: unset DOCKER_CONTENT_TRUST, or give --disable-content-trust, to go on without",
+      "image signature verification is not supported: unset DOCKER_CONTENT_TRUST or pass --disable-content-trust to continue without it",
     );
 }
 
-/** Reads a name, and says which tag is taken where none is given. Throws InvalidArgument. */
+/** Parses an image name, and prints the default tag if it has none. Throws InvalidArgument. */
 export function namedImage(context: Context, text: string, options: TransferOptions): ImageReference {
   refuseContentTrust(context, options);
   const reference = parseImageReference(text);
@@ -43,7 +46,7 @@ export function namedImage(context: Context, text: string, options: TransferOpti
   return reference;
 }
 
-/** Shows it, or with --quiet nothing but the whole name in the end. */
+/** Displays progress unless quiet, then prints the full name if one is given. */
 export async function showTransfer(
   context: Context,
   steps: AsyncIterable<ImageProgress>,

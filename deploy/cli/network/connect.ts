@@ -1,5 +1,5 @@
-// `tsswarm network connect` and `disconnect`. A container of this machine is connected as it runs. On a manager a service of that name
-// comes first: its tasks are replaced by ones that are on the network, as an update does it.
+// `tsswarm network connect` and `disconnect`. A local container is connected while it runs. On a manager, a service
+// with that name takes precedence, and its tasks are replaced as in an update.
 
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import type { Context } from "../context.ts";
@@ -52,9 +52,9 @@ export async function disconnect(
 
 function endpointJson({ alias, driverOpt, gwPriority = "0", ip = [], ip6 = [], link }: ConnectOptions): object {
   if (ip.length > 1 || ip6.length > 1)
-    throw new SwarmError("InvalidArgument", "a container has one --ip and one --ip6 on a network");
+    throw new SwarmError("InvalidArgument", "a container can have only one --ip and one --ip6 per network");
   if (!/^-?\d+$/.test(gwPriority))
-    throw new SwarmError("InvalidArgument", `invalid --gw-priority "${gwPriority}": it is a whole number`);
+    throw new SwarmError("InvalidArgument", `invalid --gw-priority "${gwPriority}": must be an integer`);
   return {
     Aliases: alias,
     Links: link,
@@ -64,7 +64,7 @@ function endpointJson({ alias, driverOpt, gwPriority = "0", ip = [], ip6 = [], l
   };
 }
 
-/** A container called "db" comes before a service whose id begins so. */
+/** A container named "db" takes precedence over a service whose ID starts with "db". */
 async function isService(context: Context, ref: string): Promise<boolean> {
   if (!(await (await context.system()).isManager())) return false;
   const found = await (await context.control()).getService({ ref }, { signal: context.signal }).catch(absent);
@@ -77,7 +77,7 @@ async function isService(context: Context, ref: string): Promise<boolean> {
       isSwarmError(error, "Unavailable") ? undefined : absent(error),
     );
   if (found === undefined && container === undefined)
-    throw new SwarmError("NotFound", `service ${ref} not found: name a service, or a container of this machine`);
+    throw new SwarmError("NotFound", `service ${ref} not found: specify a service, or a container on this node`);
   return found !== undefined && container?.Name !== `/${ref}`;
 }
 

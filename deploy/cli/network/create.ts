@@ -21,13 +21,13 @@ export interface CreateOptions {
   readonly scope?: string;
 }
 
-/** What a command line asks for. Pure. Throws InvalidArgument. */
+/** Builds the spec from the flags. Pure. Throws InvalidArgument. */
 export function networkSpec(name: string, options: CreateOptions): NetworkSpec {
   const { scope = "swarm" } = options;
   if (!["swarm", "local", ""].includes(scope))
     throw new SwarmError(
       "InvalidArgument",
-      `invalid --scope "${scope}": it is swarm, the same on every node, or local, on this machine alone`,
+      `invalid --scope "${scope}": must be swarm (all nodes) or local (this node only)`,
     );
   return {
     ...NetworkSpec.create({ name }),
@@ -51,7 +51,7 @@ export async function createNetwork(context: Context, name: string, options: Cre
   print(context, id);
 }
 
-/** Ranges and gateways go to the subnet that they are in. */
+/** Assigns each range and gateway to the subnet that contains it. */
 function subnetsOf({ gateway = [], ipRange = [], subnet = [] }: CreateOptions): readonly IpamConfig[] {
   if (subnet.length === 0 && gateway.length + ipRange.length > 0)
     throw new SwarmError("InvalidArgument", "every ip-range or gateway must have a corresponding subnet");

@@ -1,4 +1,4 @@
-// How the outcome of `network doctor` is shown: a table of nodes, what was found as numbered sentences, and the same as JSON. Pure.
+// Formats the result of `network doctor` as a node table with numbered findings, or as JSON. Pure.
 
 import {
   type DoctorFinding,
@@ -19,7 +19,7 @@ export function doctorText(found: NetworkDoctorResponse, options: { readonly ver
   const problems = problemsOf(found);
   const notes = findings.filter((each) => !problems.includes(each));
   const asked = nodes.filter(({ silence }) => silence === "").length;
-  const what = `${count(asked, "node")} of ${nodes.length}, ${count(pathsTried, "way")} between them (each direction is one)`;
+  const what = `${count(asked, "node")} of ${nodes.length}, ${count(pathsTried, "path")} between them (one per direction)`;
   const verdict = problems.length === 0 ? "No problems found" : `${count(problems.length, "problem")} found`;
   return [
     table([
@@ -30,7 +30,7 @@ export function doctorText(found: NetworkDoctorResponse, options: { readonly ver
     "\n",
     networkMtu === 0
       ? ""
-      : `Networks have an MTU of up to ${networkMtu}, which takes ${pathMtuNeeded} on the way; VXLAN is UDP port ${dataPathPort}.\n`,
+      : `Networks have an MTU of up to ${networkMtu}, which needs a path MTU of ${pathMtuNeeded}; VXLAN uses UDP port ${dataPathPort}.\n`,
     `${verdict}: ${what}.\n`,
     ...problems.map(({ text }, at) => `\n${at + 1}. ${sentence(text)}\n`),
     ...notes.map(({ text }) => `\nNote: ${sentence(text)}\n`),

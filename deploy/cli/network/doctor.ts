@@ -1,5 +1,5 @@
-// `tsswarm network doctor`: whether every node reaches every other, both ways, over the data path, and what else gets in the way of
-// networks. Ends with 1 where something is wrong.
+// `tsswarm network doctor`: checks the data path between all nodes in both directions, and looks for other network
+// problems. Exits with 1 if it finds any.
 
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { type Context, print } from "../context.ts";
@@ -10,7 +10,7 @@ export interface DoctorFlags {
   readonly verbose?: boolean;
 }
 
-/** A cluster of a hundred nodes that cannot reach each other takes so long. */
+/** Long enough for a hundred nodes that cannot reach each other. */
 const ANSWER_MS_MAX = 180_000;
 
 export async function examineNetworks(context: Context, { format, verbose }: DoctorFlags): Promise<void> {

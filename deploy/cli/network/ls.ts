@@ -14,7 +14,7 @@ const COLUMNS: Columns = [
   ["SCOPE", "Scope"],
 ];
 
-/** Ids in tables are cut to this length, as docker's. */
+/** Tables truncate IDs to this length, as in Docker. */
 const SHORT_ID = 12;
 
 export async function listNetworks(

@@ -1,4 +1,4 @@
-// `tsswarm network`: what containers find each other on.
+// `tsswarm network`: defines the subcommands and their flags.
 
 import type { Command } from "commander";
 import { isSwarmError } from "../../../proto/base/errors.ts";
@@ -25,7 +25,7 @@ export function addNetwork(command: Command, context: Context): void {
     .option("--subnet <subnet>", "Subnet in CIDR format that represents a network segment", collect)
     .option("--gateway <address>", "IPv4 or IPv6 Gateway for the subnet", collect)
     .option("--ip-range <range>", "Allocate container ip from a sub-range", collect)
-    .option("--ipv6", "Enable IPv6 addresses beside those of IPv4")
+    .option("--ipv6", "Enable IPv6 in addition to IPv4")
     .option("--internal", "Restrict external access to the network")
     .option("--attachable", "Enable manual container attachment")
     .option("--ingress", "Create swarm routing-mesh network")
@@ -36,7 +36,7 @@ export function addNetwork(command: Command, context: Context): void {
     )
     .option("--label <label>", "Set metadata on a network", collect)
     .option("--scope <scope>", "Control the network's scope: swarm (the default on a manager) or local")
-    .option("--aux-address <map>", "Addresses that no container gets (NAME=ADDRESS; scope local)", collect)
+    .option("--aux-address <map>", "Reserve addresses on a local network (NAME=ADDRESS)", collect)
     .action((name: string, options: CreateOptions) => createNetwork(context, name, options));
 
   command
@@ -58,7 +58,7 @@ export function addNetwork(command: Command, context: Context): void {
     .description("Display detailed information on one or more networks")
     .argument("<network...>")
     .option("-f, --format <string>", FORMAT_HELP)
-    .option("-v, --verbose", "Verbose output: services and their tasks")
+    .option("-v, --verbose", "Include services and their tasks")
     .action((refs: readonly string[], options: InspectOptions) => inspectNetworks(context, refs, options));
 
   command
@@ -89,16 +89,16 @@ export function addNetwork(command: Command, context: Context): void {
 
   command
     .command("doctor")
-    .description("Try the ways between all nodes and say what is wrong with them")
+    .description("Check connectivity between all nodes and report problems")
     .option("--format <format>", "Format output: 'table' or 'json'", "table")
-    .option("--verbose", "Show each way")
+    .option("--verbose", "Show every path between nodes")
     .action((options: DoctorFlags) => examineNetworks(context, options));
 
   detachable(command.command("connect").description("Connect a service or a container to a network"))
     .argument("<network>")
     .argument("<service>")
     .option("--alias <alias>", "Add network-scoped alias", collect)
-    .option("--ip <address>", "IPv4 address; of a service that of the first slot, then of the second ...", collect)
+    .option("--ip <address>", "IPv4 address (for a service, repeat it for each slot in order)", collect)
     .option("--ip6 <address>", "IPv6 address", collect)
     .option("--link <list>", "Add link to another container", collect)
     .option("--driver-opt <strings>", "Driver options for the network", collect)
@@ -110,7 +110,7 @@ export function addNetwork(command: Command, context: Context): void {
   detachable(command.command("disconnect").description("Disconnect a service or a container from a network"))
     .argument("<network>")
     .argument("<service>")
-    .option("-f, --force", "Accepted as docker has it: nothing needs to be forced")
+    .option("-f, --force", "No effect (accepted for Docker compatibility)")
     .action((network: string, target: string, options: ConnectOptions) =>
       disconnect(context, { network, target }, options),
     );

@@ -1,4 +1,4 @@
-// A change of a node, made from what it is now.
+// Updates a node based on its current state.
 
 import type { NodeSpec } from "../../../proto/gen/specs.ts";
 import { type WholeNode, wholeNode } from "../../../proto/model/objects.ts";
@@ -6,7 +6,7 @@ import type { Context } from "../context.ts";
 import { onNewest } from "../on-newest.ts";
 import { nodeRef } from "./ref.ts";
 
-/** Answers the node as it was found; undefined as a change means that there is nothing to do. */
+/** Returns the node as it was before the update. `change` returns undefined if there is nothing to do. */
 export async function changeNode(
   context: Context,
   ref: string,

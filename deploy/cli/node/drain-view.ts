@@ -1,4 +1,4 @@
-// What is left to do on nodes that are drained, and what holds it up. Pure.
+// Computes the remaining work of a drain and what blocks it. Pure.
 
 import { DRAIN_CAUSE, VOLUME_CAUSE } from "../../../proto/model/move-plan.ts";
 import type { WholeTask } from "../../../proto/model/objects.ts";
@@ -6,30 +6,30 @@ import { taskName } from "../../../proto/model/task-name.ts";
 import { TaskState, isEnded, wantsToRun } from "../../../proto/model/task-state.ts";
 import { volumeObstacleOf } from "../../../proto/model/volume-wait.ts";
 
-/** Failures in a row after which a successor is not expected to come up. */
+/** After this many consecutive failures, a replacement task is not expected to start. */
 const FAILURES_MAX = 3;
 const MOVE_CAUSES = [DRAIN_CAUSE, VOLUME_CAUSE];
 
 export interface DrainView {
-  /** Tasks that have not ended there. */
+  /** The number of tasks that have not yet stopped on the drained nodes. */
   readonly left: number;
-  /** Names of the tasks that have stopped there and whose successors do not run yet. */
+  /** The names of stopped tasks whose replacements are not running yet. */
   readonly stopped: readonly string[];
-  /** A line for each of both kinds that waits for something. */
+  /** A line for each remaining or stopped task that is blocked. */
   readonly blocked: readonly string[];
-  /** Something is left, and none of it will move without an operator. */
+  /** Whether tasks remain and none can move without an operator's help. */
   readonly isStuck: boolean;
   /** Changes whenever one of these tasks makes progress. */
   readonly progress: string;
 }
 
-/** A task of a drained node, and the one that is to take its place. */
+/** A task on a drained node and its replacement. */
 interface Move {
   readonly task: WholeTask;
   readonly successor: WholeTask | undefined;
 }
 
-/** `names`: what people call the nodes, by id. */
+/** `names` maps the IDs of the drained nodes to display names. */
 export function drainView(names: ReadonlyMap<string, string>, tasks: readonly WholeTask[], force = false): DrainView {
   const isThere = ({ nodeId, status }: WholeTask): boolean => names.has(nodeId) && status.state >= TaskState.ASSIGNED;
   const slots = Map.groupBy(
@@ -63,7 +63,7 @@ export function drainView(names: ReadonlyMap<string, string>, tasks: readonly Wh
   };
 }
 
-/** `slot`: its tasks, oldest first. */
+/** `slot` holds one slot's tasks, oldest first. */
 function movesOf(
   slot: readonly WholeTask[],
   { force, isThere }: { readonly force: boolean; readonly isThere: (task: WholeTask) => boolean },
@@ -74,7 +74,8 @@ function movesOf(
   if (current === undefined || current.status.state === TaskState.RUNNING) return [];
   const task = slot.findLast((each) => each !== current && each.runningAtMs > 0);
   if (task === undefined || !isThere(task) || current.status.state === TaskState.COMPLETE) return [];
-  // A slot may be down for another reason, such as a restart delay or a failed update. Successors of a forced drain have no cause.
+  // A slot may be down for another reason, such as a restart delay or a failed update. Replacements in a forced drain
+  // have no `cause`.
   const wasMoved = force
     ? task.status.state === TaskState.SHUTDOWN
     : slot.some(({ cause, generation }) => generation > task.generation && MOVE_CAUSES.includes(cause));
@@ -92,12 +93,12 @@ function waitsForOthers({ successor, task }: Move): boolean {
   return wantsToRun(task.desiredState) && (successor === undefined || successor.status.state === TaskState.READY);
 }
 
-/** Empty: it is on its way. */
+/** Returns an empty string if the move is not blocked. */
 function reasonOf(move: Move): string {
   const { successor, task } = move;
   if (!wantsToRun(task.desiredState) && !isEnded(task.status.state)) return "";
   if (successor !== undefined && successor.status.error !== "") return successor.status.error;
   if (successor !== undefined && successor.quickFailures > 0)
-    return `its successors fail: "tsswarm why ${taskName(task)}" says why`;
-  return waitsForOthers(move) ? "waits for other tasks of its service, which are to stay available" : "";
+    return `its replacements keep failing: see "tsswarm why ${taskName(task)}"`;
+  return waitsForOthers(move) ? "waiting for other tasks to move, to keep the service available" : "";
 }

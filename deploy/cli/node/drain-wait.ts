@@ -1,4 +1,4 @@
-// `node drain --wait`: follows the tasks of drained nodes until they run elsewhere, or until it is clear that they will not.
+// `node drain --wait`: watches the tasks of drained nodes until they run elsewhere or clearly cannot.
 
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { StoreChange_Action, type WatchMessage } from "../../../proto/gen/control.ts";
@@ -8,15 +8,21 @@ import { type Context, warn } from "../context.ts";
 import { Screen, raceTimer } from "../screen.ts";
 import { type DrainView, drainView } from "./drain-view.ts";
 
-/** None of the tasks made progress for so long: they will not get there by themselves. */
+/** The wait fails if no task makes progress for this long. */
 const STALLED_MS = 60_000;
-/** The same when each of them says what it lacks. Room that a stopping task frees is seen by then. */
+/**
+ * The shorter limit that applies when every task reports an obstacle. It allows for resources that a stopping task
+ * frees.
+ */
 const STUCK_MS = 3_000;
-/** Without progress for so long, what holds up the tasks is shown. */
+/** Obstacles are shown after this long without progress. */
 const QUIET_MS = 1_000;
 const LINES_MAX = 20;
 
-/** `names`: what people call the nodes, by id. Throws FailedPrecondition, which says what stays and why, when nothing moves any more. */
+/**
+ * `names` maps node IDs to display names. If progress stops, throws FailedPrecondition with the remaining tasks and
+ * their obstacles.
+ */
 export async function untilDrained(
   context: Context,
   names: ReadonlyMap<string, string>,
@@ -40,7 +46,7 @@ export async function untilDrained(
         throw new SwarmError("Unavailable", "the daemon ended the watch; use `tsswarm node ps` to check progress");
       if (arrived !== undefined) {
         take(tasks, arrived.value, names);
-        // An empty message follows the tasks that exist.
+        // An empty message marks the end of the initial tasks.
         hasAll ||= arrived.value.changes.length === 0;
         next = messages.next();
       }
@@ -50,7 +56,7 @@ export async function untilDrained(
       const quietMs = context.now() - last.atMs;
       const open = view.left + view.stopped.length;
       most = Math.max(most, open);
-      // What is on its way has no reasons yet.
+      // Obstacles are not shown while tasks are still making progress.
       const reasons = quietMs >= QUIET_MS ? view.blocked.slice(0, LINES_MAX) : [];
       screen.show([`overall progress: ${most - open} out of ${most} tasks moved`, ...reasons]);
       if (open === 0) return;
@@ -61,13 +67,16 @@ export async function untilDrained(
       if (quietMs >= (view.isStuck ? STUCK_MS : STALLED_MS)) throw failure(view, [...names.values()]);
     }
   } finally {
-    watching.abort(new SwarmError("Cancelled", "the wait is over"));
+    watching.abort(new SwarmError("Cancelled", "the drain wait has ended"));
     void next.catch(() => undefined);
     screen.end();
   }
 }
 
-/** Tasks that ended on the drained nodes are remembered when the history drops them: their successors are still waited for. */
+/**
+ * Retains ended tasks of drained nodes after they are pruned from the task history, so that their replacements are
+ * still awaited.
+ */
 function take(tasks: Map<string, WholeTask>, { changes }: WatchMessage, names: ReadonlyMap<string, string>): void {
   for (const { action, object } of changes) {
     if (object?.$case !== "task") continue;
@@ -88,13 +97,13 @@ function forcedText({ blocked, stopped }: DrainView): string {
 
 function failure({ blocked, isStuck, left, stopped }: DrainView, refs: readonly string[]): SwarmError {
   const counts = [
-    ...(left === 0 ? [] : [left === 1 ? "1 task stays" : `${left} tasks stay`]),
+    ...(left === 0 ? [] : [left === 1 ? "1 task remains" : `${left} tasks remain`]),
     ...(stopped.length === 0
       ? []
       : [`${stopped.length} stopped ${stopped.length === 1 ? "task is" : "tasks are"} not running elsewhere`]),
   ];
   const since = isStuck ? "" : `, and nothing changed for ${STALLED_MS / 1_000} s`;
-  const force = left === 0 ? "" : `, or stop what stays with "tsswarm node drain --force ${refs.join(" ")}"`;
+  const force = left === 0 ? "" : `, or stop the remaining tasks with "tsswarm node drain --force ${refs.join(" ")}"`;
   const lines = [
     `the drain is not complete: ${counts.join(" and ")}${since}`,
     ...indented(blocked),

@@ -1,4 +1,4 @@
-// `tsswarm node drain`: takes nodes out of service, or says what that would do.
+// `tsswarm node drain`: takes nodes out of service, or prints a plan for doing so.
 
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import { NodeSpec_Availability } from "../../../proto/gen/specs.ts";
@@ -16,7 +16,7 @@ export interface DrainOptions {
 
 export async function drainNodes(context: Context, refs: readonly string[], options: DrainOptions): Promise<void> {
   const { force = false, plan = false, wait = false } = options;
-  if (plan && wait) throw new SwarmError("InvalidArgument", "--plan changes nothing to wait for: leave out --wait");
+  if (plan && wait) throw new SwarmError("InvalidArgument", "--plan and --wait cannot be used together");
   if (plan) return showPlan(context, refs, { force });
   const names = new Map<string, string>();
   for (const ref of refs) {
@@ -38,7 +38,7 @@ export async function drainNodes(context: Context, refs: readonly string[], opti
   }
 }
 
-/** What a drain means for the data on the node. Asked before the change, which may stop the tasks at once. */
+/** Returns warnings about the data on the node. Call it before the drain, which may stop the tasks immediately. */
 export async function drainWarnings(
   context: Context,
   ref: string,
@@ -49,7 +49,7 @@ export async function drainWarnings(
   try {
     return (await control.planDrain(request, { signal: context.signal })).warnings;
   } catch (error) {
-    // An older daemon or leader does not know the call, nor where volumes are.
+    // An older daemon or leader does not support this call and does not track volumes.
     if (isSwarmError(error, "FailedPrecondition")) return [];
     throw error;
   }

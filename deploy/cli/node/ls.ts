@@ -20,7 +20,7 @@ const COLUMNS: Columns = [
   ["ENGINE VERSION", "EngineVersion"],
 ];
 
-/** Of nodes in one warning. */
+/** Maximum number of node names in one warning. */
 const NAMES_MAX = 5;
 
 export async function listNodes(
@@ -46,7 +46,7 @@ function fullDisks(nodes: readonly WholeNode[]): readonly string[] {
   const full = nodes.filter(({ description }) => description.diskNearlyFull).map((node) => node.description.hostname);
   if (full.length === 0) return [];
   return [
-    `disk nearly full on ${shortList(full, NAMES_MAX)}: "tsswarm system df" there says with what, "tsswarm system prune" makes room`,
+    `disk nearly full on ${shortList(full, NAMES_MAX)}: run "tsswarm system df" there to see usage and "tsswarm system prune" to free space`,
   ];
 }
 
@@ -58,7 +58,7 @@ function nodeRow(node: WholeNode, selfId: string): Row {
     Status: capital(nodeStateName(node.status.state)),
     Availability: capital(availabilityName(node.spec.availability)),
     ManagerStatus: managerStatusName(node.managerStatus),
-    // The root certificate of a cluster stays: who has a certificate has one of the right root.
+    // The cluster's root certificate is never rotated, so every node certificate has the current root.
     TLSStatus: node.certExpiresAtMs === 0 ? "Unknown" : "Ready",
     EngineVersion: node.description.engineVersion,
     Labels: labelTexts(node.spec.labels).join(","),

@@ -1,4 +1,4 @@
-// `tsswarm node`: the machines of the cluster.
+// `tsswarm node`: defines the subcommands and their flags.
 
 import type { Command } from "commander";
 import { wholeNode } from "../../../proto/model/objects.ts";
@@ -80,11 +80,11 @@ export function addNode(command: Command, context: Context): void {
 
   command
     .command("drain")
-    .description("Take one or more nodes out of service: their tasks run on until others run elsewhere")
+    .description("Move tasks off one or more nodes, keeping them running until they are replaced")
     .argument("<node...>")
-    .option("--force", "Stop the tasks at once, as docker does")
-    .option("--plan", "Print what would happen to each task, and do nothing")
-    .option("--wait", "Wait until the tasks run on other nodes; fail when some cannot")
+    .option("--force", "Stop the tasks immediately, as Docker does")
+    .option("--plan", "Show what would happen to each task without changing anything")
+    .option("--wait", "Wait until the tasks run on other nodes, and fail if any cannot")
     .action((refs: readonly string[], options: Parameters<typeof drainNodes>[2]) => drainNodes(context, refs, options));
 
   command

@@ -1,4 +1,4 @@
-// `tsswarm node promote` and `tsswarm node demote`. They ask for a role; the managers and the node itself make it true.
+// `tsswarm node promote` and `demote`. They set the desired role, which the managers and the node then apply.
 
 import { NodeRole } from "../../../proto/gen/specs.ts";
 import { type Context, print } from "../context.ts";
@@ -18,7 +18,7 @@ const WORDS = {
   },
 } as const;
 
-/** Each node in turn; what is refused is said, and the others are asked for. */
+/** Changes the nodes in order. A failure is reported and does not stop the others. */
 export async function changeRoles(
   context: Context,
   refs: readonly string[],

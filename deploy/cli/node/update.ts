@@ -33,7 +33,7 @@ export async function updateNode(
       labels: { ...labels, ...added },
       availability: availability ?? spec.availability,
       role: role ?? spec.role,
-      // Said anew with each drain.
+      // Setting the availability clears an earlier forced drain.
       drainForce: availability === undefined && spec.drainForce,
     };
   });

@@ -1,4 +1,4 @@
-// What replaces the present in the context of a verb that is given --at: Control's calls are wrapped in ReadPast.
+// Builds the context overrides for --at, which send Control calls through ReadPast.
 
 import { printMoment } from "../../../proto/base/moment.ts";
 import { ControlService } from "../../../proto/gen/control.ts";
@@ -12,7 +12,7 @@ export async function contextAt(present: Context, at: string): Promise<Pick<Cont
   const local = await present.local();
   const source = await local.openPast({ atMs }, { signal: present.signal });
   tellSource(present, source, `As of ${printMoment(atMs)}`);
-  // Verbs ask it which node this is. The daemon's own answer waits for a leader.
+  // Commands call Info for the node's ID, and the real call would wait for a leader.
   const info = InfoResponse.create({ nodeId: source.nodeId, isManager: true });
   return {
     control: () => Promise.resolve(controlAt(local, atMs)),

@@ -1,4 +1,4 @@
-// One object of `tsswarm diff --since`, for people and for scripts.
+// Formats one object of `tsswarm diff --since` as text or JSON.
 
 import { printMoment } from "../../../proto/base/moment.ts";
 import { plainLine } from "../../../proto/base/plain-text.ts";

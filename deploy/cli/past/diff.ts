@@ -1,4 +1,4 @@
-// `tsswarm diff`: with --since what has changed in the cluster; with a container, as Docker's, which of its files have.
+// `tsswarm diff`: shows cluster changes with --since, or a container's changed files like Docker.
 
 import type { Command } from "commander";
 import { SwarmError } from "../../../proto/base/errors.ts";
@@ -49,7 +49,7 @@ async function showChanges(context: Context, since: string, { format, until }: F
       tellSource(context, source, `${objects.length === 0 ? "No changes" : "Changes"} ${period}`);
       if (sinceMs < fromMs) warn(context, `WARNING: history does not reach back to ${printMoment(sinceMs)}`);
       for (const gap of gaps.filter((each) => each.toMs > sinceMs && each.fromMs < endMs))
-        warn(context, `WARNING: history has a gap from ${gapText(gap)}: who did what in that time is missing`);
+        warn(context, `WARNING: history has a gap from ${gapText(gap)}: edits made in that period are not listed`);
     }
     await writeAll(context.stdout, objects.map((object) => `${show(object)}\n`).join(""));
   }

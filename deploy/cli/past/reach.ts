@@ -1,4 +1,4 @@
-// How far a manager's history reaches, in words and for `info`.
+// Formats the period that a manager's history covers, for warnings and `info`.
 
 import { printMoment, printReach } from "../../../proto/base/moment.ts";
 import { printBytes } from "../../../proto/base/units.ts";

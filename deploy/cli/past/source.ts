@@ -1,11 +1,11 @@
-// What all questions to history share: their moments, and the words on how far the answer can be trusted.
+// Shared by history queries: time parsing, and notices about how complete the answer is.
 
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { parseMoment, printMoment, printReach } from "../../../proto/base/moment.ts";
 import type { PastSource } from "../../../proto/gen/past.ts";
 import { type Context, warn } from "../context.ts";
 
-/** Throws InvalidArgument, also for a moment that has not come. */
+/** Throws InvalidArgument for a malformed or future time. */
 export function pastMoment(text: string, flag: { readonly name: string; readonly nowMs: number }): number {
   const atMs = Math.round(parseMoment(text, flag));
   if (atMs <= flag.nowMs) return atMs;
@@ -17,5 +17,6 @@ export function pastMoment(text: string, flag: { readonly name: string; readonly
 
 export function tellSource(context: Context, { isCutOff, reach }: PastSource, shown: string): void {
   warn(context, `${shown} (history reaches back to ${printReach(reach?.fromMs ?? 0)})`);
-  if (isCutOff) warn(context, "WARNING: this manager reaches no leader: its history may lack the newest changes");
+  if (isCutOff)
+    warn(context, "WARNING: this manager cannot reach a leader, so its history may lack the latest changes");
 }

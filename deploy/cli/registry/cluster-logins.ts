@@ -1,4 +1,5 @@
-// Logins that the managers keep for the nodes: `--cluster` of login and logout, and `--with-registry-auth` of services.
+// Registry credentials that managers store for the nodes, for `login --cluster`, `logout --cluster` and
+// `--with-registry-auth`.
 
 import { isSwarmError } from "../../../proto/base/errors.ts";
 import { humanDuration } from "../../../proto/base/units.ts";
@@ -28,11 +29,14 @@ export async function forgetInCluster(context: Context, registry: string): Promi
     await control.removeRegistryLogin({ ref: registry }, { signal: context.signal });
   } catch (error) {
     if (!isSwarmError(error, "NotFound")) throw error;
-    warn(context, `The cluster keeps no login for ${registry}`);
+    warn(context, `The cluster has no credentials for ${registry}`);
   }
 }
 
-/** The user's logins for the registries of the images, to send with the request. Without one, nodes pull anonymously, as in Docker. */
+/**
+ * Returns the user's credentials for the images' registries, to send with the request. Without any, nodes pull
+ * anonymously, as in Docker.
+ */
 export async function loginsToSend(context: Context, images: readonly string[]): Promise<readonly RegistryLogin[]> {
   const found: RegistryLogin[] = [];
   for (const registry of new Set(images.map(registryOfImage))) {

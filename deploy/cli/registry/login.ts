@@ -1,4 +1,4 @@
-// `tsswarm login`: asks for name and password, has the daemon try them at the registry, and keeps them as docker does.
+// `tsswarm login`: prompts for credentials, has the daemon verify them with the registry, and stores them like Docker.
 
 import type { Command } from "commander";
 import { SwarmError, errorText, isSwarmError } from "../../../proto/base/errors.ts";
@@ -28,8 +28,8 @@ export function addLogin(command: Command, context: Context): void {
   command
     .description("Authenticate to a registry.\nDefaults to Docker Hub if no server is specified.")
     .argument("[SERVER]")
-    .option("--cluster", "Keep the login for the nodes of the cluster, too")
-    .option("--list", "List the logins that the cluster keeps")
+    .option("--cluster", "Also store the credentials for the cluster's nodes")
+    .option("--list", "List the credentials stored in the cluster")
     .option("-p, --password <string>", "Password or Personal Access Token (PAT)")
     .option("--password-stdin", "Take the Password or Personal Access Token (PAT) from stdin")
     .option("-u, --username <string>", "Username")
@@ -67,7 +67,7 @@ function checkOptions({ password, passwordStdin, username }: LoginOptions): void
   if (password === "") refuse("password is empty");
 }
 
-/** All of the input, without the end of its last line. */
+/** Reads all of stdin and strips the final newline. */
 async function piped({ stdin }: Context): Promise<string> {
   const pieces: Buffer[] = [];
   let length = 0;
@@ -85,7 +85,7 @@ async function piped({ stdin }: Context): Promise<string> {
   return secret;
 }
 
-/** Tries what is kept; where the registry does not take it any more, its person is asked anew. */
+/** Tries the stored credentials. Returns false if the registry rejects them, so that the user is prompted. */
 async function isStillGood(context: Context, login: RegistryLogin, whose: Whose): Promise<boolean> {
   const who = login.username === "" ? "" : ` [Username: ${login.username}]`;
   warn(context, `Authenticating with existing credentials...${who}`);
@@ -103,7 +103,7 @@ interface Asking {
   readonly registry: string;
   readonly username: string | undefined;
   readonly password: string | undefined;
-  /** Who was logged in before. */
+  /** The previously stored username. */
   readonly before: string | undefined;
 }
 
@@ -136,7 +136,7 @@ async function checkAndKeep(context: Context, login: RegistryLogin, { forCluster
   const local = await context.local();
   const { identityToken } = await local.checkLogin({ login }, { signal: context.signal });
   const lasting = identityToken === "" ? login : { ...login, password: "", identityToken };
-  // First: when no manager takes it, nothing is kept.
+  // This comes first, so that nothing is stored locally if the cluster rejects it.
   if (forCluster) await keepInCluster(context, lasting);
   const kept = await keepLogin(lasting, credentialsOf(context));
   if (kept.kind === "file" && lasting.password !== "")

@@ -1,4 +1,4 @@
-// `tsswarm logout`: forgets what is kept for a registry.
+// `tsswarm logout`: removes a registry's stored credentials.
 
 import type { Command } from "commander";
 import { forgetLogin } from "../../credentials/credentials.ts";
@@ -11,7 +11,7 @@ export function addLogout(command: Command, context: Context): void {
   command
     .description("Log out from a registry.\nDefaults to Docker Hub if no server is specified.")
     .argument("[SERVER]")
-    .option("--cluster", "Have the nodes of the cluster forget the login, too")
+    .option("--cluster", "Also remove the credentials from the cluster")
     .action(async (server: string | undefined, options: { readonly cluster?: boolean }) => {
       const registry = registryOf(server ?? "");
       warnOfEnvironment(context);

@@ -1,22 +1,22 @@
-// A line that a person types at a terminal, seen or unseen.
+// Prompts for a line on the terminal, optionally without echo.
 
 import { SwarmError } from "../../../proto/base/errors.ts";
 import type { Context } from "../context.ts";
 
 const LENGTH_MAX = 65_536;
 const INTERRUPT = "\u0003";
-/** Of a line, or of all input. */
+/** Characters that end the line or the input. */
 const ENDS: ReadonlySet<string> = new Set(["\n", "\r", "\u0004", INTERRUPT]);
 const ERASE: ReadonlySet<string> = new Set(["\b", "\u007f"]);
 
-/** What is typed up to the end of the line, or of the input. Rejects with Cancelled when it is interrupted. */
+/** Returns the text up to the end of the line or input. Rejects with Cancelled if interrupted. */
 export function typedLine(
   context: Context,
   question: string,
   { isHidden }: { readonly isHidden: boolean },
 ): Promise<string> {
   const { signal, stdin, stdout } = context;
-  // Before the question: whoever waits for that may answer at once.
+  // Echo is disabled before the prompt appears, because a script may answer immediately.
   if (isHidden) stdin.setRawMode?.(true);
   stdout.write(question);
   return new Promise<string>((resolve, reject) => {
@@ -35,7 +35,7 @@ export function typedLine(
     };
     const onEnd = (): void => settle(() => resolve(typed));
     const onAbort = (): void => settle(() => reject(signal.reason as Error));
-    // Unseen input comes as it is typed, without the terminal's own editing.
+    // Hidden input arrives raw, without the terminal's line editing.
     const onData = (data: Buffer | string): void => {
       const letters = Array.from(typeof data === "string" ? data : decoder.decode(data, { stream: true }));
       const end = letters.findIndex((letter) => ENDS.has(letter));

@@ -32,7 +32,7 @@ const limit = (text: string): number => wholeNumber(text, { flag: "--limit", min
 export function addSearch(command: Command, context: Context): void {
   command
     .description("Search Docker Hub for images")
-    .argument("<TERM>", "a part of a name; behind REGISTRY/ that registry is searched")
+    .argument("<TERM>", "Part of an image name. Prefix it with REGISTRY/ to search that registry")
     .option("-f, --filter <filter>", "Filter output based on conditions provided (is-official, stars)", collectFilter)
     .option("--format <string>", FORMAT_HELP)
     .option("--limit <int>", "Max number of search results", readableBy(limit))

@@ -1,4 +1,4 @@
-// The flags of `service stats` and `node stats`. What runs them is loaded when they are asked for.
+// The flags of `service stats` and `node stats`. The implementation is loaded on use.
 
 import type { Command } from "commander";
 import { MOMENT_EXAMPLES } from "../../../proto/base/moment.ts";
@@ -10,18 +10,18 @@ import type { StatsFlags } from "./stats.ts";
 export function addStats(noun: Command, context: Context, kind: "service" | "node"): void {
   noun
     .command("stats")
-    .description(`Show what ${kind}s use, live or in the past`)
+    .description(`Display live or past resource usage of ${kind}s`)
     .argument(`[${kind}...]`)
-    .option("--at <string>", `Show one minute of the past (${MOMENT_EXAMPLES})`)
+    .option("--at <string>", `Show the minute at a past time (${MOMENT_EXAMPLES})`)
     .option("--format <string>", FORMAT_HELP)
-    .option("--no-stream", "Print one table and end")
-    .option("--since <string>", "Show rows over time, from this moment on")
+    .option("--no-stream", "Print one result and exit")
+    .option("--since <string>", "Show a time series starting at this time")
     .option(
       "--step <duration>",
-      "Time that a row stands for (default: what makes up to some 30 rows)",
+      "Interval of each row (default: chosen to give up to about 30 rows)",
       readableBy(parseDuration),
     )
-    .option("--until <string>", "End the rows at this moment")
+    .option("--until <string>", "End the time series at this time")
     .action(async (refs: readonly string[], flags: StatsFlags) =>
       (await import("./stats.ts")).showStats(context, { kind, refs, flags }),
     );

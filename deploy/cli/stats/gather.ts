@@ -1,24 +1,24 @@
-// Asks for the figures of the nodes and makes those of the cluster of them: a service is the sum over all nodes.
+// Fetches the nodes' stats and aggregates them for the cluster. A service's usage is the sum over all nodes.
 
 import { type Figures, StatsRequest, type StatsMessage, Usage } from "../../../proto/gen/figures.ts";
 import { UsageSums, sumOf, sumsByName } from "../../../proto/model/figures.ts";
 import type { Context } from "../context.ts";
 
-/** What one row is about. */
+/** The data of one row. */
 export interface Entry {
-  /** 0: now. */
+  /** 0 for live stats. */
   readonly atMs: number;
   readonly usage: Usage;
-  /** Of a node, and of a task. */
+  /** Set for nodes and tasks. */
   readonly node?: { readonly id: string; readonly name: string };
 }
 
-/** Each list by name, then by time. */
+/** Each list is sorted by name, then by time. */
 export interface Gathered extends Readonly<Record<"nodes" | "services" | "tasks", readonly Entry[]>> {
-  /** Services that were named and that nobody knows. */
+  /** Requested services that no node knows. */
   readonly unknown: readonly string[];
   readonly warnings: readonly string[];
-  /** Infinity: nothing is recorded. */
+  /** Infinity if nothing is recorded. */
   readonly oldestMs: number;
 }
 
@@ -39,7 +39,7 @@ export async function gather(context: Context, request: Partial<StatsRequest>): 
   });
   const idle = messages.flatMap(({ services }) => services).map((name) => Usage.create({ name }));
   const services = [...Map.groupBy(steps, ({ atMs }) => atMs)].flatMap(([atMs, ofNodes]) => {
-    // A node that was there for half of a step adds half, or a task that moved would count twice.
+    // A node that was up for half of a step contributes half. Otherwise a task that moved would count twice.
     const whole = Math.max(...ofNodes.map(({ count }) => count));
     const sums = new UsageSums();
     for (const usage of idle) sums.add(usage);

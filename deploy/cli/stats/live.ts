@@ -1,4 +1,4 @@
-// The figures of now, again and again. Once there was an answer, a cluster without a leader is waited for.
+// Polls live stats. After the first response, polling continues even while the cluster has no leader.
 
 import { systemClock } from "../../../proto/base/clock.ts";
 import { isSwarmError } from "../../../proto/base/errors.ts";

@@ -1,4 +1,4 @@
-// From --at, --since, --until and --step to whole minutes.
+// Converts --at, --since, --until and --step to a range of whole minutes.
 
 import { invalid } from "../../../proto/base/errors.ts";
 import { parseMoment, printMoment } from "../../../proto/base/moment.ts";
@@ -9,13 +9,13 @@ import { HOUR_MS, MINUTE_MS, startOf } from "../../../proto/model/figures.ts";
 export type RangeFlags = Readonly<Partial<Record<"at" | "since" | "until" | "step", string>>>;
 
 const DAY_MS = 24 * HOUR_MS;
-/** The shortest that makes no more than ROWS rows is taken. */
+/** The default step is the shortest one that gives at most ROWS rows. */
 const STEPS_MS = [1, 2, 5, 10, 15, 30, 60, 120, 180, 360, 720].map((minutes) => minutes * MINUTE_MS);
 const ROWS = 30;
 
-/** Undefined: now. Throws InvalidArgument. */
+/** Returns undefined for live stats. Throws InvalidArgument. */
 export function rangeOf({ at, since, step, until }: RangeFlags, nowMs: number): FiguresRange | undefined {
-  /** The minute that runs is not recorded yet: the one before stands for it. */
+  /** The current minute is not recorded yet, so the previous one is used. */
   const minuteOf = (name: string, text: string): number => {
     const atMs = parseMoment(text, { name, nowMs });
     if (atMs > nowMs) throw invalid(`--${name} ${printMoment(atMs)} is in the future`);
@@ -40,6 +40,6 @@ export function rangeOf({ at, since, step, until }: RangeFlags, nowMs: number): 
   const fitting = STEPS_MS.find((ms) => ms >= leastMs) ?? Math.ceil(leastMs / DAY_MS) * DAY_MS;
   const stepMs = step === undefined ? fitting : parseDuration(step);
   if (stepMs <= 0 || stepMs % MINUTE_MS !== 0) throw invalid("--step must be whole minutes: 1m, 15m, 24h");
-  // Redis has the means of full hours ready.
+  // Redis stores precomputed averages for full hours.
   return { sinceMs: stepMs % HOUR_MS === 0 ? startOf(sinceMs, { stepMs: HOUR_MS }) : sinceMs, untilMs, stepMs };
 }

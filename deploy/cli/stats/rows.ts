@@ -1,4 +1,4 @@
-// Figures as rows, with the headings and template fields of `docker stats` where it has them.
+// Formats stats as rows, using the headings and template fields of `docker stats` where they exist.
 
 import { printBytes, printDecimalBytes } from "../../../proto/base/units.ts";
 import type { Usage } from "../../../proto/gen/figures.ts";
@@ -6,7 +6,7 @@ import type { Columns, Row } from "../format/list.ts";
 import { percent } from "../format/percent.ts";
 import type { Entry } from "./gather.ts";
 
-/** After the name, what matters most first. */
+/** The columns after the name, most important first. */
 export const SERVICE_COLUMNS: Columns = [
   ["TASKS", "Tasks"],
   ["CPU %", "CPUPerc"],
@@ -19,7 +19,7 @@ export const NODE_COLUMNS: Columns = [...SERVICE_COLUMNS, ["DISK %", "DiskPerc"]
 
 const NONE = "--";
 
-/** Of a service, or of one of its tasks, for which no connections are counted. */
+/** Formats a service or one of its tasks. Connections are not counted per task. */
 export function serviceRow({ node, usage }: Entry): Row {
   return { ...usageRow(usage), Node: node?.name ?? "", ...(node && { Connections: NONE }) };
 }

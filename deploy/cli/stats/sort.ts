@@ -1,4 +1,4 @@
-// What `top` can order its rows by.
+// The sort keys of `top`.
 
 import { SwarmError } from "../../../proto/base/errors.ts";
 import type { Usage } from "../../../proto/gen/figures.ts";

@@ -1,4 +1,4 @@
-// `service stats` and `node stats`: a table that is renewed, or rows of the past.
+// `service stats` and `node stats`: shows a live table or past usage.
 
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { printMoment } from "../../../proto/base/moment.ts";
@@ -45,20 +45,23 @@ export async function showStats(context: Context, asked: Asked): Promise<void> {
 async function showPast(context: Context, found: Gathered, asked: Asked): Promise<void> {
   for (const warning of found.warnings) warn(context, `warning: ${warning}`);
   const reach = Number.isFinite(found.oldestMs)
-    ? `Figures reach back to ${printMoment(found.oldestMs)}.`
-    : "A node records its figures at the end of each minute.";
-  if (found.nodes.length === 0) throw new SwarmError("NotFound", `There are no figures of that time. ${reach}`);
+    ? `Stats are available from ${printMoment(found.oldestMs)}.`
+    : "Nodes record stats at the end of each minute.";
+  if (found.nodes.length === 0) throw new SwarmError("NotFound", `No stats were recorded for that time. ${reach}`);
   const isNamed = asked.kind === "service" && asked.refs.length > 0;
   const services = found.services.filter(({ usage }) => !isNamed || usage.name !== OTHERS);
   if (services.length < found.services.length)
-    warn(context, `warning: a node had too many services to record each: what it counted as ${OTHERS} is missing`);
+    warn(
+      context,
+      `warning: a node had too many services to record individually: usage recorded as ${OTHERS} is not shown`,
+    );
   if (found.unknown.length > 0)
     throw new SwarmError("NotFound", `no such service, now or at that time: ${found.unknown.join(", ")}`);
   await writeAll(context.stdout, tableOf({ ...found, services }, asked));
   warn(context, reach);
 }
 
-/** `nowMs`: absent for the past. */
+/** `nowMs` is omitted for past usage. */
 function tableOf(found: Gathered, { flags, kind, refs }: Asked, nowMs?: number): string {
   const isNodes = kind === "node";
   const entries = isNodes ? found.nodes : inOrder([...found.services, ...found.tasks]);

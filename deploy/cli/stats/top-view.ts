@@ -1,4 +1,4 @@
-// The lines of `tsswarm top`: nodes and services, the busiest first, cut to a terminal's size. Pure.
+// Formats `tsswarm top`: nodes and services, busiest first, truncated to the terminal's size. Pure.
 
 import { printMoment } from "../../../proto/base/moment.ts";
 import { plainLine } from "../../../proto/base/plain-text.ts";
@@ -14,7 +14,10 @@ type Size = Readonly<Record<"columns" | "rows", number>>;
 const KEYS = "Sort: c CPU, m memory, n connections. q quits.";
 const WARNINGS_MAX = 3;
 
-/** `size`: of the terminal that they fill, with keys and warnings; absent: all rows and columns. */
+/**
+ * With the terminal's `size`, the output fits it and includes key help and warnings. Without it, all rows and columns
+ * are shown.
+ */
 export function topLines(
   found: Gathered,
   { nowMs, size, sort }: { readonly sort: Sort; readonly nowMs: number; readonly size?: Size },
@@ -48,7 +51,7 @@ function nameColumn(heading: string, width: number): Columns[number] {
   return [heading, "Name", (row) => ellipsis(String(row["Name"]), Math.ceil(width / 3))];
 }
 
-/** Without the columns on the right that there is no room for. */
+/** Drops columns from the right until the table fits. */
 function narrowed(rows: readonly Row[], columns: Columns, width: number): readonly string[] {
   const lines = formatList({ rows, columns, id: "Name" }, {}).trimEnd().split("\n");
   const fits = columns.length === 1 || lines.every(({ length }) => length <= width);

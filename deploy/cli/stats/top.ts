@@ -1,4 +1,4 @@
-// `tsswarm top` without a container: a screen with keys on a terminal, and printed once anywhere else.
+// `tsswarm top` without a container. It is interactive on a terminal and prints once otherwise.
 
 import { childOf } from "../../../proto/base/abort.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
@@ -17,7 +17,7 @@ export interface TopFlags {
 
 const REQUEST = { withServices: true };
 const SORT_KEYS: Readonly<Record<string, Sort>> = { c: "cpu", p: "cpu", m: "memory", n: "connections" };
-/** With Ctrl-C and Ctrl-D. */
+/** Includes Ctrl-C and Ctrl-D. */
 const QUIT_KEYS = ["q", "\x03", "\x04"];
 
 export async function showTop(context: Context, { sort = "cpu", stream }: TopFlags): Promise<void> {
@@ -27,7 +27,7 @@ export async function showTop(context: Context, { sort = "cpu", stream }: TopFla
   for (const warning of found.warnings) warn(context, `warning: ${warning}`);
 }
 
-/** The last screen stays, as that of top(1) does. */
+/** The last screen remains visible after exit, as with top(1). */
 async function showScreen(context: Context, first: Sort): Promise<void> {
   const { stdin, stdout } = context;
   const quit = childOf(context.signal);

@@ -1,10 +1,10 @@
-// Docker's flags and verbs of `swarm` for things that are not here, and why.
+// Docker's `swarm` flags and subcommands that are not supported, with the reasons.
 
 import type { Command } from "commander";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { NO_CA, NO_LOCK, SNAPSHOTS } from "../../docker/swarm/absent.ts";
 
-/** Of `init` and `update`. */
+/** Flags of `init` and `update`. */
 export const ABSENT_SETTINGS: Readonly<Record<string, string>> = {
   "--autolock": NO_LOCK,
   "--external-ca <value>": NO_CA,

@@ -1,4 +1,4 @@
-// `tsswarm swarm join-token`: the line to type on another machine.
+// `tsswarm swarm join-token`: prints the command that joins another host to the cluster.
 
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { type Context, print } from "../context.ts";

@@ -1,4 +1,4 @@
-// The flags of `swarm init` that say where networks get their subnets from. They are kept for the life of the cluster.
+// The address pool and data path flags of `swarm init`. They cannot be changed later.
 
 import type { Command } from "commander";
 import type { AddressPool, ClusterSpec } from "../../../proto/gen/specs.ts";
@@ -11,7 +11,7 @@ export interface PoolOptions {
   readonly dataPathPort?: string;
 }
 
-/** Docker's, of pools that somebody names: 253 addresses for each network. */
+/** Docker's default for user-defined pools, which gives each network 253 addresses. */
 const MASK_LENGTH = 24;
 
 export function addPoolFlags(command: Command): Command {
@@ -19,12 +19,12 @@ export function addPoolFlags(command: Command): Command {
     .option("--default-addr-pool <ipNetSlice>", "Default address pool in CIDR format (default 10.0.0.0/8)", collect)
     .option(
       "--default-addr-pool-mask-length <uint32>",
-      `Default address pool subnet mask length (default ${MASK_LENGTH}, of the default pool 16)`,
+      `Default address pool subnet mask length (default ${MASK_LENGTH}, or 16 for the default pool)`,
     )
     .option("--data-path-port <uint32>", "Port number to use for data path traffic (1024 - 49151) (default 4789)");
 }
 
-/** Of the cluster's spec. Throws InvalidArgument for a text that is no figure; what cannot be is the managers' to refuse. */
+/** Returns fields of the cluster spec. Throws InvalidArgument for a bad number. The managers validate the rest. */
 export function poolsOf(options: PoolOptions): Pick<ClusterSpec, "addressPools" | "dataPathPort"> {
   const { dataPathPort, defaultAddrPool = [], defaultAddrPoolMaskLength: length } = options;
   const bases = defaultAddrPool.flatMap((text) => text.split(","));

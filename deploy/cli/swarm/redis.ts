@@ -1,4 +1,4 @@
-// The flags of `swarm update` for the cluster's Redis. Its URL holds a password, and so is never a word of the command line.
+// The Redis flags of `swarm update`. The URL contains a password, so it is never passed on the command line.
 
 import type { Command } from "commander";
 import { SwarmError } from "../../../proto/base/errors.ts";
@@ -20,13 +20,17 @@ export interface RedisOptions {
 
 export function addRedisFlags(command: Command): Command {
   return command
-    .option("--redis-url-stdin", "Keep events, figures, capsules and logs in the Redis whose URL is on stdin")
-    .option("--redis-ca <pem-file>", 'Trust only this authority for TLS to Redis ("": the public ones)')
-    .option("--redis-retention <duration>", "How long Redis keeps records (h|d) (default 30d)", readableBy(retention))
-    .option("--redis-rm", "Stop using Redis; what it holds expires by itself");
+    .option("--redis-url-stdin", "Store events, stats, capsules and logs in Redis, reading its URL from STDIN")
+    .option("--redis-ca <pem-file>", 'Trust only this CA for TLS to Redis ("" restores the public CAs)')
+    .option(
+      "--redis-retention <duration>",
+      "Retention period for records in Redis (h|d) (default 30d)",
+      readableBy(retention),
+    )
+    .option("--redis-rm", "Stop using Redis (existing records expire on their own)");
 }
 
-/** Undefined: the flags say nothing of Redis. Throws InvalidArgument. */
+/** Returns undefined if no Redis flag is set. Throws InvalidArgument. */
 export async function redisRequest(context: Context, options: RedisOptions): Promise<SetRedisRequest | undefined> {
   const { redisCa, redisRetention, redisRm: remove = false, redisUrlStdin = false } = options;
   if (!redisUrlStdin && redisCa === undefined && redisRetention === undefined) return remove ? { remove } : undefined;
@@ -40,7 +44,7 @@ export async function redisRequest(context: Context, options: RedisOptions): Pro
 }
 
 function retention(text: string): number {
-  if (/^\d+$/.test(text)) throw new SwarmError("InvalidArgument", `write it with a unit, such as ${text}d`);
+  if (/^\d+$/.test(text)) throw new SwarmError("InvalidArgument", `a unit is required, such as ${text}d`);
   return /^\d{1,6}d$/.test(text) ? Number(text.slice(0, -1)) * DAY_MS : parseDuration(text);
 }
 
@@ -56,10 +60,11 @@ async function readUrl(context: Context): Promise<string> {
   return url;
 }
 
-/** A key in the same file stays here. */
+/** Extracts only the certificates, so that a private key in the same file is not sent. */
 function certificatesIn(path: string): string {
   const text = savedText(readBounded(path)).lines.join("\n");
   const found = text.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g);
-  if (found === null) throw new SwarmError("InvalidArgument", `--redis-ca ${path} holds no certificate in PEM format`);
+  if (found === null)
+    throw new SwarmError("InvalidArgument", `--redis-ca ${path} contains no certificate in PEM format`);
   return found.join("\n");
 }

@@ -1,4 +1,4 @@
-// `tsswarm swarm`: making, joining and leaving a cluster.
+// `tsswarm swarm`: creates, joins, updates and leaves a cluster.
 
 import type { Command } from "commander";
 import { SwarmError } from "../../../proto/base/errors.ts";
@@ -22,7 +22,7 @@ const AVAILABILITY: Readonly<Record<string, NodeSpec_Availability>> = {
   drain: NodeSpec_Availability.DRAIN,
 };
 
-/** "active", "pause" or "drain". Throws InvalidArgument for another word. */
+/** Parses "active", "pause" or "drain". Throws InvalidArgument otherwise. */
 export function availabilityOf(text: string): NodeSpec_Availability {
   const availability = AVAILABILITY[text.toLowerCase()];
   if (availability === undefined) {
@@ -66,11 +66,13 @@ export function addSwarm(command: Command, context: Context): void {
       .option("--availability <string>", 'Availability of the node ("active", "pause", "drain")', "active");
 
   addSettings(
-    addPoolFlags(addressFlags(command.command("init").description("Make this machine a cluster of one manager"))),
+    addPoolFlags(
+      addressFlags(command.command("init").description("Create a cluster with this host as its first manager")),
+    ),
   )
     .option(
       "--force-new-cluster",
-      "Make a cluster of this manager alone from its state, when the others are lost for good",
+      "Create a new cluster from this manager's state after the others are permanently lost",
     )
     .action(async (options: InitOptions) => {
       const webhooks = await readWebhooks(context, options);
@@ -95,7 +97,7 @@ export function addSwarm(command: Command, context: Context): void {
         context,
         "To add a manager to this swarm, run 'tsswarm swarm join-token manager' and follow the instructions.\n",
       );
-      // A cluster that is made from existing state keeps its settings.
+      // A cluster created from existing state retains its settings, so this one is applied separately.
       const { onVolumeUnavailable } = options;
       if (forceNewCluster && onVolumeUnavailable !== undefined) await changeSettings(context, { onVolumeUnavailable });
       await changeWebhooks(context, webhooks);
@@ -104,8 +106,8 @@ export function addSwarm(command: Command, context: Context): void {
   addressFlags(
     command
       .command("join")
-      .description("Join a cluster as a worker or manager, as the token says")
-      .argument("<host:port>", "a manager's address"),
+      .description("Join a cluster as a worker or manager, depending on the token")
+      .argument("<host:port>", "Address of a manager"),
   )
     .requiredOption("--token <string>", "Token for entry into the cluster")
     .action(async (remote: string, options: JoinOptions) => {
@@ -139,20 +141,20 @@ export function addSwarm(command: Command, context: Context): void {
   addRedisFlags(update)
     .option(
       "--task-history-bytes <bytes>",
-      "Ended tasks kept per service, in bytes (default 1MiB)",
+      "Maximum size of the task history per service (default 1MiB)",
       readableBy(parseBytes),
     )
     .option(
       "--task-history-age <duration>",
-      "Ended tasks are kept no longer than this (default 168h)",
+      "Maximum age of ended tasks in the history (default 168h)",
       readableBy(parseDuration),
     )
     .option(
       "--node-prune-after <duration>",
-      "Workers that are down for so long are removed (default 0 = never)",
+      "Remove workers that have been down for this long (default 0 = never)",
       readableBy(parseDuration),
     )
-    .option("--webhook-rm <webhook>", "Remove a webhook, by its ID or URL", collect)
+    .option("--webhook-rm <webhook>", "Remove a webhook by ID or URL", collect)
     .action((options: SwarmUpdateOptions) => {
       if (Object.keys(options).length > 0) return updateSwarm(context, options);
       print(context, helpText(update, terminalWidth(context.stdout)));

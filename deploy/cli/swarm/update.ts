@@ -1,4 +1,4 @@
-// `tsswarm swarm update`: the cluster's settings. What the managers refuse, they refuse; here only texts become figures.
+// `tsswarm swarm update`: changes the cluster's settings. The CLI only parses values, and the managers validate them.
 
 import { type Command, Option } from "commander";
 import { parseBytes, parseDuration } from "../../../proto/base/units.ts";
@@ -27,7 +27,7 @@ export function addSettings(command: Command): Command {
     .addOption(
       new Option(
         VOLUME_POLICY_FLAG,
-        'What a task does when the node with its volume is unavailable, unless its service sets it ("wait", "empty") (default "wait" in new clusters)',
+        'Default action when the node with a task\'s volume is unavailable ("wait", "empty") (default "wait" in new clusters)',
       )
         .choices(CLUSTER_POLICIES)
         .argParser(readableBy(clusterPolicy)),
@@ -45,7 +45,7 @@ export interface SwarmUpdateOptions extends WebhookOptions, RedisOptions {
   readonly onVolumeUnavailable?: string;
 }
 
-/** The settings with those that the flags name changed. Throws InvalidArgument for a text that is no figure. */
+/** Applies the given flags to the spec. Throws InvalidArgument for a malformed value. */
 export function changedCluster(spec: ClusterSpec, options: SwarmUpdateOptions): ClusterSpec {
   const { certExpiry, dispatcherHeartbeat, taskHistoryLimit, taskHistoryBytes } = options;
   const { taskHistoryAge, nodePruneAfter, onVolumeUnavailable } = options;
@@ -77,7 +77,7 @@ export async function updateSwarm(context: Context, options: SwarmUpdateOptions)
     const settings = flags.filter((flag) => !/^--(redis|webhook)/.test(flag));
     if (settings.length > 0) await changeSettings(context, options);
     applied.push(...settings);
-    // These say by themselves what is done.
+    // Webhook changes print their own results.
     await changeWebhooks(context, webhooks);
   } catch (error) {
     if (applied.length > 0) warn(context, `Swarm updated in part: ${applied.join(", ")} took effect.`);

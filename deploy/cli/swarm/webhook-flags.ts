@@ -1,4 +1,4 @@
-// The --webhook flags of `swarm init` and `swarm update`. They are read and checked before anything is changed.
+// The --webhook flags of `swarm init` and `swarm update`. They are read and validated before anything changes.
 
 import { X509Certificate, randomBytes } from "node:crypto";
 import type { Command } from "commander";
@@ -31,11 +31,14 @@ export function addWebhookFlags(command: Command): Command {
     .option("--webhook <url>", 'Post alerts to this URL ("-" reads it from STDIN)', collect)
     .option(
       "--webhook-events <list>",
-      `Alerts that the webhook gets (${ALERT_EVENTS.join(", ")}) (default all)`,
+      `Alerts to send to the webhook (${ALERT_EVENTS.join(", ")}) (default all)`,
       collect,
     )
-    .option("--webhook-secret-file <file>", "File with the webhook's signing secret (default: a new one, shown once)")
-    .option("--webhook-ca <file>", "Certificate of a private CA that signed the webhook's");
+    .option(
+      "--webhook-secret-file <file>",
+      "Read the webhook's signing secret from a file (default: generate one and show it once)",
+    )
+    .option("--webhook-ca <file>", "Trust this private CA certificate for the webhook's server");
 }
 
 /** Throws InvalidArgument. */
@@ -89,7 +92,7 @@ async function readCa(context: Context, path: string): Promise<string> {
     new X509Certificate(pem);
     return pem;
   } catch (error) {
-    throw new SwarmError("InvalidArgument", `--webhook-ca ${path} holds no certificate in PEM format`, {
+    throw new SwarmError("InvalidArgument", `--webhook-ca ${path} contains no certificate in PEM format`, {
       cause: error,
     });
   }

@@ -1,4 +1,4 @@
-// `tsswarm swarm webhook`: how the webhooks are doing, and a test alert.
+// `tsswarm swarm webhook`: lists webhooks with their delivery status and sends test alerts.
 
 import type { Command } from "commander";
 import { SwarmError } from "../../../proto/base/errors.ts";
@@ -18,7 +18,7 @@ const COLUMNS: Columns = [
 ];
 
 export function addWebhookVerbs(swarm: Command, context: Context): void {
-  const command = swarm.command("webhook").description("List and test the webhooks that get alerts");
+  const command = swarm.command("webhook").description("List and test alert webhooks");
   command
     .command("ls")
     .alias("list")
@@ -28,7 +28,7 @@ export function addWebhookVerbs(swarm: Command, context: Context): void {
     .action((options: ListOptions) => list(context, options));
   command
     .command("test")
-    .description("Send a test alert to some webhooks, or to all")
+    .description("Send a test alert to the given webhooks (default all)")
     .argument("[webhook...]")
     .action((refs: readonly string[]) => test(context, refs));
 }

@@ -1,4 +1,5 @@
-// A backup as a file: written beside its place and renamed when it is whole, so that a file by that name is always a whole one.
+// Reads and writes backup files. A backup is written under a temporary name and renamed, so the final name never holds
+// a partial file.
 
 import { rm, stat } from "node:fs/promises";
 import { createReadStream, existsSync } from "node:fs";
@@ -9,18 +10,20 @@ import type { BackupChunk, RestoreHeader, RestoreUpload } from "../../../proto/g
 
 const CHUNK_BYTES = 262_144;
 
-/** Hands the pieces to a program that reads them. */
+/** Streams the backup to stdout. */
 export async function pipeBackup(stdout: Context["stdout"], pieces: AsyncIterable<BackupChunk>): Promise<void> {
   if (stdout.isTTY === true)
-    throw new SwarmError("InvalidArgument", "a backup is no text for a terminal: name a file, or redirect the output");
+    throw new SwarmError(
+      "InvalidArgument",
+      "refusing to write a backup to a terminal: specify a file or redirect the output",
+    );
   for await (const { chunk } of pieces)
     if (!stdout.write(chunk)) await new Promise((resolve) => stdout.once("drain", resolve));
 }
 
-/** Writes the pieces to a new file of mode 0600, durably; answers its size. Throws AlreadyExists for a path that is taken. */
+/** Durably writes a new file with mode 0600 and returns its size. Throws AlreadyExists if the path exists. */
 export async function writeBackup(path: string, pieces: () => AsyncIterable<BackupChunk>): Promise<number> {
-  if (existsSync(path))
-    throw new SwarmError("AlreadyExists", `${path} exists; choose another name, or take it away first`);
+  if (existsSync(path)) throw new SwarmError("AlreadyExists", `${path} exists; choose another name or remove it first`);
   const draft = `${path}.part`;
   try {
     await writeAtomic(path, chunksOf(pieces()), { sync: true, temporary: draft, exclusive: true });
@@ -38,7 +41,10 @@ async function* chunksOf(pieces: AsyncIterable<BackupChunk>): AsyncGenerator<Uin
   for await (const { chunk } of pieces) yield chunk;
 }
 
-/** The messages of a restore from a file, or from `stdin` where it is called "-". Throws NotFound or InvalidArgument for a file that cannot be read, before anything is sent. */
+/**
+ * Returns the upload messages for a backup file, or for `stdin` if the path is "-". Throws NotFound or InvalidArgument
+ * for an unreadable file before anything is sent.
+ */
 export async function readBackup(
   path: string,
   header: RestoreHeader,
@@ -49,7 +55,10 @@ export async function readBackup(
     return uploads(createReadStream(path, { highWaterMark: CHUNK_BYTES }), header);
   }
   if (stdin.isTTY === true)
-    throw new SwarmError("InvalidArgument", "a backup cannot be typed: name a file, or redirect the input");
+    throw new SwarmError(
+      "InvalidArgument",
+      "cannot read a backup from a terminal: specify a file or redirect the input",
+    );
   return uploads(stdin, header);
 }
 
@@ -67,5 +76,9 @@ async function mustBeFile(path: string): Promise<void> {
   } catch (error) {
     throw new SwarmError("NotFound", `cannot read the backup ${path}: ${errorText(error)}`, { cause: error });
   }
-  if (!isFile) throw new SwarmError("InvalidArgument", `${path} is no file; name what 'tsswarm system backup' wrote`);
+  if (!isFile)
+    throw new SwarmError(
+      "InvalidArgument",
+      `${path} is not a regular file; specify a file written by 'tsswarm system backup'`,
+    );
 }

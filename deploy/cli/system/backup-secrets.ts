@@ -1,4 +1,5 @@
-// What is secret about a backup: its passphrase, that it really is sealed, and the secrets that one without a seal does not hold.
+// Reads a backup's passphrase, verifies that the backup is encrypted, and warns about secrets that an unencrypted
+// backup omits.
 
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import type { Webhook } from "../../../proto/gen/alerts.ts";
@@ -13,7 +14,10 @@ import { linesOf } from "../text.ts";
 
 const PASSPHRASE = { what: "passphrase", bytesMax: 65_536 };
 
-/** The file's text, whatever its line ends are, and without those at its end. Empty: no file is named. Throws InvalidArgument. */
+/**
+ * Returns the file's text with line endings normalized and trailing ones removed, or "" without a path. Throws
+ * InvalidArgument.
+ */
 export async function readPassphrase(context: Context, path: string | undefined): Promise<string> {
   if (path === undefined) return "";
   const name = `--passphrase-file ${path}`;
@@ -24,29 +28,26 @@ export async function readPassphrase(context: Context, path: string | undefined)
   return passphrase;
 }
 
-/** A daemon of the first release does not hear the passphrase: nothing of what it sends then is passed on. */
+/** A 0.1.0 daemon ignores the passphrase. Its unencrypted output is never passed on. */
 export async function* takeBackup(context: Context, passphrase: string): AsyncGenerator<BackupChunk> {
   let isSure = passphrase === "";
   for await (const piece of (await context.local()).backup({ passphrase }, { signal: context.signal })) {
     isSure ||= Buffer.from(piece.chunk).toString().startsWith(SEALED_BACKUP);
     if (!isSure)
-      throw new SwarmError("FailedPrecondition", "this daemon cannot seal a backup: upgrade and restart it first");
+      throw new SwarmError("FailedPrecondition", "this daemon cannot encrypt a backup: upgrade and restart it first");
     yield piece;
   }
   if (passphrase === "" && (await (await context.local()).info({}, { signal: context.signal })).redis !== undefined)
-    warn(
-      context,
-      "WARNING: the swarm's Redis setting is NOT in this backup: only one with --passphrase-file holds it.",
-    );
+    warn(context, "WARNING: the swarm's Redis setting is NOT in this backup: use --passphrase-file to include it.");
   if (passphrase === "" && (await webhooksOf(context)).length > 0)
     warn(
       context,
-      "WARNING: the URLs of the swarm's webhooks are NOT in this backup: only one with --passphrase-file holds them.",
+      "WARNING: the URLs of the swarm's webhooks are NOT in this backup: use --passphrase-file to include them.",
     );
   if (passphrase === "" && (await secretsOf(context)).length > 0)
     warn(
       context,
-      "WARNING: the contents of the swarm's secrets are NOT in this backup: only one with --passphrase-file holds them.",
+      "WARNING: the contents of the swarm's secrets are NOT in this backup: use --passphrase-file to include them.",
     );
 }
 
@@ -55,8 +56,8 @@ export async function warnOfEmptySecrets(context: Context): Promise<void> {
     if (error === URL_LOST) warn(context, `WARNING: webhook ${origin} gets no alerts; ${error}.`);
   const names = (await secretsOf(context)).filter(({ isEmpty }) => isEmpty).map(({ file }) => file?.spec?.name);
   if (names.length === 0) return;
-  warn(context, `WARNING: the backup did not hold the contents of these secrets: ${names.join(", ")}.`);
-  warn(context, "No new task that needs one starts before 'tsswarm secret set NAME FILE'.");
+  warn(context, `WARNING: the backup did not include the contents of these secrets: ${names.join(", ")}.`);
+  warn(context, "New tasks that need them cannot start until you run 'tsswarm secret set NAME FILE'.");
 }
 
 async function secretsOf(context: Context): Promise<readonly FileDetails[]> {
@@ -70,7 +71,7 @@ async function webhooksOf(context: Context): Promise<readonly Webhook[]> {
   return control.listWebhooks({}, { signal: context.signal }).then(({ webhooks }) => webhooks, noneIfUnknown);
 }
 
-/** A leader that does not know the call has none. */
+/** A leader that does not support the call has no such objects. */
 function noneIfUnknown(error: unknown): readonly never[] {
   if (isSwarmError(error, "FailedPrecondition")) return [];
   throw error;

@@ -1,4 +1,4 @@
-// `tsswarm system df`: what images, containers, volumes and the build cache take of this machine's disk.
+// `tsswarm system df`: shows the disk usage of this node's images, containers, volumes and build cache.
 
 import type { Command } from "commander";
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
@@ -62,7 +62,7 @@ export function addDf(command: Command, context: Context): void {
     .option("-v, --verbose", "Show detailed information on space usage")
     .action(async (options: { format?: string; verbose?: boolean }) => {
       if (options.verbose === true && !["table", "json", undefined].includes(options.format))
-        throw new SwarmError("InvalidArgument", "--verbose has a form of its own: --format can be 'json' beside it");
+        throw new SwarmError("InvalidArgument", "--verbose supports only --format 'table' or 'json'");
       const usage = await gatherUsage(context);
       context.stdout.write(
         options.verbose === true
@@ -85,7 +85,7 @@ async function gatherUsage(context: Context): Promise<Usage> {
     imagesReclaimableBytes += part.imagesReclaimableBytes;
   }
   const cache = await cacheRecords(context).catch((error: unknown) => {
-    // An older daemon has no HTTP API, and builds nothing.
+    // An older daemon has no HTTP API and no build cache.
     if (isSwarmError(error, "Unavailable")) return [];
     throw error;
   });
@@ -163,7 +163,7 @@ function detailed(usage: Usage, now: number, isJson: boolean): string {
   ].join("\n");
 }
 
-/** By its first name alone. */
+/** Shows an image only under its first name. */
 function imageUsageRow({ image, sharedBytes, sizeBytes }: ImageUsage, now: number): readonly Row[] {
   if (image === undefined) return [];
   const [first] = imageRows(image, { now, truncate: true, withDigests: false });

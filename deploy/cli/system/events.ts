@@ -1,4 +1,4 @@
-// `tsswarm events`: what happens, a line each, as the daemon tells it.
+// `tsswarm events`: prints the daemon's events, one per line.
 
 import type { Command } from "commander";
 import { MOMENT_EXAMPLES, printMoment } from "../../../proto/base/moment.ts";
@@ -10,20 +10,20 @@ import { type Period, periodQuery } from "../engine/query.ts";
 import { labelTexts } from "../format/labels.ts";
 import { collectFilter, filtersOf } from "../options.ts";
 
-/** Docker's templates know these fields by other names than its JSON. */
+/** Docker's templates and its JSON use different names for these fields. */
 const GO_NAMES = { ID: "id", Status: "status", From: "from", Scope: "scope", Time: "time", TimeNano: "timeNano" };
 
 export function addEvents(command: Command, context: Context): void {
   command
-    .description("Show what happens, and what has happened")
+    .description("Show live and past events")
     .option(
       "-f, --filter <filter>",
-      "Filter by service, task, node, stack, container, type, event, by ...",
+      "Filter events (service, task, node, stack, container, type, event, by, ...)",
       collectFilter,
     )
     .option("--format <string>", "Format output: 'json', or a Go template")
-    .option("--since <string>", `Begin at a time (${MOMENT_EXAMPLES})`)
-    .option("--until <string>", "End at a time; with 'now', show the past alone")
+    .option("--since <string>", `Show events since a time (${MOMENT_EXAMPLES})`)
+    .option("--until <string>", "Stop at this time ('now' shows only past events)")
     .action(async (flags: Period & { filter?: readonly string[]; format?: string }) => {
       const show = formOf(flags.format);
       const period = periodQuery(flags, context.now());

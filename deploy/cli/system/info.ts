@@ -1,4 +1,4 @@
-// `tsswarm info`: this node and its place in the cluster.
+// `tsswarm info`: shows this node and its cluster membership.
 
 import type { Command } from "commander";
 import { printBytes, printCpus } from "../../../proto/base/units.ts";
@@ -117,7 +117,7 @@ function sections(info: InfoResponse, settings: ClusterSpec | undefined): readon
   ];
 }
 
-/** Whether this manager leads, and who answers; nothing on workers. */
+/** Shows this manager's Raft role and how many voters are reachable. Empty on workers. */
 function raftSection({ managerList, nodeId }: InfoResponse): string | readonly Section[] {
   const voters = managerList.filter((manager) => !manager.learner);
   if (voters.length === 0) return "";

@@ -1,4 +1,4 @@
-// `tsswarm system prune`: what nothing uses, of this node and, on a manager, of the cluster's networks.
+// `tsswarm system prune`: removes this node's unused data and, on a manager, unused cluster networks.
 
 import type { Command } from "commander";
 import { SwarmError } from "../../../proto/base/errors.ts";
@@ -56,7 +56,7 @@ async function prune(context: Context, options: PruneOptions): Promise<void> {
   const cache = takesCache ? await cacheRecords(context) : [];
   const imageBytes = await pruneImages(context, { ...filters, all });
   const gone = cache.length > 0 ? (await pruneCache(context, { ...filters, all })).ids : new Set();
-  // What it shared with an image has been counted with that.
+  // Cache records shared with an image were already counted with that image.
   const cacheBytes = cache.reduce((sum, { ID, Shared, Size }) => (gone.has(ID) && !Shared ? sum + Size : sum), 0);
   print(
     context,

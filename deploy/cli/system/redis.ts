@@ -1,4 +1,4 @@
-// The cluster's Redis as `tsswarm info` shows it: how it goes on this node.
+// Formats this node's Redis status for `tsswarm info`.
 
 import { printDuration } from "../../../proto/base/units.ts";
 import type { RedisStatus } from "../../../proto/gen/redis.ts";

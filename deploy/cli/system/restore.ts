@@ -1,4 +1,4 @@
-// `tsswarm system restore`: begins a cluster from a backup, lists what differs from it on the nodes, and applies it.
+// `tsswarm system restore`: creates a cluster from a backup, lists the tasks that differ from it, and applies it.
 
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Command } from "commander";
@@ -12,7 +12,7 @@ import { readBackup } from "./backup-file.ts";
 import { readPassphrase, warnOfEmptySecrets } from "./backup-secrets.ts";
 import { printDifferences, warnOfLostSecrets } from "./restore-status.ts";
 
-/** Agents try again every 8 s at most. */
+/** Agents reconnect at intervals of up to 8 s. */
 const REPORTS_MS = 12_000;
 const APPLY_MS = 180_000;
 const POLL_MS = 200;
@@ -28,13 +28,13 @@ interface Options {
 
 export function addRestore(command: Command, context: Context): void {
   command
-    .description("Make this machine the one manager of a cluster with the state of a backup")
-    .argument("[file]", "what 'tsswarm system backup' wrote, - for standard input")
+    .description("Restore a cluster from a backup, with this host as its only manager")
+    .argument("[file]", "A file written by 'tsswarm system backup', or - for STDIN")
     .option("--listen-addr <address>", "Listen address (format: ADDRESS[:PORT] or INTERFACE[:PORT])", "")
     .option("--advertise-addr <address>", "Advertised address (format: ADDRESS[:PORT] or INTERFACE[:PORT])", "")
-    .option("--passphrase-file <file>", "File with the passphrase of a sealed backup")
-    .option("--apply", "Remove the tasks that differ from the backup; without a file, those of an earlier restore")
-    .option("--status", "List what differs from the backup that was restored")
+    .option("--passphrase-file <file>", "Read the passphrase of an encrypted backup from a file")
+    .option("--apply", "Remove tasks that differ from the backup (without a file, apply an earlier restore)")
+    .option("--status", "List tasks that differ from the restored backup")
     .action(async (file: string | undefined, options: Options) => {
       check(file, options);
       if (file !== undefined) return restore(context, file, options);
@@ -50,10 +50,10 @@ function check(file: string | undefined, { advertiseAddr, apply, listenAddr, pas
   if (status === true && (file !== undefined || apply === true))
     throw invalid("--status only lists differences: use it without a file and without --apply");
   if (file === "-" && passphraseFile === "-")
-    throw invalid("backup and passphrase cannot both come from standard input: name a file");
+    throw invalid("backup and passphrase cannot both come from standard input: specify a file");
   if (file !== undefined) return;
   if (apply !== true && status !== true)
-    throw invalid(`name the backup file to restore, or use ${STATUS_COMMAND} or ${APPLY_COMMAND} after a restore`);
+    throw invalid(`specify the backup file to restore, or use ${STATUS_COMMAND} or ${APPLY_COMMAND} after a restore`);
   if (advertiseAddr !== "" || listenAddr !== "" || passphraseFile !== undefined)
     throw invalid("--advertise-addr, --listen-addr and --passphrase-file need a backup file");
 }
@@ -107,7 +107,7 @@ async function apply(context: Context): Promise<void> {
   );
 }
 
-/** Answers the last status when the time is up. */
+/** Returns the last status on timeout. */
 async function until(context: Context, isMet: (status: RestoreStatus) => boolean, ms: number): Promise<RestoreStatus> {
   const { signal } = context;
   const control = await context.control();

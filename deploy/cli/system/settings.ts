@@ -1,4 +1,5 @@
-// The cluster's settings as `tsswarm info` shows them on managers: docker's words where docker has them, what is not set with its default.
+// Formats the cluster's settings for `tsswarm info` on managers. It uses Docker's labels where they exist, and defaults
+// for unset values.
 
 import { isSwarmError } from "../../../proto/base/errors.ts";
 import { printBytes, printDuration } from "../../../proto/base/units.ts";
@@ -8,11 +9,11 @@ import { volumePolicyOf } from "../../../proto/model/storage.ts";
 import type { Context } from "../context.ts";
 import type { Section } from "../format/pretty.ts";
 
-/** Whoever asks how his node is does not wait for a leader. */
+/** Short, so that `info` still responds when there is no leader. */
 const WAIT_MS = 2_000;
 const NS_PER_MS = 1_000_000;
 
-/** Undefined while no leader answers. */
+/** Returns undefined if no leader responds. */
 export async function clusterSettings(context: Context): Promise<ClusterSpec | undefined> {
   try {
     const control = await context.control();
@@ -63,7 +64,7 @@ export function settingsSections(spec: ClusterSpec): readonly Section[] {
   ];
 }
 
-/** The fields of Docker's cluster spec, and under Orchestration ours. */
+/** Docker's cluster spec fields, plus tsswarm's own under Orchestration. */
 export function settingsJson(spec: ClusterSpec): Record<string, unknown> {
   const settings = inForce(spec);
   return {

@@ -1,4 +1,4 @@
-// `tsswarm system`: the cluster's state as a file, and back; this machine's disk.
+// `tsswarm system`: disk usage, events, backup and restore.
 
 import type { Command } from "commander";
 import { printBytes } from "../../../proto/base/units.ts";
@@ -17,12 +17,12 @@ export function addSystem(command: Command, context: Context): void {
 
   command
     .command("backup")
-    .description("Write the cluster's state to a file, while it runs (on a manager)")
+    .description("Back up the state of a running cluster (run on a manager)")
     .requiredOption(
       "-o, --output <file>",
-      "File to write, - for standard output; it must not exist. It holds the cluster's keys: keep it secret",
+      "New file to write, or - for STDOUT. It contains the cluster's keys, so keep it secret",
     )
-    .option("--passphrase-file <file>", "Seal it with the passphrase in this file; only then does it hold secrets")
+    .option("--passphrase-file <file>", "Encrypt with the passphrase in this file (required to include secrets)")
     .action(async (options: { output: string; passphraseFile?: string }) => {
       const passphrase = await readPassphrase(context, options.passphraseFile);
       if (options.output === "-") return pipeBackup(context.stdout, takeBackup(context, passphrase));
@@ -31,8 +31,8 @@ export function addSystem(command: Command, context: Context): void {
       print(
         context,
         passphrase !== ""
-          ? "It is sealed: without the passphrase nobody can read or restore it."
-          : "It holds the swarm's keys and join tokens: whoever can read it can join the swarm as a manager.",
+          ? "The backup is encrypted and cannot be read or restored without the passphrase."
+          : "It contains the swarm's keys and join tokens: anyone who can read it can join the swarm as a manager.",
       );
     });
 

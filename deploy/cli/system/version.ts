@@ -1,4 +1,4 @@
-// `tsswarm version`: of the command and, where it answers, the daemon.
+// `tsswarm version`: prints the CLI's version and, if it responds, the daemon's.
 
 import type { Command } from "commander";
 import { isSwarmError } from "../../../proto/base/errors.ts";

@@ -1,4 +1,4 @@
-// The volume commands that ask the managers: `volume ls --cluster`, `volume use` and `volume forget`.
+// The cluster-wide volume commands: `volume ls --cluster`, `volume use` and `volume forget`.
 
 import type { Command } from "commander";
 import { printDecimalBytes } from "../../../proto/base/units.ts";
@@ -25,7 +25,7 @@ export async function listClusterVolumes(
 ): Promise<void> {
   const control = await context.control();
   const { format = "table", quiet = false } = options;
-  // Measuring reads every folder of every volume.
+  // Measuring sizes walks every directory of every volume.
   const sizes = !quiet && (format === "table" || /Size|json/.test(format));
   const request = { filters: filtersOf(options.filter), sizes };
   const { volumes, warnings } = await gather(control.listClusterVolumes(request, { signal: context.signal }));
@@ -39,7 +39,7 @@ export function addHomeCommands(command: Command, context: Context): void {
 
   command
     .command("use")
-    .description("Run services on the copy of a volume that a node has")
+    .description("Run services on a specific node's copy of a volume")
     .argument("<volume>")
     .argument("<node>")
     .option("--service <string>", "Only change the home of this service")
@@ -55,9 +55,9 @@ export function addHomeCommands(command: Command, context: Context): void {
 
   command
     .command("forget")
-    .description("Give up the home of a volume, so that its task starts on a new, empty volume")
+    .description("Forget a volume's home node, so that its task starts on a new, empty volume")
     .argument("<volume>")
-    .option("--node <string>", "The node of the home, if the volume has several")
+    .option("--node <string>", "Home node to forget, if the volume has several")
     .option("-f, --force", "Do not prompt for confirmation")
     .action(async (name: string, options: { node?: string; force?: boolean }) => {
       const control = await context.control();

@@ -1,4 +1,4 @@
-// Removing the volumes that nobody uses, for `volume prune` and `system prune`.
+// Removes unused volumes, for `volume prune` and `system prune`.
 
 import type { PruneVolumesRequest } from "../../../proto/gen/local.ts";
 import { takeBoolean } from "../../../proto/model/filters.ts";
@@ -17,7 +17,7 @@ export function volumePruneRequest({ all, filter = [] }: PruneOptions): Omit<Pru
   return { all: isOn, filters: others };
 }
 
-/** Names each, and answers how many bytes came free. */
+/** Prints the removed names and returns the number of bytes reclaimed. */
 export async function removeUnusedVolumes(context: Context, options: PruneOptions): Promise<number> {
   const local = await context.local();
   let sizeBytes = 0;

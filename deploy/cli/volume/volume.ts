@@ -1,4 +1,4 @@
-// `tsswarm volume`: the volumes of this node. The commands about those of the whole cluster are in cluster.ts.
+// `tsswarm volume`: manages this node's volumes. The cluster-wide commands are in cluster.ts.
 
 import type { Command } from "commander";
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
@@ -20,7 +20,7 @@ const COLUMNS: Columns = [
   ["DRIVER", "Driver"],
   ["VOLUME NAME", "Name"],
 ];
-/** What Docker shows for what only volumes of a cluster have, or what it does not count in a list. */
+/** Docker's placeholder for fields of cluster volumes and for values that it does not compute in a list. */
 const UNKNOWN = "N/A";
 
 interface CreateOptions {

@@ -44,7 +44,7 @@ test("mistakes are found before the daemon is asked", async () => {
     [["-f", "-", "-"], /stdin for both/],
     [["-t", "Web", root], /invalid tag "Web"/],
     [["--push", root], /tag is needed/],
-    [["--secret", "id=a,value=hidden", root], /unexpected key 'value' in --secret: there/],
+    [["--secret", "id=a,value=hidden", root], /unexpected key 'value' in --secret: must be one of/],
     [["--secret", `id=a,src=${root}/none`, root], /none: no such file/],
     [["--ssh", "default", root], /SSH_AUTH_SOCK/],
     [["--iidfile", `${root}/none/id`, root], /cannot write/],

@@ -69,7 +69,10 @@ test("what is packed unpacks the same, and no archive writes beside its destinat
     { path: "top/up", type: "5" },
     { path: "top/x", type: "1", linkPath: "top/up/from/twin" },
   ])
-    await assert.rejects(unpack(Readable.from([writeTar([top, member])]), to), /lies outside|cannot overwrite/);
+    await assert.rejects(
+      unpack(Readable.from([writeTar([top, member])]), to),
+      /is outside the copied directory|cannot overwrite/,
+    );
   const cutOff = writeTar([top, { path: "top/twin", data: Buffer.alloc(9_000) }]).subarray(0, 2_000);
   await assert.rejects(unpack(Readable.from([cutOff]), to), /invalid tar archive/);
   assert.equal(fs.readFileSync(`${to.path}/twin`, "utf8"), "kept");

@@ -59,8 +59,8 @@ test("a healthy cluster is a table and a sentence that says so", () => {
     "m1        10.0.0.1   1/1         1/1           1500       0.41ms    +0ms      0",
     "w1        10.0.0.2   1/1         1/1           1500       12ms      -3ms      2",
     "",
-    "Networks have an MTU of up to 1450, which takes 1500 on the way; VXLAN is UDP port 4789.",
-    "No problems found: 2 nodes of 2, 2 ways between them (each direction is one).",
+    "Networks have an MTU of up to 1450, which needs a path MTU of 1500; VXLAN uses UDP port 4789.",
+    "No problems found: 2 nodes of 2, 2 paths between them (one per direction).",
     "",
   ]);
 });
@@ -68,7 +68,7 @@ test("a healthy cluster is a table and a sentence that says so", () => {
 test("problems are numbered, notes follow, and a node that did not answer is in the table", () => {
   const text = doctorText(BROKEN, { verbose: false });
   assert.match(text, /^w2 +- .* no answer$/m);
-  assert.match(text, /^1 problem found: 2 nodes of 3, 2 ways between them/m);
+  assert.match(text, /^1 problem found: 2 nodes of 3, 2 paths between them/m);
   assert.match(text, /\n\n1\. Node w2 is down\.\n\nNote: The uplink of m1 is slow\.\n$/);
 });
 

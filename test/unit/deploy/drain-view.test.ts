@@ -24,7 +24,7 @@ test("what keeps a task is its successor's reason, or that others must stay", ()
   const follower = { ...pending, replaces: web.id, slot: 3, nodeId: "", status: { ...pending.status, error } };
   assert.deepEqual(drainView(names, [web, follower]).blocked, [`web.3 on m2: ${error}`]);
   assert.deepEqual(drainView(names, [web]).blocked, [
-    "web.3 on m2: waits for other tasks of its service, which are to stay available",
+    "web.3 on m2: waiting for other tasks to move, to keep the service available",
   ]);
   const coming = { ...follower, status: { ...follower.status, error: "" } };
   assert.deepEqual(drainView(names, [web, coming]).blocked, []);

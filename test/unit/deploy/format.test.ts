@@ -100,7 +100,7 @@ test("a list prints as a table, ids, JSON lines or by template", () => {
 
 test("a field that rows do not have is refused, and one that is yes or no can be asked", () => {
   assert.throws(() => formatList(list, { format: "{{.Nmae}}" }), {
-    message: "template parsing error: can't evaluate field Nmae: there are .ID, .Name",
+    message: "template parsing error: can't evaluate field Nmae: available fields are .ID, .Name",
   });
   const nodes = { ...list, rows: [true, false].map((Self) => ({ ID: "1", Name: "m1", Self })) };
   assert.equal(formatList(nodes, { format: "{{if .Self}}me{{else}}other{{end}} {{.Self}}" }), "me true\nother false\n");

@@ -48,5 +48,8 @@ test("node ls names them", async () => {
       control: { listNodes: () => Readable.from([{ ...ListNodesResponse.create(), nodes: some }]) },
     });
   assert.equal((await list(nodes.slice(0, 1))).err, "");
-  assert.match((await list(nodes)).err, /^WARNING: disk nearly full on b, c, d, e, f and 1 more: "tsswarm system df"/);
+  assert.match(
+    (await list(nodes)).err,
+    /^WARNING: disk nearly full on b, c, d, e, f and 1 more: run "tsswarm system df"/,
+  );
 });

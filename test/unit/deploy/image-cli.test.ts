@@ -75,7 +75,10 @@ test("who lists what is no image, or filters by what is no filter, is helped", a
   const { code, err } = await list("images", "ls");
   assert.deepEqual([code, err], [0, 'No images found matching "ls": did you mean "tsswarm image ls"?\n']);
   assert.match((await list("images", "--filter", "size=1")).err, /invalid filter 'size'/);
-  assert.match((await list("images", "--tree")).err, /--tree is not supported: a node has each image for one platform/);
+  assert.match(
+    (await list("images", "--tree")).err,
+    /--tree is not supported: a node stores each image for only one platform/,
+  );
 });
 
 test("the history of an image, newest first", async () => {

@@ -63,14 +63,17 @@ test("a configuration that cannot be read costs a warning, not the pull", async 
     env: { DOCKER_CONFIG: dir, DOCKER_AUTH_CONFIG: damaged },
   });
   assert.equal(out, "docker.io/library/web:1\n");
-  assert.match(err, /^WARNING: going on without a login for docker\.io: DOCKER_AUTH_CONFIG cannot be read/);
+  assert.match(err, /^WARNING: continuing without credentials for docker\.io: DOCKER_AUTH_CONFIG cannot be read/);
 });
 
 test("who wants signatures to be checked is told that nobody does", async () => {
   const local = { pullImage: () => Readable.from(steps) };
   const trusting = { ...env, DOCKER_CONTENT_TRUST: "1" };
   const words = ["pull", "-q", "web:1"];
-  assert.match((await runCommand(words, { local, env: trusting })).err, /^signatures of images are not checked here/);
+  assert.match(
+    (await runCommand(words, { local, env: trusting })).err,
+    /^image signature verification is not supported/,
+  );
   assert.equal((await runCommand([...words, "--disable-content-trust"], { local, env: trusting })).code, 0);
   assert.equal((await runCommand([...words, "--disable-content-trust=false"], { local, env })).code, 1);
 });

@@ -129,7 +129,7 @@ test("--cluster gives the managers what the registry took, and logout takes it b
   const away = await run(["logout", "--cluster", "r.example"], { control });
   assert.deepEqual([away.code, away.err, kept.size], [0, "", 0]);
   const again = await run(["logout", "--cluster", "r.example"], { control });
-  assert.deepEqual([again.code, again.err], [0, "The cluster keeps no login for r.example\n"]);
+  assert.deepEqual([again.code, again.err], [0, "The cluster has no credentials for r.example\n"]);
 });
 
 test("what no manager takes is not kept here either", async () => {

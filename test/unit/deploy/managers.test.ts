@@ -188,7 +188,10 @@ test("a backup is sent with its header first, and what is no file is refused", a
     const piped = await gathered(await readBackup("-", header, Readable.from([bytes])));
     assert.deepEqual(piped, [first, ...rest], "a pipe is read in the same pieces");
     const terminal = Object.assign(Readable.from([]), { isTTY: true });
-    await assert.rejects(readBackup("-", header, terminal), { code: "InvalidArgument", message: /cannot be typed/ });
+    await assert.rejects(readBackup("-", header, terminal), {
+      code: "InvalidArgument",
+      message: /cannot read a backup from a terminal/,
+    });
     await assert.rejects(readBackup(dir, header, process.stdin), { code: "InvalidArgument" });
     await assert.rejects(readBackup(join(dir, "none"), header, process.stdin), { code: "NotFound" });
   } finally {

@@ -37,7 +37,7 @@ test("--apply returns when the hold has ended, and succeeds when there is none",
 
 test("flags that do not go together are refused before anything is asked", async () => {
   const cases = [
-    [[], /name the backup file/],
+    [[], /specify the backup file/],
     [["--status", "--apply"], /--status only lists/],
     [["--status", "nightly.backup"], /--status only lists/],
     [["--apply", "--passphrase-file", "phrase"], /need a backup file/],

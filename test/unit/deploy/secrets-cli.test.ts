@@ -39,7 +39,7 @@ test("a content that is empty, endless or not there is named", async () => {
   assert.equal(await run("secret create a -"), "error reading from STDIN: data is empty\n");
   assert.equal(
     await run("secret create a /dev/zero"),
-    "error reading from /dev/zero: a secret may have 500 KiB at most\n",
+    "error reading from /dev/zero: a secret must not exceed 500 KiB\n",
   );
   assert.match(await run("secret create a /no/such"), /^error reading from \/no\/such: /);
   assert.match(await run("secret create -d vault a"), /^--driver is not supported/);
@@ -82,5 +82,5 @@ test("no backup is written with an empty passphrase, or by a daemon that ignores
   const local = { backup: () => Readable.from([{ chunk: Buffer.from("tsswarm backup\n") }]) };
   const line = "system backup -o - --passphrase-file -";
   assert.match(await run(line, "\r\n", { local }), /^--passphrase-file - is empty/);
-  assert.match(await run(line, "sesame", { local }), /^this daemon cannot seal a backup/);
+  assert.match(await run(line, "sesame", { local }), /^this daemon cannot encrypt a backup/);
 });

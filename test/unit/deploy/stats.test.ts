@@ -50,7 +50,7 @@ async function tenMinutes(t: TestContext): Promise<{ archive: MemoryArchive; run
 }
 
 function reachOf({ err }: Ran): number {
-  return Date.parse(/reach back to (.*)\.$/m.exec(err)?.[1] ?? "");
+  return Date.parse(/available from (.*)\.$/m.exec(err)?.[1] ?? "");
 }
 
 test("the archive answers for nodes that are down or gone and for older times, and no minute counts twice", async (t) => {
@@ -112,7 +112,7 @@ test("without the archive the nodes answer, and what is missing is said", async 
 test("what cannot be answered is refused with the reason", async (t) => {
   const { run } = await tenMinutes(t);
   for (const [line, reason] of Object.entries({
-    "node stats --at 2h": /no figures of that time. Figures reach back to/,
+    "node stats --at 2h": /No stats were recorded for that time. Stats are available from/,
     "node stats --at 2099-01-01": /is in the future/,
     "node stats --at 1m --since 2m": /cannot be combined/,
     "node stats --until 1m": /need --since/,

@@ -57,7 +57,7 @@ test("drain --wait fails once only blocked tasks are left, and with --force says
   assert.equal(drain.code, 1);
   assert.match(
     drain.err,
-    /not complete: 1 task stays\n {2}db\.1 on host-a: volume data is on host-a.*\n.*drain --force host-a"/,
+    /not complete: 1 task remains\n {2}db\.1 on host-a: volume data is on host-a.*\n.*drain --force host-a"/,
   );
   assert.equal(cluster.first("db").nodeId, "a");
   const forced = await run("node drain --wait --force host-a");

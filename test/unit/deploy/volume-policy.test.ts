@@ -121,7 +121,7 @@ test("an older leader or daemon gives an error instead of dropping the policy", 
   for (const line of ["service create FLAG db:1", "service update FLAG db", "swarm init FLAG", "swarm update FLAG"]) {
     const { code, err } = await runCommand(line.replace("FLAG", "--on-volume-unavailable=wait").split(" "), { local });
     assert.equal(code, 1, line);
-    assert.match(err, /needs tsswarm 0\.3\.0 or later, and the daemon of this machine runs 0\.2\.0/, line);
+    assert.match(err, /needs tsswarm 0\.3\.0 or later, and the local daemon runs 0\.2\.0/, line);
   }
 });
 

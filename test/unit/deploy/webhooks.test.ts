@@ -54,7 +54,7 @@ test("wrong webhook flags are refused without the URL, and before a swarm is mad
     ["init --webhook ftp://a.example/hush", /invalid webhook URL/],
     [`init --webhook ${HOOK} --webhook-events disks`, /"disks": choose from all, crash-loop/],
     [`init --webhook ${HOOK} --webhook-secret-file -`, /invalid webhook secret/],
-    [`init --webhook ${HOOK} --webhook-ca -`, /holds no certificate/],
+    [`init --webhook ${HOOK} --webhook-ca -`, /contains no certificate/],
     ["init --webhook - --webhook-secret-file -", /only one/],
     ["update --webhook - --redis-url-stdin", /only one/],
     ["update --webhook-events disk", /need --webhook URL/],

@@ -11,7 +11,7 @@ const typed = (line: string): ReturnType<typeof lab.tsswarm> => lab.tsswarm("m1"
 
 test("a manager of the earlier release takes no secret and seals no backup, and still gives a plain one", async () => {
   assert.equal((await typed("secret create db -")).code, 1);
-  assert.match((await typed("system backup -o - --passphrase-file -")).stderr, /cannot seal a backup/);
+  assert.match((await typed("system backup -o - --passphrase-file -")).stderr, /cannot encrypt a backup/);
   await lab.run("system", "backup", "-o", `${lab.scratch}/plain`);
 });
 

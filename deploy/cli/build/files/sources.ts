@@ -1,4 +1,4 @@
-// Where a build's files come from: its context, its Dockerfile, and further contexts by name.
+// Opens a build's sources: the context, the Dockerfile and additional named contexts.
 
 import { createHash } from "node:crypto";
 import { existsSync, realpathSync, statSync } from "node:fs";
@@ -12,19 +12,19 @@ import { readBounded, readInput } from "../../small-files.ts";
 import { type Folder, folderAt } from "./walk.ts";
 
 export interface Sources {
-  /** Tell the daemon what to ask for. */
+  /** Frontend options that tell the daemon which sources to request. */
   readonly options: Readonly<Record<string, string>>;
   readonly folders: ReadonlyMap<string, Folder>;
   readonly archive: AsyncIterable<Buffer> | undefined;
-  /** By it the daemon knows the files that it has had from here before. */
+  /** Lets the daemon reuse files that it received from this context earlier. */
   readonly sharedKey: string;
 }
 
-/** By their names; the first is the Dockerfile. */
+/** Names and contents. The first is the Dockerfile. */
 type Files = readonly (readonly [string, Uint8Array])[];
 
 const TAR_HEADER_BYTES = 512;
-/** gzip, bzip2, xz, zstd. */
+/** Magic numbers of gzip, bzip2, xz and zstd. */
 const COMPRESSED = /^(?:1f8b08|425a68|fd377a585a00|28b52ffd)/;
 
 export async function openSources(context: Context, job: BuildJob): Promise<Sources> {
@@ -67,9 +67,7 @@ function localFolder(path: string): Folder {
   const found = statSync(path, { throwIfNoEntry: false });
   if (found?.isDirectory() === true) return folderAt(realpathSync(path));
   const why =
-    found === undefined
-      ? "not found"
-      : 'is not a directory: name a Dockerfile with -f, and give an archive as "- < FILE"';
+    found === undefined ? "not found" : 'is not a directory: use -f for a Dockerfile, or "- < FILE" for an archive';
   throw invalid(`unable to prepare context: path ${JSON.stringify(path)} ${why}`);
 }
 
@@ -77,18 +75,18 @@ function usualDockerfile(folder: string): string {
   const found = ["Dockerfile", "dockerfile"].map((name) => join(folder, name)).find((path) => existsSync(path));
   if (found !== undefined) return found;
   throw invalid(
-    `failed to read dockerfile: open ${join(folder, "Dockerfile")}: no such file or directory (-f names another)`,
+    `failed to read dockerfile: open ${join(folder, "Dockerfile")}: no such file or directory (use -f to specify another file)`,
   );
 }
 
-/** Read here and at once, for it may be a pipe, or a link that leads out of its folder. */
+/** Reads the file immediately, because it may be a pipe or a symlink that points outside its directory. */
 function withIgnoreFile(path: string): Files {
   const ignoreFile = `${path}.dockerignore`;
   return [path, ...(existsSync(ignoreFile) ? [ignoreFile] : [])].map((each) => [basename(each), readBounded(each)]);
 }
 
 function inMemory(files: Files): Folder {
-  // The daemon may keep a file whose size and time it knows.
+  // The daemon may reuse a cached file that has the same size and modification time.
   const mtimeNs = `${Date.now()}000000`;
   return () =>
     files.map(([path, bytes]) => ({
@@ -111,7 +109,7 @@ async function sniffed(
     yield head;
     yield* { [Symbol.asyncIterator]: () => rest };
   }
-  // No text has four zero bytes in a row, and every tar header has.
+  // Every tar header contains four consecutive zero bytes, and text never does.
   const isTar = head.subarray(0, TAR_HEADER_BYTES).includes("\0\0\0\0");
   return { isArchive: isTar || COMPRESSED.test(head.toString("hex", 0, 6)), pieces: pieces() };
 }

@@ -1,4 +1,5 @@
-// Lists a context's folder for the daemon: what is asked for and not ignored, a folder before what is in it. No link is followed.
+// Lists the requested, non-ignored entries of a build context, each directory before its contents. Symlinks are not
+// followed.
 
 import * as fs from "node:fs";
 import { diskErrorCode } from "../../../../proto/base/disk.ts";
@@ -15,9 +16,9 @@ const PIECE_BYTES = 256 * 1024;
 interface Walk {
   readonly root: string;
   readonly ignore: Ignore;
-  /** The first path of each file that has several. */
+  /** The first path seen for each hard-linked file. */
   readonly linked: Map<string, string>;
-  /** Ignored folders on the way, which are listed once an exception lets something in them through. */
+  /** Ignored parent directories. They are listed once an exception includes something inside them. */
   readonly pending: OfferedEntry[];
 }
 
@@ -74,7 +75,7 @@ function entryOf({ root, linked }: Walk, path: string, found: fs.BigIntStats): O
   return { stat, read: () => contentOf(file, sizeBytes) };
 }
 
-/** As much as was listed, of a file that grows meanwhile. */
+/** Reads only the listed size, even if the file has grown since. */
 function* contentOf(file: string, sizeBytes: number): Generator<Uint8Array> {
   let descriptor: number | undefined;
   try {
@@ -82,7 +83,7 @@ function* contentOf(file: string, sizeBytes: number): Generator<Uint8Array> {
     for (let left = sizeBytes; left > 0;) {
       const piece = Buffer.allocUnsafe(Math.min(left, PIECE_BYTES));
       const length = fs.readSync(descriptor, piece);
-      if (length === 0) throw invalid("it became shorter during the build");
+      if (length === 0) throw invalid("the file was truncated during the build");
       left -= length;
       yield piece.subarray(0, length);
     }
@@ -94,5 +95,5 @@ function* contentOf(file: string, sizeBytes: number): Generator<Uint8Array> {
 }
 
 function unreadable(path: string, why: unknown): Error {
-  return invalid(`cannot send ${JSON.stringify(path)}: ${errorText(why)}; .dockerignore can leave it out`);
+  return invalid(`cannot send ${JSON.stringify(path)}: ${errorText(why)}; exclude it in .dockerignore`);
 }

@@ -1,4 +1,5 @@
-// Which parts of a context the sources of COPY name, with what their links lead to. A link is read as if the context were the root.
+// Selects the paths of a context that COPY sources match, including symlink targets. Symlinks resolve as if the context
+// were the root.
 
 import { lstatSync, readdirSync, readlinkSync } from "node:fs";
 import { join } from "node:path";
@@ -8,7 +9,7 @@ import { compilePattern, hasWildcards } from "../../../../proto/model/path-patte
 const LINKS_MAX = 40;
 
 export interface Wanted {
-  /** With all that is in it. */
+  /** Whether the entire subtree is selected. */
   isWhole: boolean;
   readonly inside: Map<string, Wanted>;
 }
@@ -19,13 +20,13 @@ interface Place extends Wanted {
   readonly parent: Place | undefined;
 }
 
-/** No patterns: everything. */
+/** Selects everything if there are no patterns. */
 export function wantedIn(root: string, patterns: readonly string[], ignore: Ignore): Wanted {
   const top: Place = { isWhole: patterns.length === 0, inside: new Map(), path: "", parent: undefined };
   const statOf = (path: string): ReturnType<typeof lstatSync> => lstatSync(join(root, path), { throwIfNoEntry: false });
   const isFolder = ({ path }: Place): boolean => statOf(path)?.isDirectory() === true;
 
-  /** Notes the way, and answers where it ends: never at a link. */
+  /** Records each step and returns the resolved entry, which is never a symlink. */
   const enter = (from: Place, name: string, links = { left: LINKS_MAX }): Place | undefined => {
     if (name === "" || name === ".") return from;
     if (name === "..") return from.parent ?? top;

@@ -1,4 +1,4 @@
-// Shows one build on the standard error, in the way that was asked for or that fits.
+// Displays a build's progress on stderr, in the requested or detected mode.
 
 import { invalid } from "../../../../proto/base/errors.ts";
 import type { Excerpt } from "../../../../proto/buildkit/status.ts";
@@ -12,7 +12,7 @@ import { excerptLines, failedStepLines, warningLines } from "./summary.ts";
 const FRAME_MS = 100;
 const MODES = ["plain", "tty", "quiet", "none"] as const;
 
-/** After "quiet" the image's id is printed, after "none" not. */
+/** "quiet" prints the image ID at the end, and "none" does not. */
 export type Mode = (typeof MODES)[number];
 
 type Surroundings = Pick<Context, "env" | "stderr" | "now">;
@@ -27,7 +27,7 @@ export function progressMode(
   const asked = progress === "auto" ? (env["BUILDKIT_PROGRESS"] ?? "") : progress;
   if (asked === "" || asked === "auto") return stderr.isTTY === true && env["TERM"] !== "dumb" ? "tty" : "plain";
   const mode = MODES.find((each) => each === asked);
-  if (mode === undefined) throw invalid(`invalid progress mode ${asked}: there are auto, ${MODES.join(", ")}`);
+  if (mode === undefined) throw invalid(`invalid progress mode ${asked}: must be one of auto, ${MODES.join(", ")}`);
   return mode;
 }
 
@@ -51,7 +51,7 @@ export class Display {
     return this.#warnings.length;
   }
 
-  /** Settles when the reader is ready for more. */
+  /** Resolves when stderr can accept more output. */
   async show({ vertexes, statuses, logs, warnings }: StatusResponse): Promise<void> {
     for (const vertex of vertexes.filter(({ started }) => started !== undefined)) {
       const step = this.#steps.get(vertex.digest) ?? new Step(this.#steps.size + 1, vertex);
@@ -90,7 +90,7 @@ export class Display {
 
   #draw(isLast: boolean): void {
     const { env, stderr } = this.#context;
-    // A terminal that does not know its size says 0.
+    // A terminal of unknown size reports 0.
     const { columns = 0, rows = 0 } = stderr;
     const lines = frameOf([...this.#steps.values()], {
       columns: columns || 80,
@@ -101,7 +101,7 @@ export class Display {
       isLast,
     });
     const up = this.#rowsDrawn > 0 ? `\x1b[${this.#rowsDrawn}F` : "";
-    // Wrapping is off meanwhile: a line of wide letters is one row too.
+    // Line wrapping is turned off while drawing, so that a line of wide characters still takes one row.
     stderr.write(`\x1b[?7l${up}${lines.map((line) => `${line}\x1b[K\n`).join("")}\x1b[J\x1b[?7h`);
     this.#rowsDrawn = lines.length;
   }

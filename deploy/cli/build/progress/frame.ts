@@ -1,11 +1,11 @@
-// Progress on a terminal, as buildx draws it: a row for each step, and the last output of those that run.
+// Draws build progress on a terminal like buildx: one row per step, plus the latest output of running steps.
 
 import { plainLine } from "../../../../proto/base/plain-text.ts";
 import { ellipsis } from "../../format/ellipsis.ts";
 import { type Step, statusText, timeTaken } from "./steps.ts";
 
 const LOG_ROWS = 6;
-/** Codes of the terminal: blue, yellow, red, faint. */
+/** ANSI codes for blue, yellow, red and faint. */
 const STYLES = { RUNNING: 0, DONE: 34, CACHED: 34, CANCELED: 33, ERROR: 31, LOG: 2 };
 
 export interface View {
@@ -14,7 +14,7 @@ export interface View {
   readonly hasColours: boolean;
   readonly startedAtMs: number;
   readonly nowMs: number;
-  /** The last frame has every step, however many rows there are. */
+  /** The final frame shows every step, regardless of the terminal's height. */
   readonly isLast: boolean;
 }
 
@@ -47,7 +47,7 @@ function rowsOf({ state: style, vertex, statuses, lastLines }: Step, nowMs: numb
   ];
 }
 
-/** What is over goes first, the oldest of it first; then output. */
+/** Drops finished rows first, oldest first, and then output rows. */
 function fitted(rows: readonly Row[], room: number): readonly Row[] {
   const worth = ({ style }: Row): number => ["LOG", "RUNNING", "ERROR"].indexOf(style);
   const kept = new Set(rows.toSorted((a, b) => worth(a) - worth(b)).slice(-room));

@@ -1,10 +1,11 @@
-// Progress for logs, as buildx writes it: each line has its step's number, and a step is named again when another came between.
+// Formats plain build progress like buildx. Each line starts with its step's number, and a step's name is repeated
+// after another step's output.
 
 import { plainLine } from "../../../../proto/base/plain-text.ts";
 import type { VertexStatus } from "../../../../proto/gen/buildkit.ts";
 import { type LogLine, type Step, statusText, timeTaken } from "./steps.ts";
 
-/** How often a transfer that goes on is told of. */
+/** How often a running transfer is reported. */
 const STATUS_EVERY_MS = 5_000;
 
 export interface News {
@@ -18,7 +19,7 @@ export class PlainProgress {
   readonly #ended = new Set<Step>();
   #open: Step | undefined;
 
-  /** What is to be printed for it. */
+  /** Returns the text to print for a step's update. */
   textOf(step: Step, news: News, nowMs: number): string {
     const toldAtMs = this.#toldAtMs.get(step);
     const isDue = nowMs - (toldAtMs ?? nowMs) >= STATUS_EVERY_MS;

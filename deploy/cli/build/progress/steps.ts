@@ -1,4 +1,4 @@
-// What is known of a build's steps from the daemon's reports. Of a step's output only the last lines are kept.
+// Tracks a build's steps from the daemon's reports. Only the last lines of each step's output are retained.
 
 import { StringDecoder } from "node:string_decoder";
 import { stripVTControlCharacters } from "node:util";
@@ -7,11 +7,11 @@ import { printDecimalBytes } from "../../../../proto/base/units.ts";
 import type { Moment, Vertex, VertexLog, VertexStatus } from "../../../../proto/gen/buildkit.ts";
 
 const LINES_KEPT = 10;
-/** Output without line ends is broken into lines of about this. */
+/** Output without newlines is split into lines of about this length. */
 const LINE_LENGTH_MAX = 65_536;
 
 export interface LogLine {
-  /** Seconds since the step began: "0.215". */
+  /** Seconds since the step started, such as "0.215". */
   readonly stamp: string;
   readonly text: string;
 }
@@ -36,7 +36,7 @@ export class Step {
     return cached ? "CACHED" : "DONE";
   }
 
-  /** Lines whose end has not come. */
+  /** Lines that have no newline yet. */
   get openLines(): readonly LogLine[] {
     return [...this.#streams.values()].filter(({ rest }) => rest !== "").map(({ rest }) => this.#line(rest));
   }
@@ -45,7 +45,7 @@ export class Step {
     return [...this.#last, ...this.openLines].slice(-LINES_KEPT);
   }
 
-  /** Answers the lines that it completes. */
+  /** Returns the lines that this chunk completes. */
   addLog({ stream, data, timestamp }: VertexLog): readonly LogLine[] {
     const open = this.#streams.get(stream) ?? { decoder: new StringDecoder(), rest: "" };
     this.#streams.set(stream, open);
@@ -58,7 +58,7 @@ export class Step {
     return lines;
   }
 
-  /** Of a line that overwrites itself, what stood there last. */
+  /** If a line overwrites itself with carriage returns, only its final text is used. */
   #line(written: string): LogLine {
     const text =
       stripVTControlCharacters(written)
@@ -72,7 +72,7 @@ function msOf(moment: Moment | undefined, otherwise = 0): number {
   return moment === undefined ? otherwise : moment.seconds * 1_000 + moment.nanos / 1e6;
 }
 
-/** "1.2s" */
+/** Returns a duration such as "1.2s". */
 export function timeTaken({ started, completed }: Vertex | VertexStatus, nowMs: number): string {
   return `${(Math.max(0, msOf(completed, nowMs) - msOf(started, nowMs)) / 1_000).toFixed(1)}s`;
 }

@@ -1,4 +1,4 @@
-// What stands at the end of a build: its warnings, the last output of the step that failed, and the lines of the Dockerfile.
+// Formats the end of a build: warnings, the last output of the failed step and a Dockerfile excerpt.
 
 import { plainLine, plainText } from "../../../../proto/base/plain-text.ts";
 import type { Excerpt } from "../../../../proto/buildkit/status.ts";

@@ -1,4 +1,4 @@
-// `tsswarm cp`: files between a container and this machine, or a tar archive on the standard streams.
+// `tsswarm cp`: copies files between a container and the host, or a tar archive on stdin or stdout.
 
 import { existsSync, lstatSync, mkdirSync, realpathSync } from "node:fs";
 import { basename, dirname, resolve } from "node:path";
@@ -22,18 +22,18 @@ interface Copy extends CopyFlags {
   readonly counted: (archive: AsyncIterable<Uint8Array>) => AsyncIterable<Uint8Array>;
 }
 
-/** A path of this machine with a colon in it begins with "/" or ".". */
+/** A host path that contains a colon must start with "/" or ".". */
 const IN_CONTAINER = /^([^./:][^:]*):(.*)$/s;
-/** Of Go's file modes, as the API has them. */
+/** The directory bit of Go's file modes, which the API uses. */
 const FOLDER_BIT = 2 ** 31;
 
 export function addCp(command: Command, context: Context): void {
   command
-    .argument("<SRC>", "CONTAINER:PATH, a path of this machine, or - for a tar archive on STDIN")
-    .argument("<DEST>", "CONTAINER:PATH, a path of this machine, or - for a tar archive on STDOUT")
-    .option("-a, --archive", "Keep owners and groups")
-    .option("-L, --follow-link", "Copy what SRC leads to where it is a symbolic link")
-    .option("-q, --quiet", "Do not say how much was copied")
+    .argument("<SRC>", "CONTAINER:PATH, a host path, or - to read a tar archive from STDIN")
+    .argument("<DEST>", "CONTAINER:PATH, a host path, or - to write a tar archive to STDOUT")
+    .option("-a, --archive", "Preserve file owners and groups")
+    .option("-L, --follow-link", "Follow SRC if it is a symbolic link")
+    .option("-q, --quiet", "Do not print the copied size")
     .action(async (from: string, to: string, flags: CopyFlags) => {
       const [source, target] = [IN_CONTAINER.exec(from), IN_CONTAINER.exec(to)];
       if (source !== null && target !== null) throw invalid("copying between containers is not supported");
@@ -74,7 +74,7 @@ async function copyOut(context: Context, copy: Copy): Promise<void> {
   if (!existsSync(dirname(path))) throw invalid(`invalid output path: directory "${dirname(path)}" does not exist`);
   const hasTop = from.path !== "/";
   if (!hasTop) mkdirSync(path, { recursive: true });
-  // It brings the native module along, which no other verb waits for.
+  // Imported lazily, because it loads the native module, which no other command needs.
   const { unpack } = await import("./unpack.ts");
   await unpack(copy.counted(await read(from.path)), { path, hasTop, keepsOwners: copy.archive === true });
 }
@@ -96,7 +96,7 @@ async function copyIn(context: Context, copy: Copy): Promise<void> {
   return put(dirname(path), pack({ path: from.path, name: basename(path) }));
 }
 
-/** Not /dev/null and its like. */
+/** False for special files such as /dev/null. */
 function isReplaceable(path: string): boolean {
   return lstatSync(path).isFile();
 }

@@ -1,4 +1,5 @@
-// A file or a folder of this machine as a tar stream. Links are not followed; names are byte strings, so that every name survives.
+// Packs a host file or directory as a tar stream. Symlinks are not followed. Names are byte strings, so that any
+// encoding is preserved.
 
 import { type Stats, createReadStream } from "node:fs";
 import { lstat, readdir, readlink } from "node:fs/promises";
@@ -9,7 +10,7 @@ const BLOCK = 512;
 
 interface Member {
   readonly path: string;
-  /** In the archive. Empty: only what the folder holds. */
+  /** The name in the archive. If empty, only the directory's contents are packed. */
   readonly name: string;
 }
 
@@ -26,7 +27,7 @@ export async function* pack({ path, name }: Member): AsyncGenerator<Uint8Array> 
   yield TAR_END;
 }
 
-/** `linked`: the first names of files that have several. Sockets and devices are left out. */
+/** `linked` holds the first name of each hard-linked file. Sockets and devices are skipped. */
 async function* blocksOf({ path, name }: Member, linked: Map<string, string>): AsyncGenerator<Uint8Array> {
   const file = Buffer.from(path, "latin1");
   const found = await lstat(file);
@@ -62,6 +63,6 @@ async function* blocksOf({ path, name }: Member, linked: Map<string, string>): A
 async function* contentOf(file: Buffer, { size }: Stats): AsyncGenerator<Uint8Array> {
   const content = createReadStream(file, { end: size - 1 });
   yield* content as AsyncIterable<Buffer>;
-  if (content.bytesRead < size) throw new Error(`${file.toString()} became shorter while it was read`);
+  if (content.bytesRead < size) throw new Error(`${file.toString()} was truncated while being read`);
   yield Buffer.alloc((BLOCK - (size % BLOCK)) % BLOCK);
 }

@@ -1,22 +1,22 @@
-// Where a copy lands, by the rules of `docker cp`; they are the same in both directions. Pure.
+// Resolves a copy's destination by the rules of `docker cp`, which are the same in both directions. Pure.
 
 import { basename, join } from "node:path";
 import { SwarmError } from "../../../../proto/base/errors.ts";
 
 export interface Side {
-  /** As it was typed: an end of "/" or "/." has a meaning. */
+  /** The path as typed, because a trailing "/" or "/." is significant. */
   readonly typed: string;
-  /** Absolute, and behind its link where that is followed. */
+  /** Absolute, with the symlink resolved if it is followed. */
   readonly path: string;
   readonly kind: "folder" | "other" | "absent";
 }
 
-/** "dir/" and "dir/." are the folder that a link of this name leads to. */
+/** "dir/" and "dir/." denote a directory, even if "dir" is a symlink to one. */
 export function namesFolder(typed: string): boolean {
   return /(^|\/)\.{0,2}$/.test(typed);
 }
 
-/** The path that the source has afterwards. Throws InvalidArgument. */
+/** Returns the path of the copy. Throws InvalidArgument. */
 export function targetOf({ from, to }: Readonly<Record<"from" | "to", Side>>): string {
   const notFolder = [from, to].find(({ kind, typed }) => kind === "other" && namesFolder(typed));
   if (notFolder !== undefined) throw new SwarmError("InvalidArgument", `${notFolder.typed}: not a directory`);

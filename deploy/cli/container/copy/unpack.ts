@@ -1,5 +1,5 @@
-// Writes what a container's archive holds to this machine. The container chose the names: each must lie in a real folder that the archive
-// itself has listed, so no ".." and no link leads anywhere else.
+// Extracts a container's archive on the host. The container controls the names, so each entry must be inside a real
+// directory that the archive itself listed. This prevents escapes through ".." and symlinks.
 
 import * as fs from "node:fs";
 import { dirname } from "node:path";
@@ -8,9 +8,9 @@ import { SwarmError } from "../../../../proto/base/errors.ts";
 import { byteString } from "./pack.ts";
 
 export interface Destination {
-  /** Absolute: what the archive's top becomes. */
+  /** The absolute path of the archive's top-level entry. */
   readonly path: string;
-  /** Its names begin with that of what was asked for; those of a container's root do not. */
+  /** Whether entry names start with the requested path's base name. They do not for a container's root. */
   readonly hasTop: boolean;
   readonly keepsOwners: boolean;
 }
@@ -30,9 +30,9 @@ class Files implements TarSink {
   readonly #destination: Destination;
   readonly #top: string;
   readonly #folders = new Set<string>();
-  /** They get their modes and times last, for they are written to until then. */
+  /** Created directories. Their modes and times are set last, after their contents are written. */
   readonly #made: (readonly [Buffer, TarEntry])[] = [];
-  /** A file takes its place when it is whole: a copy that breaks off leaves the old one. */
+  /** A file is renamed into place once complete, so an interrupted copy leaves the old file intact. */
   #open: { readonly fd: number; readonly draft: Buffer; readonly file: Buffer; readonly entry: TarEntry } | undefined;
 
   constructor(destination: Destination) {
@@ -95,10 +95,10 @@ class Files implements TarSink {
     const path = [this.#top, ...steps.slice(this.#destination.hasTop ? 1 : 0)].join("/");
     const isInside = path === this.#top || this.#folders.has(path.slice(0, path.lastIndexOf("/")));
     if (isInside && !steps.includes("..")) return path;
-    throw new SwarmError("InvalidArgument", `"${bytes(name).toString()}" lies outside of what is copied`);
+    throw new SwarmError("InvalidArgument", `"${bytes(name).toString()}" is outside the copied directory`);
   }
 
-  /** A program that becomes the copier's does not keep the right to run as its owner. */
+  /** Setuid and setgid bits are dropped unless the owner is preserved. */
   #describe(file: Buffer, { gid, kind, mode, mtimeNs, uid }: TarEntry): void {
     const { keepsOwners } = this.#destination;
     if (keepsOwners) fs.lchownSync(file, uid, gid);

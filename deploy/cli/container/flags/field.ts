@@ -1,13 +1,13 @@
-// Flags that each become one field of a request to Docker's API, and the readers of their values.
+// Flags that each map to one field of a Docker API request, and their value parsers.
 
 import { type Command, Option } from "commander";
 import { parseBytes, parseDuration } from "../../../../proto/base/units.ts";
 import { collect, labelsOf, readableBy, wholeNumber } from "../../options.ts";
 
-/** Reads what was typed. Throws InvalidArgument. */
+/** Parses a flag's value. Throws InvalidArgument. */
 export type Reader = ((text: string) => unknown) | { readonly many: (texts: readonly string[]) => unknown };
 
-/** Without a reader, the text or the switch is taken as it is. */
+/** Without a parser, the value is passed on unchanged. */
 export type FieldFlag = readonly [flag: string, field: string, help: string, read?: Reader];
 
 export function addFieldFlags(command: Command, flags: readonly FieldFlag[]): Command {
@@ -24,12 +24,12 @@ export function addFieldFlags(command: Command, flags: readonly FieldFlag[]): Co
   return command;
 }
 
-/** `collect`, of what `read` can read. */
+/** Like `collect`, but validates each value with `read`. */
 export function collectIf(read: (text: string) => unknown): typeof collect {
   return (text, previous) => collect(readableBy(read)(text), previous);
 }
 
-/** Of those flags that were given. */
+/** Returns the fields for the flags that were given. */
 export function fieldsOf(flags: readonly FieldFlag[], given: object): Readonly<Record<string, unknown>> {
   const entries = flags.flatMap(([flag, field, , read]): [string, unknown][] => {
     const value: unknown = Reflect.get(given, new Option(flag).attributeName());

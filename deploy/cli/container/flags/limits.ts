@@ -1,4 +1,4 @@
-// The flags that `update` shares with `run` and `create`: limits, and when a container starts again.
+// The flags that `update` shares with `run` and `create`: resource limits and the restart policy.
 
 import { invalid } from "../../../../proto/base/errors.ts";
 import { parseBytes, parseCpus } from "../../../../proto/base/units.ts";
@@ -10,18 +10,13 @@ export const LIMIT_FLAGS: readonly FieldFlag[] = [
   ["--cpu-quota <int>", "CpuQuota", "CPU time in each period, in microseconds", integer(-1)],
   ["-c, --cpu-shares <int>", "CpuShares", "CPU shares (relative weight)", integer(0)],
   ["--cpus <decimal>", "NanoCpus", "Number of CPUs", parseCpus],
-  ["--cpuset-cpus <string>", "CpusetCpus", "CPUs that it may run on (0-3, 0,1)"],
-  ["--cpuset-mems <string>", "CpusetMems", "Memory nodes that it may use (0-3, 0,1)"],
+  ["--cpuset-cpus <string>", "CpusetCpus", "CPUs the container may run on (0-3, 0,1)"],
+  ["--cpuset-mems <string>", "CpusetMems", "Memory nodes the container may use (0-3, 0,1)"],
   ["-m, --memory <bytes>", "Memory", "Memory limit", parseBytes],
   ["--memory-reservation <bytes>", "MemoryReservation", "Memory soft limit", parseBytes],
-  ["--memory-swap <bytes>", "MemorySwap", "Limit of memory plus swap (-1 for unlimited swap)", bytesOrUnlimited],
-  ["--pids-limit <int>", "PidsLimit", "Most processes and threads (-1 for unlimited)", integer(-1)],
-  [
-    "--restart <string>",
-    "RestartPolicy",
-    "When to start it again: no, always, unless-stopped, on-failure[:N]",
-    restartPolicy,
-  ],
+  ["--memory-swap <bytes>", "MemorySwap", "Limit for memory plus swap (-1 for unlimited swap)", bytesOrUnlimited],
+  ["--pids-limit <int>", "PidsLimit", "Maximum number of processes and threads (-1 for unlimited)", integer(-1)],
+  ["--restart <string>", "RestartPolicy", "Restart policy (no, always, unless-stopped, on-failure[:N])", restartPolicy],
 ];
 
 function restartPolicy(text: string): object {

@@ -1,4 +1,5 @@
-// -v, --mount, --tmpfs and --device as Docker's API takes them. Relative paths of the machine are made absolute here, where they mean something.
+// Converts -v, --mount, --tmpfs and --device for Docker's API. Relative host paths are resolved here, against the CLI's
+// working directory.
 
 import { resolve } from "node:path";
 import { invalid } from "../../../../proto/base/errors.ts";
@@ -9,7 +10,7 @@ import { parseMount } from "../../service/parse-mount.ts";
 
 const ACCESS = /^[rwm]{1,3}$/;
 
-/** A path alone is a volume without a name; all else is for the daemon to read. */
+/** A bare path is an anonymous volume. The daemon parses all other forms. */
 export function volumes(texts: readonly string[]): { readonly anonymous: object; readonly binds: readonly string[] } {
   return {
     anonymous: Object.fromEntries(texts.filter((text) => !text.includes(":")).map((path) => [path, {}])),
@@ -22,7 +23,7 @@ export function mount(text: string): Json {
   return mountJson(read.type === Mount_Type.BIND ? { ...read, source: absolute(read.source) } : read);
 }
 
-/** PATH[:OPTIONS] each. */
+/** Each value is PATH[:OPTIONS]. */
 export function tmpfs(texts: readonly string[]): object {
   return Object.fromEntries(texts.map((text) => text.split(":")).map(([path = "", ...rest]) => [path, rest.join(":")]));
 }

@@ -1,4 +1,4 @@
-// --network in its short and long form, and the flags that say more of the first network.
+// Parses the short and long forms of --network, and the flags that configure the first network.
 
 import { isIP } from "node:net";
 import { invalid } from "../../../../proto/base/errors.ts";
@@ -28,11 +28,11 @@ export function networks(flags: NetworkFlags): { readonly mode: string; readonly
   return { mode, endpoints: Object.fromEntries(all.filter(([name]) => !name.startsWith("container:"))) };
 }
 
-/** "NAME", or "name=NAME,alias=db,ip=...". Throws InvalidArgument. */
+/** Parses "NAME" or "name=NAME,alias=db,ip=...". Throws InvalidArgument. */
 export function endpointOf(text: string, flags: NetworkFlags = {}): readonly [name: string, settings: object] {
   const fields = text.includes("=") ? csvFields(text) : [{ key: "name", value: text }];
   const strange = fields.find(({ key }) => !KEYS.includes(key));
-  if (strange !== undefined) throw invalid(`invalid field key ${strange.key}; there are ${KEYS.join(", ")}`);
+  if (strange !== undefined) throw invalid(`invalid field key ${strange.key}: must be one of ${KEYS.join(", ")}`);
   const all = (wanted: string): string[] => fields.filter(({ key }) => key === wanted).map(({ value = "" }) => value);
   const one = (key: string, flagged?: string): string | undefined => {
     const own = all(key).at(-1);
@@ -52,7 +52,7 @@ export function endpointOf(text: string, flags: NetworkFlags = {}): readonly [na
   return [name, settings];
 }
 
-/** Without the brackets that one of IPv6 may stand in. */
+/** Validates an IP address and strips the optional brackets of an IPv6 address. */
 export function address(text: string): string {
   const bare = text.replace(/^\[(.*)\]$/, "$1");
   if (isIP(bare) === 0) throw invalid(`${text} is not an IP address`);

@@ -1,4 +1,4 @@
-// The flags of `run` and `create` that each set one field, by the part of the request that has it; and those that are refused.
+// The single-field flags of `run` and `create`, grouped by request section, and the unsupported flags.
 
 import { parseBytes } from "../../../../proto/base/units.ts";
 import { parseUlimit } from "../../../../proto/model/ulimit.ts";
@@ -14,7 +14,12 @@ export const CONFIG_FLAGS: readonly FieldFlag[] = [
   ["-h, --hostname <string>", "Hostname", "Container host name"],
   ["-i, --interactive", "OpenStdin", "Keep STDIN open even if not attached"],
   ["--stop-signal <string>", "StopSignal", "Signal to stop the container"],
-  ["--stop-timeout <int>", "StopTimeout", "Seconds between the stop signal and the kill", integer(-1)],
+  [
+    "--stop-timeout <int>",
+    "StopTimeout",
+    "Seconds to wait after the stop signal before killing the container",
+    integer(-1),
+  ],
   ["-t, --tty", "Tty", "Allocate a pseudo-TTY"],
   ["-u, --user <string>", "User", "Username or UID (format: <name|uid>[:<group|gid>])"],
   ["-w, --workdir <string>", "WorkingDir", "Working directory inside the container"],
@@ -29,8 +34,13 @@ export const HEALTH_FLAGS: readonly FieldFlag[] = [
   ],
   ["--health-interval <duration>", "Interval", "Time between checks (ms|s|m|h)", nanoseconds],
   ["--health-retries <int>", "Retries", "Consecutive failures needed to report unhealthy", integer(0)],
-  ["--health-start-interval <duration>", "StartInterval", "Time between checks in the start period", nanoseconds],
-  ["--health-start-period <duration>", "StartPeriod", "Time at the start in which failures do not count", nanoseconds],
+  ["--health-start-interval <duration>", "StartInterval", "Time between checks during the start period", nanoseconds],
+  [
+    "--health-start-period <duration>",
+    "StartPeriod",
+    "Initial period during which failed checks do not count",
+    nanoseconds,
+  ],
   ["--health-timeout <duration>", "Timeout", "Maximum time to allow one check to run", nanoseconds],
 ];
 
@@ -45,11 +55,11 @@ export const HOST_FLAGS: readonly FieldFlag[] = [
   ["--annotation <map>", "Annotations", "Add an annotation to the container", PAIRS],
   ["--cap-add <list>", "CapAdd", "Add Linux capabilities", TEXTS],
   ["--cap-drop <list>", "CapDrop", "Drop Linux capabilities", TEXTS],
-  ["--cgroup-parent <string>", "CgroupParent", "Control group to run below"],
+  ["--cgroup-parent <string>", "CgroupParent", "Parent cgroup of the container"],
   ["--cgroupns <string>", "CgroupnsMode", "Cgroup namespace to use (host|private)"],
   ["--cidfile <string>", "ContainerIDFile", "Write the container ID to the file"],
   ["--device <list>", "Devices", "Add a host device to the container", each(device)],
-  ["--device-cgroup-rule <list>", "DeviceCgroupRules", "Allow devices by their numbers ('c 189:* rwm')", TEXTS],
+  ["--device-cgroup-rule <list>", "DeviceCgroupRules", "Allow access to devices by number ('c 189:* rwm')", TEXTS],
   ["--dns <list>", "Dns", "Set custom DNS servers", each(address)],
   ["--dns-option <list>", "DnsOptions", "Set DNS options", TEXTS],
   ["--dns-search <list>", "DnsSearch", "Set custom DNS search domains", TEXTS],
@@ -62,10 +72,10 @@ export const HOST_FLAGS: readonly FieldFlag[] = [
   ["--oom-kill-disable", "OomKillDisable", "Disable OOM Killer"],
   ["--oom-score-adj <int>", "OomScoreAdj", "Tune host's OOM preferences (-1000 to 1000)", integer(-1_000, 1_000)],
   ["--pid <string>", "PidMode", "PID namespace to use"],
-  ["--privileged", "Privileged", "Give it all capabilities and devices"],
+  ["--privileged", "Privileged", "Grant the container all capabilities and devices"],
   ["-P, --publish-all", "PublishAllPorts", "Publish all exposed ports to random ports"],
-  ["--read-only", "ReadonlyRootfs", "Mount its root filesystem as read only"],
-  ["--rm", "AutoRemove", "Remove it with its anonymous volumes when it exits"],
+  ["--read-only", "ReadonlyRootfs", "Mount the root filesystem read-only"],
+  ["--rm", "AutoRemove", "Remove the container and its anonymous volumes when it exits"],
   ["--runtime <string>", "Runtime", "Runtime to use for this container"],
   ["--security-opt <list>", "SecurityOpt", "Security options", each(securityOption)],
   ["--shm-size <bytes>", "ShmSize", "Size of /dev/shm", parseBytes],
@@ -74,28 +84,31 @@ export const HOST_FLAGS: readonly FieldFlag[] = [
   ["--ulimit <ulimit>", "Ulimits", "Ulimit options", each(ulimit)],
   ["--userns <string>", "UsernsMode", "User namespace to use"],
   ["--uts <string>", "UTSMode", "UTS namespace to use"],
-  ["--volume-driver <string>", "VolumeDriver", "Driver of its volumes"],
+  ["--volume-driver <string>", "VolumeDriver", "Driver for the container's volumes"],
   ["--volumes-from <list>", "VolumesFrom", "Mount the volumes of other containers", TEXTS],
 ];
 
 const REFUSED: readonly (readonly [names: string, reason: string])[] = [
-  ["gpus", "no vendor's container toolkit is run; give the GPU's devices with --device, and its libraries with -v"],
-  ["cpu-count cpu-percent io-maxbandwidth io-maxiops isolation", "it is for Windows containers"],
-  ["cpu-rt-period cpu-rt-runtime", "containers get no real-time share of the processors"],
+  [
+    "gpus",
+    "vendor container toolkits are not supported; pass the GPU's devices with --device and its libraries with -v",
+  ],
+  ["cpu-count cpu-percent io-maxbandwidth io-maxiops isolation", "it applies only to Windows containers"],
+  ["cpu-rt-period cpu-rt-runtime", "real-time CPU scheduling is not available"],
   [
     "blkio-weight-device device-read-bps device-read-iops device-write-bps device-write-iops",
-    "disks are not throttled",
+    "disk throttling is not available",
   ],
-  ["kernel-memory", "Linux has no such limit any more; --memory counts the kernel's memory too"],
-  ["link-local-ip", "give an address of the network with --ip"],
-  ["storage-opt", "a container's own files have no quota"],
+  ["kernel-memory", "Linux no longer has this limit; --memory includes kernel memory"],
+  ["link-local-ip", "assign an address from the network with --ip"],
+  ["storage-opt", "container filesystems have no quota"],
 ];
 
 export const ABSENT_FLAGS: Readonly<Record<string, string>> = {
   ...Object.fromEntries(
     REFUSED.flatMap(([names, reason]) => names.split(" ").map((name) => [`--${name} <value>`, reason])),
   ),
-  "--use-api-socket": "write -v /var/run/docker.sock:/var/run/docker.sock",
+  "--use-api-socket": "use -v /var/run/docker.sock:/var/run/docker.sock",
 };
 
 function ulimit(text: string): object {
@@ -103,7 +116,7 @@ function ulimit(text: string): object {
   return { Name: name, Soft: soft, Hard: hard };
 }
 
-/** A seccomp profile is a file of who types, and travels as its text. */
+/** A seccomp profile is a file on the client, so its content is sent. */
 function securityOption(text: string): string {
   const [, path] = /^seccomp[=:](?!unconfined$|builtin$)(.+)$/.exec(text) ?? [];
   return path === undefined ? text : `seccomp=${readLines(path, "the seccomp profile").join("\n")}`;

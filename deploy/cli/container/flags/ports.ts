@@ -1,4 +1,5 @@
-// -p and --expose of a container. Unlike a service's ports, these may name an address of the machine, and a range to choose one from.
+// Parses a container's -p and --expose. Unlike service ports, these may specify a host address and a range of host
+// ports to choose from.
 
 import { invalid } from "../../../../proto/base/errors.ts";
 import { protocolName } from "../../../../proto/model/port.ts";
@@ -6,12 +7,12 @@ import { parsePublish } from "../../service/parse-port.ts";
 import { address } from "./networks.ts";
 
 interface Binding {
-  /** "80/tcp" */
+  /** For example "80/tcp". */
   readonly port: string;
   readonly host: { readonly HostIp: string; readonly HostPort: string };
 }
 
-/** [[ADDRESS:][HOST-PORTS]:]PORTS[/PROTOCOL], or a service's long form. Throws InvalidArgument. */
+/** Parses [[ADDRESS:][HOST-PORTS]:]PORTS[/PROTOCOL] or a service's long form. Throws InvalidArgument. */
 export function bindingsOf(text: string): readonly Binding[] {
   const parts = text.split(":");
   const ip = parts.slice(0, -2).join(":");

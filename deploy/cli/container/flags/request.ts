@@ -1,4 +1,4 @@
-// All flags of `run` and `create`, and the body of POST /containers/create that they come to.
+// Defines the flags of `run` and `create`, and builds the container creation request from them.
 
 import { type Command, Option } from "commander";
 import { invalid } from "../../../../proto/base/errors.ts";
@@ -49,26 +49,26 @@ export function addCreateFlags(command: Command): Command {
     .option("-e, --env <list>", "Set environment variables", collect)
     .option("--env-file <list>", "Read in a file of environment variables", collect)
     .option("--expose <list>", "Expose a port or a range of ports", collectIf(exposedBy))
-    .option("--ip <string>", "IPv4 address on its network", address)
-    .option("--ip6 <string>", "IPv6 address on its network", address)
+    .option("--ip <string>", "IPv4 address on the container's network", address)
+    .option("--ip6 <string>", "IPv6 address on the container's network", address)
     .option("-l, --label <list>", "Set metadata on a container", collect)
     .option("--label-file <list>", "Read in a file of labels", collect)
-    .option("--mac-address <string>", "MAC address on its network")
+    .option("--mac-address <string>", "MAC address on the container's network")
     .option("--name <string>", "Assign a name to the container")
     .option("--network <network>", "Connect a container to a network", collectIf(endpointOf))
-    .option("--network-alias <list>", "Further names on its network", collect)
+    .option("--network-alias <list>", "Add an alias on the container's network", collect)
     .addOption(new Option("--net <network>").argParser(collect).hideHelp())
     .addOption(new Option("--net-alias <list>").argParser(collect).hideHelp())
     .option("--no-healthcheck", "Disable any container-specified HEALTHCHECK")
     .option("--platform <string>", "Platform of the image", readableBy(checkPlatform))
-    .option("-p, --publish <list>", "Publish ports on this machine", collectIf(bindingsOf))
+    .option("-p, --publish <list>", "Publish container ports on the host", collectIf(bindingsOf))
     .addOption(
       new Option("--pull <string>", "When to pull the image")
         .choices(["always", "missing", "never"])
         .default("missing"),
     )
     .option("-q, --quiet", "Suppress the pull output")
-    .option("-v, --volume <list>", "Mount a volume, or a path of this machine", collect);
+    .option("-v, --volume <list>", "Mount a volume or a host path", collect);
 }
 
 /** Throws InvalidArgument. */
