@@ -1,4 +1,4 @@
-// The agent's door: what the daemon needs to make a machine a node.
+// The agent's public interface: everything that the daemon needs to run a node.
 
 export { Agent } from "./agent.ts";
 export { type AgentComponents, type AgentComponentsOptions, openAgentComponents } from "./open.ts";

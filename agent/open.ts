@@ -88,11 +88,11 @@ export interface AgentComponents {
   readonly lookup: ImageLookup;
   readonly transfers: Transfers;
   readonly registries: RegistryClient;
-  /** How images go from node to node. */
+  /** Transfers images between nodes. */
   readonly peers: ImagePeers;
-  /** To registries, as the cluster's managers give them. */
+  /** Registry credentials received from the cluster's managers. */
   readonly logins: ClusterLogins;
-  /** The cluster's Redis. */
+  /** The sink for the cluster's Redis. */
   readonly archive: RedisArchive;
   readonly volumes: LocalVolumes;
   readonly volumeReporter: VolumeReporter;
@@ -274,7 +274,7 @@ export async function openAgentComponents(
   await engine.open();
   await shipper.open();
   const files = new ContainerFiles({ dir: join(stateDir, "copies"), images, clock });
-  // Not awaited: a silent file server must not keep the daemon from starting.
+  // Not awaited: an unresponsive file server must not keep the daemon from starting.
   for (const work of [files.recover((id) => engine.find(id), signal), volumes.unmountUnused(signal)])
     work.catch((error: unknown) => {
       if (!signal.aborted) logger.warn("cannot clean up after an interrupted copy", { error: errorText(error) });

@@ -1,4 +1,4 @@
-// The routes of /secrets and /configs, which are the same.
+// The routes for /secrets and /configs, which behave identically.
 
 import { FILE_KINDS, type FileNoun } from "../../proto/model/files.ts";
 import { gather } from "../../proto/rpc/pages.ts";

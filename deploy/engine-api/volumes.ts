@@ -1,4 +1,4 @@
-// The routes for the volumes of this machine.
+// The routes for this node's volumes.
 
 import { isSwarmError } from "../../proto/base/errors.ts";
 import { Volume } from "../../proto/gen/local.ts";
@@ -9,8 +9,7 @@ import { empty, json } from "./http/answer.ts";
 import { HttpError } from "./http/errors.ts";
 import type { Routes } from "./route.ts";
 
-const NO_CLUSTER_VOLUMES =
-  "cluster volumes are not supported: a volume belongs to one node, and can mount a file server";
+const NO_CLUSTER_VOLUMES = "cluster volumes are not supported: use a local volume that mounts a file server";
 
 export const VOLUME_ROUTES: Routes = {
   "GET /volumes": async (request, { local }) => {
@@ -46,7 +45,7 @@ export const VOLUME_ROUTES: Routes = {
     return empty();
   },
   "POST /volumes/prune": async (request, { local }) => {
-    // Before 1.42 those with a name went too.
+    // Before API 1.42, prune also removed named volumes.
     const { isOn: all = request.version < 42, others: filters } = takeBoolean(request.query.filters(), "all");
     const removed = [];
     const warnings = [];

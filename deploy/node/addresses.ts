@@ -1,5 +1,5 @@
-// Which address a node is known by. A guess that is wrong makes a cluster that half works, so there is none: one address or
-// the person's choice.
+// Parses and chooses a node's addresses. A wrong guess yields a half-working cluster, so the user must choose if there
+// is more than one candidate.
 
 import { isIP, isIPv6 } from "node:net";
 import { SwarmError } from "../../proto/base/errors.ts";
@@ -15,7 +15,7 @@ export function joinHostPort(part: { readonly host: string; readonly port: numbe
   return isIPv6(part.host) ? `[${part.host}]:${part.port}` : `${part.host}:${part.port}`;
 }
 
-/** How this machine reaches what it listens on itself, whatever its addresses are. */
+/** Returns the address at which this host can reach its own listener, whatever its IP addresses are. */
 export function ownListener(listenAddr: string): string {
   const { host, port } = splitHostPort(listenAddr, { flag: "--listen-addr" });
   const isAny = host === "" || host === "0.0.0.0";
@@ -39,16 +39,16 @@ export function splitHostPort(text: string, options: { readonly flag: string }):
   return { host, port };
 }
 
-/** Where a manager is reached, as people write it. Throws InvalidArgument for what is no address. */
+/** Normalizes a manager address given by the user. Throws InvalidArgument. */
 export function managerAddr(text: string): string {
-  const { host, port } = splitHostPort(text, { flag: "address of a manager" });
+  const { host, port } = splitHostPort(text, { flag: "manager address" });
   if (host !== "" && port > 0) return joinHostPort({ host, port });
-  throw new SwarmError("InvalidArgument", `invalid address of a manager "${text}": it must be HOST or HOST:PORT`);
+  throw new SwarmError("InvalidArgument", `invalid manager address "${text}": it must be HOST or HOST:PORT`);
 }
 
 /**
- * The host:port that others reach this node at. `wanted` is an address or the name of an interface, with or without a port;
- * empty: the one address the machine has. Throws FailedPrecondition with the list when there are several or none.
+ * Returns the host:port at which other nodes reach this one. `wanted` is an address or interface name with an optional
+ * port. If it is empty, the host's only address is used, and FailedPrecondition is thrown if there are several or none.
  */
 export function chooseAdvertiseAddr(options: {
   readonly wanted: string;
@@ -72,7 +72,7 @@ export function chooseAdvertiseAddr(options: {
   if (only === undefined) {
     throw new SwarmError(
       "FailedPrecondition",
-      "could not find an address to advertise: this machine has none but loopback; give it one, or choose with --advertise-addr",
+      "could not find an address to advertise: this host has only loopback addresses; add one, or specify --advertise-addr",
     );
   }
   if (others.length > 0) {
@@ -85,8 +85,8 @@ export function chooseAdvertiseAddr(options: {
 }
 
 /**
- * The bare address that packets of overlay networks take. `wanted` is one of this machine's or the name of an interface; empty: none but
- * the advertised one. Throws InvalidArgument for one that this machine does not have: nobody would answer there.
+ * Returns the IP address for overlay traffic. `wanted` is a local address or interface name, or empty to use the
+ * advertised address. Throws InvalidArgument for an address that this host does not have.
  */
 export function chooseDataPathAddr(options: {
   readonly wanted: string;
@@ -99,12 +99,12 @@ export function chooseDataPathAddr(options: {
   if (addresses.every((each) => each.address !== address))
     throw new SwarmError(
       "InvalidArgument",
-      `${flag} "${wanted}" is not an address of this machine, which has ${describe(addresses)}`,
+      `${flag} "${wanted}" is not an address of this host, which has ${describe(addresses)}`,
     );
   return address;
 }
 
-/** What is an address already, or the one of the interface with that name. */
+/** Returns `host` if it is an IP address, or else the address of the interface with that name. */
 function addressOf(
   host: string,
   { flag, addresses }: { readonly flag: string; readonly addresses: readonly HostAddress[] },
@@ -117,7 +117,7 @@ function addressOf(
   if (only === undefined) {
     throw new SwarmError(
       "InvalidArgument",
-      `${flag} "${host}" is neither an IP address nor an interface with one; this machine has ${describe(addresses)}`,
+      `${flag} "${host}" is neither an IP address nor an interface with one; this host has ${describe(addresses)}`,
     );
   }
   if (others.some((each) => isIPv6(each.address) === isIPv6(only.address))) {

@@ -1,4 +1,4 @@
-// What a node remembers besides its identity: the addresses it was told to use. One small JSON file, replaced atomically.
+// Stores the node's configured addresses in a small JSON file, which is replaced atomically.
 
 import { mkdir, readFile, rm } from "node:fs/promises";
 import { join } from "node:path";
@@ -6,26 +6,28 @@ import { writeAtomic } from "../../proto/base/durable.ts";
 import { SwarmError, errorText } from "../../proto/base/errors.ts";
 
 export interface NodeAddresses {
-  /** host:port, as is the next. */
+  /** This and advertiseAddr are host:port. */
   readonly listenAddr: string;
   readonly advertiseAddr: string;
-  /** Bare; where packets of overlay networks go. Empty: where the advertised address is. */
+  /** The IP address for overlay traffic. Empty to use the advertised address. */
   readonly dataPathAddr: string;
-  /** The advertised address as it was asked for: an address, an interface, or nothing. Absent in files of 0.1.0. */
+  /**
+   * The advertise address as the user gave it: an address, an interface, or empty. Absent in files written by 0.1.0.
+   */
   readonly askedAddr?: string;
 }
 
 const FILE = "addresses.json";
 
-/** Null where this node belongs to no cluster. Throws FailedPrecondition when the file is there and cannot be used. */
+/** Returns null if this node is not in a cluster. Throws FailedPrecondition if the file is unreadable or invalid. */
 export async function readAddresses(dir: string): Promise<NodeAddresses | null> {
   const path = join(dir, FILE);
   try {
     const parsed = JSON.parse(await readFile(path, "utf8")) as Partial<NodeAddresses>;
-    // A node of a version before data path addresses has none in its file.
+    // Older versions did not write dataPathAddr.
     const { listenAddr, advertiseAddr, dataPathAddr = "", askedAddr } = parsed;
     if (typeof listenAddr !== "string" || typeof advertiseAddr !== "string") throw new Error("a field is missing");
-    if (typeof dataPathAddr !== "string") throw new Error("the data path address is no text");
+    if (typeof dataPathAddr !== "string") throw new Error("the data path address is not a string");
     const known = { listenAddr, advertiseAddr, dataPathAddr };
     return typeof askedAddr === "string" ? { ...known, askedAddr } : known;
   } catch (error) {
@@ -43,7 +45,10 @@ export async function writeAddresses(dir: string, addresses: NodeAddresses): Pro
   await writeAtomic(join(dir, FILE), `${JSON.stringify(addresses, null, 2)}\n`, { sync: "data" });
 }
 
-/** Forgets the cluster: identity and addresses, manager's log, agent's journal, tasks' containers. What is the machine's stays. */
+/**
+ * Deletes all cluster state: the identity and addresses, the Raft log, the agent's journal and task containers.
+ * Node-local state stays.
+ */
 export async function forgetCluster(stateDir: string): Promise<void> {
   for (const folder of ["manager", "agent", "containers", "node"]) {
     await rm(join(stateDir, folder), { recursive: true, force: true });

@@ -1,4 +1,5 @@
-// What images, containers and volumes take of this machine's disk, told piece by piece: large volumes take their time.
+// Reports the disk usage of images, containers and volumes. Results are streamed, because large volumes are slow to
+// measure.
 
 import { containerUsage, volumeMessage } from "../../agent/index.ts";
 import { DiskUsageResponse, ImageUsage } from "../../proto/gen/local.ts";

@@ -1,5 +1,5 @@
-// The local socket's services. Local is this machine's; Control is passed on to the manager where this node is one. A node that
-// is none says so in Docker's words.
+// The gRPC services on the local socket. Local acts on this node. Control is forwarded to the node's manager, and fails
+// with Docker's error message if there is none.
 
 import { release } from "node:os";
 import { SwarmError } from "../../proto/base/errors.ts";
@@ -18,7 +18,7 @@ type Handler = (input: never, context: CallContext) => unknown;
 
 const LOCAL_ONLY = ["local"] as const;
 
-/** Every method of the service, for callers of the socket alone. */
+/** Restricts every method of the service to callers on the local socket. */
 export function localAccess<S extends object>(service: S): Access<S> {
   return Object.fromEntries(Object.keys(service).map((name) => [name, LOCAL_ONLY])) as unknown as Access<S>;
 }
@@ -69,14 +69,14 @@ export function localDoor(node: SwarmNode): Handlers<typeof LocalService> {
   };
 }
 
-/** The header, which comes first, and the bytes after it. */
+/** Splits a restore upload into its header and the backup data that follows. */
 async function openRestore(
   requests: AsyncIterable<RestoreUpload>,
 ): Promise<{ readonly header: RestoreHeader; readonly backup: AsyncIterable<Uint8Array> }> {
   const iterator = requests[Symbol.asyncIterator]();
   const first = await iterator.next();
   if (first.done === true || first.value.part?.$case !== "header")
-    throw new SwarmError("InvalidArgument", "a restore begins with its header");
+    throw new SwarmError("InvalidArgument", "a restore must start with a header");
   return { header: first.value.part.value, backup: chunksOf(iterator) };
 }
 
@@ -85,7 +85,7 @@ async function* chunksOf(iterator: AsyncIterator<RestoreUpload>): AsyncGenerator
     for (let next = await iterator.next(); next.done !== true; next = await iterator.next()) {
       const { part } = next.value;
       if (part?.$case !== "chunk")
-        throw new SwarmError("InvalidArgument", "a restore has one header; pieces follow it");
+        throw new SwarmError("InvalidArgument", "a restore must have one header, followed only by chunks");
       yield part.value;
     }
   } finally {

@@ -1,10 +1,11 @@
-// Whether this machine's disk is nearly full. Managers are told of each change by a new session, so it does not change back and forth.
+// Detects whether the disk is nearly full. Each change opens a new session with the managers, so two thresholds prevent
+// flapping.
 
 import type { StatsFs } from "node:fs";
 
-/** Images are cleaned away before, where any can go. */
+/** Image garbage collection starts earlier, if there are images to remove. */
 const FULL_PERCENT = 90;
-/** What has become nearly full is so until there is room again. */
+/** The disk counts as nearly full until usage drops below this. */
 const ROOM_PERCENT = 85;
 
 type Counts = Pick<StatsFs, "bavail" | "bfree" | "blocks" | "ffree" | "files">;
@@ -19,7 +20,7 @@ export class Fullness {
 
   async look(): Promise<boolean> {
     const { bavail, bfree, blocks, ffree, files } = await this.#measure();
-    // Space as df counts it. A file system without a limit on inodes reports 0 of 0.
+    // Computes space as df does. A file system without an inode limit reports 0 of 0.
     const space = (100 * (blocks - bfree)) / Math.max(1, blocks - bfree + bavail);
     const usedPercent = Math.max(space, (100 * (files - ffree)) / Math.max(1, files));
     this.#isNearlyFull = usedPercent >= (this.#isNearlyFull ? ROOM_PERCENT : FULL_PERCENT);

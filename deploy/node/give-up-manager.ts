@@ -1,5 +1,5 @@
-// Telling the cluster that a node which got a manager's certificate will be no manager after all: nothing is left of it, and nobody
-// waits for it.
+// Tells the cluster that a node with a manager certificate failed to join, so the cluster removes it and stops waiting
+// for it.
 
 import type { NodeIdentity } from "../../agent/index.ts";
 import { RaftMembershipService } from "../../proto/gen/raft.ts";
@@ -9,7 +9,7 @@ import { clientCredentials } from "../../proto/rpc/tls.ts";
 
 const ANSWER_MS_MAX = 3_000;
 
-/** Asks the first of the managers (host:port), which passes it on. */
+/** Calls the first manager (host:port), which forwards the request. */
 export async function giveUpManager(identity: NodeIdentity, managers: readonly string[]): Promise<void> {
   const [first] = managers;
   if (first === undefined) return;

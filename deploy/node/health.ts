@@ -1,4 +1,4 @@
-// Whether the daemon does its work, found out by asking its parts, and a line on what it does.
+// Checks that the daemon's components respond, and produces a one-line status.
 
 import { createClient } from "../../proto/rpc/call.ts";
 import { unixChannel } from "../../proto/rpc/channel.ts";
@@ -6,7 +6,7 @@ import { LocalService } from "../../proto/gen/local.ts";
 import type { Machine } from "./machine.ts";
 import type { Membership } from "./membership.ts";
 
-/** Settles when the daemon has answered a call at its own socket, as it would answer the command. */
+/** Resolves once the daemon has answered a call on its own socket, as it would for the CLI. */
 export async function answersAt(socket: string, signal: AbortSignal): Promise<void> {
   const channel = unixChannel(socket);
   try {
@@ -16,10 +16,10 @@ export async function answersAt(socket: string, signal: AbortSignal): Promise<vo
   }
 }
 
-/** Settles when the threads for files and for the network have answered. */
+/** Resolves once the file and network threads have responded. */
 export async function healthOf(machine: Machine, membership: Membership | undefined): Promise<string> {
   await machine.describe();
-  if (membership === undefined) return "In no cluster";
+  if (membership === undefined) return "Not in a cluster";
   const { agent, manager } = membership;
   const isLeader = manager?.status().members.some((member) => member.isSelf && member.isLeader) === true;
   const role = manager === undefined ? "Worker" : isLeader ? "Manager and leader" : "Manager";

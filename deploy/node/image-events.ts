@@ -1,4 +1,4 @@
-// Tells the listeners for events what people do with images, whether they come by the command or by Docker's API.
+// Publishes events for image operations, whether they come from the CLI or the Docker API.
 
 import type { EventBus, ImageHandlers } from "../../agent/index.ts";
 import type { ImageProgress } from "../../proto/gen/local.ts";

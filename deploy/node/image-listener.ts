@@ -1,4 +1,5 @@
-// Where other nodes of the cluster get images from this one. It goes with the membership; a node whose port is taken takes part in all else.
+// Serves images to other nodes while this node is in a cluster. If the port is in use, the rest of the node still
+// works.
 
 import type { ImagePeers, NodeIdentity } from "../../agent/index.ts";
 import { errorText, isSwarmError } from "../../proto/base/errors.ts";
@@ -15,15 +16,15 @@ import type { Surroundings } from "./machine.ts";
 export interface ImageListenerOptions extends Surroundings {
   readonly identity: NodeIdentity;
   readonly peers: ImagePeers;
-  /** host:port of this node's other listener: the same host. */
+  /** The host:port of the cluster listener. Images are served on the same host. */
   readonly listenAddr: string;
 }
 
 const CLOSE_GRACE_MS = 200;
-/** What may be on its way unread: the usual 64 KiB cost twice the work, and slow down where nodes are far apart. */
+/** The default window of 64 KiB costs twice the work and limits throughput on high-latency links. */
 const BULK = { "grpc-node.flow_control_window": 1_048_576 } as const;
 
-/** From now on images go from node to node, until the answer is called. */
+/** Starts image transfers between nodes, and returns a function that stops them. */
 export async function openImageListener(options: ImageListenerOptions): Promise<() => Promise<void>> {
   const { identity, listenAddr, logger, options: flags, peers } = options;
   const { imagePort: port } = flags;
@@ -43,9 +44,9 @@ export async function openImageListener(options: ImageListenerOptions): Promise<
     peers.news.gate = { port, problem: "" };
   } catch (error) {
     if (!isSwarmError(error)) throw error;
-    const problem = `it cannot listen on port ${port}/tcp (${errorText(error.cause ?? error)}); free it and start tsswarmd anew, or give it another --image-port`;
+    const problem = `it cannot listen on port ${port}/tcp (${errorText(error.cause ?? error)}); free the port and restart tsswarmd, or choose another --image-port`;
     peers.news.gate = { port: 0, problem };
-    logger.warn("this node gives no images to others", { problem });
+    logger.warn("cannot serve images to other nodes", { problem });
   }
   return async () => {
     leave();

@@ -1,4 +1,4 @@
-// What `tsswarm info` is told: this machine, its place in the cluster, and on managers the group as this one sees it.
+// Collects the data for `tsswarm info`: the host, its cluster membership and, on a manager, its view of the Raft group.
 
 import { openCgroups } from "../../native/index.ts";
 import { withDeadline } from "../../proto/base/abort.ts";
@@ -11,7 +11,7 @@ import { splitHostPort } from "./addresses.ts";
 import type { Machine } from "./machine.ts";
 import type { Membership } from "./membership.ts";
 
-/** A cluster without a leader says so after a few seconds; whoever asks for the node's state waits no longer. */
+/** Limits the wait when the cluster has no leader. */
 const NODES_MS = 5_000;
 
 export async function nodeInfo(node: {
@@ -19,7 +19,7 @@ export async function nodeInfo(node: {
   readonly clock: Clock;
   readonly stateDir: string;
   readonly membership: Membership | undefined;
-  /** Why the node is not the member that it should be; empty: it is. */
+  /** Why the node could not resume its membership. Empty if there is no problem. */
   readonly damage: string;
 }): Promise<InfoResponse> {
   const { clock, damage, machine, membership, stateDir } = node;
@@ -76,12 +76,12 @@ export async function nodeInfo(node: {
   };
 }
 
-/** Nodes of the cluster, 0 on workers; a sentence where the cluster does not answer. */
+/** Returns the number of nodes (0 on a worker), or an error message if the cluster does not respond. */
 async function countNodes(membership: Membership, clock: Clock): Promise<number | string> {
   const { manager } = membership;
   if (manager === undefined) return 0;
   try {
-    const options = { clock, ms: NODES_MS, what: "asking the leader for the nodes" };
+    const options = { clock, ms: NODES_MS, what: "fetching the nodes from the leader" };
     const caller = { kind: "local" } as const;
     const { nodes } = await withDeadline(options, (signal) =>
       gather(manager.control.listNodes({ filters: [] }, { caller, signal })),

@@ -1,4 +1,4 @@
-// What a person is told who makes a manager leave without --force, in Docker's words: what it would cost the cluster. Pure.
+// Docker's warning about the consequences when a manager tries to leave without --force. Pure.
 
 import type { ManagerState } from "../../manager/index.ts";
 
@@ -7,7 +7,7 @@ const LAST = "Removing the last manager erases all current state of the swarm. U
 const END =
   "The only way to restore a swarm that has lost consensus is to reinitialize it with `--force-new-cluster`. Use `--force` to suppress this message.";
 
-/** The counts are of managers that count for the quorum, this one included. */
+/** The counts cover voting managers, including this one. */
 export function leaveWarning(state: Pick<ManagerState, "leader" | "members">): string {
   const voters = state.members.filter((member) => !member.isLearner);
   const reachable = voters.filter((member) => member.isReachable || member.isSelf).length;

@@ -16,7 +16,7 @@ import { Fullness } from "./fullness.ts";
 import type { DaemonOptions } from "./options.ts";
 import { registryOptions } from "./registry-settings.ts";
 
-/** It may ask whatever keeps the passwords of its machine. */
+/** A credential helper may have to query an external password store. */
 const CREDENTIAL_HELPER_MS = 10_000;
 
 export interface Surroundings {
@@ -61,14 +61,14 @@ function daemonPorts(options: DaemonOptions): readonly OwnPort[] {
   const ports = options.api.ports.map(({ port }): OwnPort => ({
     port,
     protocol: "tcp",
-    use: "Docker's API is served there",
+    use: "the Docker API is served there",
   }));
   if (options.metricsAddr !== undefined)
     ports.push({ port: options.metricsAddr.port, protocol: "tcp", use: "metrics are served there", yields: true });
   return ports;
 }
 
-/** What root of this machine has logged in with. */
+/** Returns the credentials that root has stored on this host. */
 async function ownLogins(registry: string, logger: Logger, signal: AbortSignal): Promise<readonly RegistryLogin[]> {
   try {
     const login = await loginFor(registry, { env: process.env, signal, helperMs: CREDENTIAL_HELPER_MS });
@@ -76,8 +76,11 @@ async function ownLogins(registry: string, logger: Logger, signal: AbortSignal):
   } catch (error) {
     signal.throwIfAborted();
     if (!isSwarmError(error)) throw error;
-    // Much can be had without a login.
-    logger.warn("images are pulled without this machine's own login", { registry, reason: error.message });
+    // Public images can still be pulled.
+    logger.warn("failed to read this host's registry credentials; pulling without them", {
+      registry,
+      reason: error.message,
+    });
     return [];
   }
 }

@@ -1,4 +1,5 @@
-// The daemon `tsswarmd`: claims its folder and socket, opens the machine, serves the local socket, and ends in order on TERM.
+// The `tsswarmd` entry point. Locks the state directory, opens the components, serves the sockets, and shuts down in
+// order on SIGTERM.
 
 import { chmod } from "node:fs/promises";
 import { CommanderError } from "commander";
@@ -23,7 +24,7 @@ import { claimStateLevel } from "./state-level.ts";
 import { type DaemonOptions, parseDaemonOptions } from "./options.ts";
 import { reportTo, takeSupervisor } from "./supervisor.ts";
 
-/** Time for local calls to end by themselves. */
+/** Time for local calls to finish on shutdown. */
 const CLOSE_GRACE_MS = 1_000;
 
 async function serve(options: DaemonOptions): Promise<void> {
@@ -61,7 +62,7 @@ async function serve(options: DaemonOptions): Promise<void> {
     ...surroundings,
     machine,
     onFailure: (error) => {
-      logger.error("a part of the daemon has failed; it ends, and what is started again recovers", {
+      logger.error("a daemon component failed; exiting so that a restart can recover", {
         error: errorText(error),
         stack: error instanceof Error ? (error.stack ?? "") : "",
       });
@@ -89,7 +90,7 @@ async function serve(options: DaemonOptions): Promise<void> {
   };
   if (supervisor === undefined) await aborted(stopping.signal);
   else await reportTo(supervisor, { ...surroundings, send: sendNotice, health }, stopping.signal);
-  logger.info("stopping; containers run on");
+  logger.info("stopping; containers keep running");
   await machine.endBuilds();
   await serving;
   await server.close(CLOSE_GRACE_MS);

@@ -1,5 +1,5 @@
-// The manager of this node while it is one: the part that manages and the listener for other nodes, opened and closed together.
-// When this node is a manager is membership.ts's; the code of a manager is loaded here first, so that workers stay small.
+// Opens and closes this node's manager together with its cluster listener. membership.ts decides when. The manager's
+// code is loaded lazily here, so workers use less memory.
 
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
@@ -21,10 +21,10 @@ export interface ManagerPartOptions extends Surroundings {
   readonly addresses: NodeAddresses;
 }
 
-/** Time for calls to end by themselves when the listener closes. */
+/** Time for calls to finish when the listener closes. */
 const CLOSE_GRACE_MS = 500;
 
-/** Longest wait for another manager to lead before this one closes; an election takes about as long. */
+/** Timeout for transferring leadership before closing. An election takes about as long. */
 const HAND_OVER_MS = 2_000;
 
 export class ManagerPart {
@@ -43,7 +43,7 @@ export class ManagerPart {
     };
   }
 
-  /** Opens the listener for a manager that is open. On failure the manager is closed. */
+  /** Opens the listener for an open manager. Closes the manager on failure. */
   static async over(options: ManagerPartOptions, manager: GroupManager): Promise<ManagerPart> {
     const listener = createListener(options);
     try {
@@ -57,7 +57,7 @@ export class ManagerPart {
     }
   }
 
-  /** Becomes a member of the group that the managers at host:port form; they try this node's listener first. */
+  /** Joins the Raft group of the given managers (host:port). They probe this node's listener first. */
   static async join(
     options: ManagerPartOptions,
     contacts: readonly string[],
@@ -82,31 +82,31 @@ export class ManagerPart {
     }
   }
 
-  /** Manages from now on. `onFailure` hears of a failure that the daemon cannot go on after. */
+  /** Starts the manager. `onFailure` is called for a failure that is fatal to the daemon. */
   run(onFailure: (error: unknown) => void): void {
     this.#group.spawn((signal) => this.manager.run(signal));
     this.#group.join().catch(onFailure);
   }
 
-  /** Ends calls and loops, and lets the log go. Another manager leads first, where one can. */
+  /** Transfers leadership if possible, stops calls and loops, and closes the log. */
   async close(): Promise<void> {
     await this.manager.handOver(AbortSignal.timeout(HAND_OVER_MS));
     this.#group.stop();
     this.#forget();
     await this.#server.close(CLOSE_GRACE_MS);
-    // A failure was told when it happened.
+    // Any failure was already reported through onFailure.
     await this.#group.join().catch(() => undefined);
     await this.manager.close();
   }
 }
 
-/** The manager's code, where there is a manager. */
+/** Loads the manager's code on demand. */
 export async function loadManagers(): Promise<GroupManagers> {
   const { Manager } = await import("../../manager/index.ts");
   return Manager;
 }
 
-/** `identity` is asked at each connection: it may not be there yet, and is renewed. */
+/** `identity` is called for each connection, because the identity may not exist yet and gets renewed. */
 export function managerOptions(
   options: Omit<ManagerPartOptions, "identity">,
   identity: () => NodeIdentity,
@@ -127,7 +127,7 @@ export function managerOptions(
   };
 }
 
-/** Nothing of a manager is left in the state folder. Its log must be closed. */
+/** Deletes the manager's state. Its log must be closed. */
 export async function forgetManager(stateDir: string): Promise<void> {
   await rm(join(stateDir, "manager"), { recursive: true, force: true });
 }
@@ -136,7 +136,7 @@ interface Listener {
   readonly server: RpcServer;
   readonly identity: NodeIdentity;
   listen(): Promise<void>;
-  /** Renewals concern it no more. */
+  /** Unsubscribes from certificate renewals. */
   forget(): void;
 }
 

@@ -1,5 +1,6 @@
-// A node's life in one cluster: its identity, its agent, and the manager while its certificate is a manager's. Opened when the
-// node joins or the daemon starts as a member; closed when it leaves or the daemon stops. A changed role changes nothing for tasks.
+// A node's membership in one cluster: its identity, its agent and, while it has a manager certificate, its manager. It
+// opens on join or when the daemon starts as a member, and closes on leave or shutdown. Role changes do not affect
+// tasks.
 
 import { hostname } from "node:os";
 import { join } from "node:path";
@@ -28,13 +29,13 @@ export interface MembershipOptions extends Surroundings {
   readonly machine: Machine;
   readonly identity: NodeIdentity;
   readonly addresses: NodeAddresses;
-  /** Open on the node that is a manager already. */
+  /** Set if the node is already a manager. */
   readonly part: ManagerPart | undefined;
-  /** The daemon cannot go on: a part of it has failed. */
+  /** Called when a component fails and the daemon cannot continue. */
   readonly onFailure: (error: unknown) => void;
 }
 
-/** Between two tries to be the manager that the certificate says. */
+/** Backoff between attempts to start the manager. */
 const RETRY_FIRST_MS = 1_000;
 const RETRY_MAX_MS = 30_000;
 
@@ -44,14 +45,14 @@ export class Membership {
   readonly #figures: NodeFigures;
   readonly #options: MembershipOptions;
   readonly #group: Group = new Group(new AbortController().signal);
-  /** Raised when the certificate was renewed or the group has removed this manager. */
+  /** Raised when the certificate is renewed or this manager is removed from the Raft group. */
   readonly #news: Notice = new Notice();
   #addresses: NodeAddresses;
   #part: ManagerPart | undefined;
-  /** The manager part is begun and ended by one at a time. */
+  /** Serializes starting and stopping the manager. */
   #turn: Promise<void> = Promise.resolve();
   #problem = "";
-  /** Ends the giving of images to other nodes. */
+  /** Stops serving images to other nodes. */
   #closeImages: () => Promise<void> = () => Promise.resolve();
 
   private constructor(options: MembershipOptions) {
@@ -101,7 +102,7 @@ export class Membership {
     if (part !== undefined) this.#take(part);
   }
 
-  /** Starts everything. The agent's own tasks run on whether or not a manager answers. On failure the manager part is closed. */
+  /** Starts all components. Tasks keep running whether or not a manager responds. Closes the manager on failure. */
   static async open(options: MembershipOptions, signal: AbortSignal): Promise<Membership> {
     try {
       await options.machine.clusterNetworks.start(signal);
@@ -121,7 +122,7 @@ export class Membership {
     return membership;
   }
 
-  /** The manager on this node is reached without the network: its address may be out of date, or a router's. */
+  /** Dials the local manager at its listen address, because the advertised one may be stale or belong to a router. */
   readonly #dial = (address: string, security: ClientSecurity): RpcChannel => {
     const { advertiseAddr, listenAddr } = this.#addresses;
     return tlsChannel(
@@ -134,17 +135,17 @@ export class Membership {
     return this.#addresses;
   }
 
-  /** Undefined while this node is no manager. */
+  /** Undefined while this node is not a manager. */
   get manager(): GroupManager | undefined {
     return this.#part?.manager;
   }
 
-  /** Why this node is not what its certificate says, as a sentence; empty when it is. */
+  /** Why this node's role differs from its certificate's. Empty if they match. */
   get problem(): string {
     return this.#problem;
   }
 
-  /** The manager on this node becomes the only one of the cluster, with all that its log holds. */
+  /** Makes this node's manager the cluster's only one, keeping all the state in its log. */
   async forceNewCluster(addresses: NodeAddresses, signal: AbortSignal): Promise<void> {
     await this.#exclusively(async () => {
       await this.#part?.close();
@@ -159,13 +160,13 @@ export class Membership {
         );
         this.#take(await ManagerPart.over(options, manager));
       } finally {
-        // Where it failed, what is on disk is tried again.
+        // After a failure, this retries opening the state on disk.
         this.#news.raise();
       }
     });
   }
 
-  /** Ends calls, sessions and loops; containers run on. */
+  /** Stops calls, sessions and loops. Containers keep running. */
   async close(): Promise<void> {
     this.#group.stop();
     await this.#closeImages();
@@ -173,7 +174,7 @@ export class Membership {
       await this.#part?.close();
       this.#part = undefined;
     });
-    // A failure was told when it happened.
+    // Any failure was already reported through onFailure.
     await this.#group.join().catch(() => undefined);
   }
 
@@ -183,7 +184,7 @@ export class Membership {
     const issuer: typeof others = (csrPem, signal) => {
       const { manager } = this;
       const hasExpired = this.#options.clock.now() >= identity.facts.expiresAtMs;
-      // Nobody takes this node for one of the cluster any more, and the other managers may be as badly off.
+      // No peer accepts an expired certificate, and the other managers' certificates may have expired too.
       return hasExpired && manager !== undefined ? manager.certifySelf(csrPem) : others(csrPem, signal);
     };
     const unsubscribe = identity.onChange(() => this.#news.raise());
@@ -195,14 +196,14 @@ export class Membership {
     this.#group.join().catch((error: unknown) => this.#options.onFailure(error));
   }
 
-  /** Where certificates are asked for: first where somebody has just answered. */
+  /** The managers to request certificates from, starting with the connected one. */
   #issuers(): readonly string[] {
     const { connection, managers } = this.agent;
     const own = this.#part === undefined ? [] : [this.#addresses.advertiseAddr];
     return [...new Set([...(connection.kind === "connected" ? [connection.manager] : []), ...own, ...managers])];
   }
 
-  /** Begins and ends the manager part as the certificate and the group say, until the signal aborts. */
+  /** Starts and stops the manager to match the certificate and the Raft membership, until the signal aborts. */
   async #followRole(signal: AbortSignal): Promise<void> {
     const { clock, logger, options, random } = this.#options;
     const backoff = new Backoff({ firstMs: RETRY_FIRST_MS, maxMs: RETRY_MAX_MS, random });
@@ -214,8 +215,8 @@ export class Membership {
       } catch (error) {
         signal.throwIfAborted();
         if (error instanceof AssertionError) throw error;
-        this.#problem = `this node cannot be the manager that it is to be: ${errorText(error)}`;
-        logger.warn("this node cannot become a manager yet; trying again", { error: errorText(error) });
+        this.#problem = `this node cannot become a manager: ${errorText(error)}`;
+        logger.warn("this node cannot become a manager yet; retrying", { error: errorText(error) });
       }
       if (this.#problem === "") backoff.reset();
       else retryMs = backoff.nextMs();
@@ -228,7 +229,7 @@ export class Membership {
     }
   }
 
-  /** Makes the manager part what it must be; answers what is not as it should be, or an empty text. */
+  /** Starts or stops the manager as needed. Returns the remaining problem, or an empty string. */
   async #settleRole(signal: AbortSignal): Promise<string> {
     signal.throwIfAborted();
     const { role } = this.identity.facts;
@@ -239,13 +240,15 @@ export class Membership {
       await this.#part.close();
       this.#part = undefined;
       await forgetManager(options.stateDir);
-      logger.warn("this node is no manager any more: it was demoted or taken out of the group; its containers run on");
+      logger.warn(
+        "this node is no longer a manager (demoted or removed from the Raft group); its containers keep running",
+      );
       if (role === "worker") return "";
-      return "this node was taken out of the group of managers; it becomes a worker as soon as a manager gives it a worker's certificate";
+      return "this node was removed from the Raft group; it becomes a worker as soon as a manager issues it a worker certificate";
     }
     if (role === "worker") return "";
     this.#take(await this.#becomeManager(signal));
-    logger.info("this node is a manager now");
+    logger.info("this node is now a manager");
     return "";
   }
 
@@ -254,7 +257,7 @@ export class Membership {
     const options = { ...this.#options, addresses: this.#addresses };
     const child = childOf(signal);
     const unsubscribe = identity.onChange(() => {
-      if (identity.facts.role === "worker") child.abort(new Error("this node is to be a worker again"));
+      if (identity.facts.role === "worker") child.abort(new Error("this node was demoted to a worker"));
     });
     try {
       const managers = await loadManagers();
@@ -274,7 +277,7 @@ export class Membership {
   #take(part: ManagerPart): void {
     this.#part = part;
     const { removed } = part.manager;
-    // A log that says so itself has said it before anybody listened.
+    // A removal recorded in the log is signaled before a listener can be added.
     if (removed.aborted) this.#news.raise();
     else removed.addEventListener("abort", () => this.#news.raise(), { once: true });
     part.run((error) => this.#options.onFailure(error));

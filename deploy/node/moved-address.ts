@@ -1,5 +1,5 @@
-// The address of a machine may be another after a restart (DHCP). What this node told the cluster is compared with what the machine has
-// now, and found anew where it was found by the daemon in the first place. Pure.
+// Handles a host address that changed across a restart (DHCP). Compares the advertised address with the current ones,
+// and detects it again if the daemon chose it originally. Pure.
 
 import { isIP } from "node:net";
 import { errorText } from "../../proto/base/errors.ts";
@@ -7,7 +7,7 @@ import { isInRange, parseIpRange } from "../../proto/base/ip.ts";
 import { type HostAddress, chooseAdvertiseAddr, describe, joinHostPort, splitHostPort } from "./addresses.ts";
 import type { NodeAddresses } from "./config.ts";
 
-/** An address with the network that it is in, "10.0.0.5/24". */
+/** An address with its prefix length, such as "10.0.0.5/24". */
 export interface HostNetwork extends HostAddress {
   readonly cidr: string;
 }
@@ -15,10 +15,10 @@ export interface HostNetwork extends HostAddress {
 export type Followed =
   | { readonly kind: "same" }
   | { readonly kind: "moved"; readonly addresses: NodeAddresses }
-  /** It is not this machine's, and may be right all the same: that of a router before it. */
+  /** The address is not local, but may still be correct, such as that of a NAT router. */
   | { readonly kind: "foreign"; readonly advice: string };
 
-/** `flag`: --advertise-addr of the daemon; empty: none. */
+/** `flag` is the daemon's --advertise-addr, or empty. */
 export function followAddress(
   known: NodeAddresses,
   machine: { readonly flag: string; readonly addresses: readonly HostNetwork[] },
@@ -40,7 +40,7 @@ export function followAddress(
   } catch (error) {
     return { kind: "foreign", advice: `${foreign(known, addresses).advice} (${errorText(error)})` };
   }
-  // An address of a network that this machine is in itself is no router's: the machine had it.
+  // An address in one of this host's own subnets is taken to be its former address, not a router's.
   const here = addresses.filter(({ cidr }) => {
     const range = parseIpRange(cidr);
     return range !== undefined && isInRange(host, range);
@@ -53,6 +53,6 @@ export function followAddress(
 function foreign(known: NodeAddresses, addresses: readonly HostAddress[]): Followed & { readonly kind: "foreign" } {
   return {
     kind: "foreign",
-    advice: `the advertised address ${known.advertiseAddr} is none of this machine's, which has ${describe(addresses)}: where it is out of date, other nodes cannot reach this one; start the daemon with --advertise-addr ADDRESS then`,
+    advice: `the advertised address ${known.advertiseAddr} is not an address of this host, which has ${describe(addresses)}: if it is out of date, other nodes cannot reach this one; in that case start the daemon with --advertise-addr ADDRESS`,
   };
 }

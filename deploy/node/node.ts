@@ -1,4 +1,5 @@
-// This machine as a node: alone, or a member of one cluster. The local socket's calls end here.
+// The node, either standalone or a member of one cluster. Implements init, join, leave and restore for the local
+// socket.
 
 import { existsSync } from "node:fs";
 import { hostname } from "node:os";
@@ -53,21 +54,21 @@ import { NOTHING_WANTED, currentAddresses, newAddresses } from "./own-addresses.
 
 export interface SwarmNodeOptions extends Surroundings {
   readonly machine: Machine;
-  /** A part that must run has failed: the daemon ends and is started again. */
+  /** Called when a required component fails. The daemon exits so that it can be restarted. */
   readonly onFailure: (error: unknown) => void;
 }
 
-/** How long `swarm join` waits for the first session; the join itself is done by then. */
+/** How long `swarm join` waits for the first session. The join itself has already succeeded. */
 const FIRST_SESSION_MS = 10_000;
-/** How long the daemon's first answers wait for its tasks' containers, which a list would lack. */
+/** How long startup waits for task containers to be adopted, so that the first listings include them. */
 const ADOPTION_MS = 3_000;
 const POLL_MS = 20;
-/** For the tasks of a node that leaves to stop. */
+/** Timeout for stopping tasks when the node leaves. */
 const LEAVE_MS = 60_000;
-/** For the other managers to let a manager go. */
+/** Timeout for leaving the Raft group. */
 const LEAVE_GROUP_MS = 15_000;
 
-/** Does a node that no manager of its cluster answers join that same cluster? */
+/** Reports whether a node that cannot reach any manager is joining its own cluster again. */
 function isLost({ agent, identity }: Membership, token: string): boolean {
   if (agent.connection.kind === "connected") return false;
   return parseJoinToken(token).caDigest === certificateDigest(identity.tls.caPem);
@@ -79,7 +80,7 @@ export class SwarmNode {
   readonly #options: SwarmNodeOptions;
   #membership: Membership | undefined;
   #busy = false;
-  /** Why this node cannot be the member that its state folder says, as a sentence; empty when it can. */
+  /** Why this node could not resume the membership in its state directory. Empty if there is no problem. */
   #damage = "";
 
   constructor(options: SwarmNodeOptions) {
@@ -91,8 +92,8 @@ export class SwarmNode {
   }
 
   /**
-   * Goes on as the member that the state folder says this node is. Where that cannot be, the daemon serves all the same: it says why, and
-   * takes the `swarm leave --force` that helps.
+   * Resumes the membership in the state directory. If that fails, the daemon still serves requests, so it can report
+   * the error and accept `swarm leave --force`.
    */
   async start(signal: AbortSignal): Promise<void> {
     await this.#endStrays(signal);
@@ -101,7 +102,7 @@ export class SwarmNode {
     } catch (error) {
       if (!isSwarmError(error, "FailedPrecondition")) throw error;
       this.#damage = error.message;
-      this.#options.logger.error("this node cannot take part in its cluster", { error: error.message });
+      this.#options.logger.error("this node cannot rejoin its cluster", { error: error.message });
     }
   }
 
@@ -109,7 +110,7 @@ export class SwarmNode {
     const { logger } = this.#options;
     const identity = await NodeIdentity.load(this.#identityOptions());
     if (identity === undefined) {
-      logger.info("this node is in no cluster; `tsswarm swarm init` or `tsswarm swarm join` changes that");
+      logger.info("this node is not in a cluster; run `tsswarm swarm init` or `tsswarm swarm join`");
       return;
     }
     const addresses = await currentAddresses(this.#nodeDir, this.#options);
@@ -123,7 +124,7 @@ export class SwarmNode {
         managerOptions(options, () => identity),
         signal,
       );
-      // One that crashed while it joined has no log yet, and goes on joining.
+      // A manager that crashed while joining has no log yet, and resumes the join.
       if (manager !== undefined) part = await ManagerPart.over({ ...options, identity }, manager);
     }
     await this.#open(identity, { addresses, part }, signal);
@@ -134,13 +135,13 @@ export class SwarmNode {
     return diskUsage(this.#options.machine, signal);
   }
 
-  /** Stops; containers run on. */
+  /** Containers keep running. */
   async close(): Promise<void> {
     await this.#membership?.close();
     this.#membership = undefined;
   }
 
-  /** Throws FailedPrecondition on a node that is no manager. */
+  /** Throws FailedPrecondition on a node that is not a manager. */
   control(): ClusterControl {
     return this.manager().control;
   }
@@ -154,7 +155,7 @@ export class SwarmNode {
     return this.#membership.manager === undefined ? "worker" : "manager";
   }
 
-  /** Throws FailedPrecondition on a node that is no manager. */
+  /** Throws FailedPrecondition on a node that is not a manager. */
   manager(): GroupManager {
     const manager = this.#membership?.manager;
     if (this.#damage !== "") throw new SwarmError("FailedPrecondition", this.#damage);
@@ -181,7 +182,7 @@ export class SwarmNode {
     });
   }
 
-  /** Makes this machine the one manager of a cluster with the state of a backup. */
+  /** Creates a single-manager cluster from a backup. */
   restore(
     request: { readonly header: RestoreHeader; readonly backup: AsyncIterable<Uint8Array> },
     signal: AbortSignal,
@@ -237,7 +238,7 @@ export class SwarmNode {
     });
   }
 
-  /** Stops this node's tasks and forgets the cluster. */
+  /** Stops this node's tasks and deletes its cluster state. */
   leave(request: { readonly force: boolean }, signal: AbortSignal): Promise<void> {
     return this.#alone(async () => {
       const membership = this.#membership;
@@ -253,7 +254,7 @@ export class SwarmNode {
       const until = AbortSignal.any([signal, AbortSignal.timeout(LEAVE_MS)]);
       await membership?.agent.leave(until).catch((error: unknown) => {
         if (!request.force) throw error;
-        logger.error("not every task could be stopped", { error: errorText(error) });
+        logger.error("failed to stop some tasks", { error: errorText(error) });
       });
       await this.close();
       await machine.clusterNetworks.stop({ remove: true }, until);
@@ -261,14 +262,14 @@ export class SwarmNode {
       await machine.archive.close();
       machine.archive.use(undefined);
       await forgetCluster(options.stateDir);
-      // Of a node that could not start there were no tasks to stop.
+      // A node that failed to start has no agent to stop its tasks.
       await this.#endStrays(signal);
       this.#damage = "";
       logger.info("this node has left its cluster");
     });
   }
 
-  /** Settles when this node's parts have answered, with a line on what it does. */
+  /** Resolves with a one-line status once the node's components have responded. */
   health(): Promise<string> {
     return healthOf(this.#options.machine, this.#membership);
   }
@@ -279,7 +280,9 @@ export class SwarmNode {
     return nodeInfo({ machine, clock, stateDir, membership: this.#membership, damage: this.#damage });
   }
 
-  /** A new group with this node as its one manager: what `begin` makes, this node's certificate with it. */
+  /**
+   * Bootstraps a Raft group with this node as its only manager. `begin` creates the group and this node's certificate.
+   */
   async #found(
     addresses: NodeAddresses,
     signal: AbortSignal,
@@ -292,7 +295,7 @@ export class SwarmNode {
     let identity: NodeIdentity | undefined;
     let founded: { readonly manager: GroupManager; readonly made: Bootstrapped } | undefined;
     const ownIdentity = (): NodeIdentity => {
-      assert(identity !== undefined, "nobody is dialled before this node has its certificate");
+      assert(identity !== undefined, "no peer is dialed before this node has its certificate");
       return identity;
     };
     const options = { ...this.#options, addresses };
@@ -311,7 +314,7 @@ export class SwarmNode {
       throw error;
     }
     try {
-      assert(founded !== undefined, "the certificate came with the group");
+      assert(founded !== undefined, "the certificate is issued when the group is created");
       const part = await ManagerPart.over({ ...options, identity }, founded.manager);
       await this.#untilSession(await this.#open(identity, { addresses, part }, signal), signal);
       return founded.made;
@@ -326,7 +329,7 @@ export class SwarmNode {
     if (membership?.manager === undefined) {
       throw new SwarmError(
         "FailedPrecondition",
-        "--force-new-cluster makes a cluster of a manager that lost the others, and this node is no manager",
+        "this node is not a manager: --force-new-cluster recovers a cluster from a manager that has lost quorum",
       );
     }
     const { manager } = membership;
@@ -334,7 +337,7 @@ export class SwarmNode {
     if (members.some((member) => !member.isSelf && !member.isLearner) && (await manager.hasMajority(signal))) {
       throw new SwarmError(
         "FailedPrecondition",
-        `the other managers are there${leader === undefined ? "" : `, and ${leader.addr} leads`}: --force-new-cluster is for a manager that has lost the majority, and would make a second cluster; take managers out with \`tsswarm node demote\``,
+        `the other managers are reachable${leader === undefined ? "" : `, and ${leader.addr} is the leader`}: --force-new-cluster is for a manager that has lost quorum, and would create a second cluster; to remove managers, use \`tsswarm node demote\``,
       );
     }
     const addresses = newAddresses(this.#options.options, {
@@ -352,7 +355,10 @@ export class SwarmNode {
     return { nodeId, clusterId, joinTokenWorker, addr: addresses.advertiseAddr };
   }
 
-  /** The node has its manager's certificate. Where the group does not take it, the cluster is told that it will be no manager. */
+  /**
+   * The node already has a manager certificate. If joining the Raft group fails, this tells the cluster that it will
+   * not be a manager.
+   */
   async #joinGroup(
     identity: NodeIdentity,
     at: { readonly addresses: NodeAddresses; readonly remotes: readonly string[] },
@@ -363,28 +369,30 @@ export class SwarmNode {
       return await ManagerPart.join({ ...this.#options, identity, addresses }, remotes, signal);
     } catch (error) {
       await giveUpManager(identity, remotes).catch((failure: unknown) =>
-        this.#options.logger.warn("the cluster could not be told that this node gave up", {
+        this.#options.logger.warn("failed to notify the cluster of the aborted join", {
           error: errorText(failure),
         }),
       );
       throw new SwarmError(
         isSwarmError(error) ? error.code : "Internal",
-        `this node could not become a manager: ${errorText(error)}; the other managers must reach it at its --advertise-addr, and a port of a firewall may be closed`,
+        `this node could not become a manager: ${errorText(error)}; check that the other managers can reach its --advertise-addr and that no firewall blocks the port`,
         { cause: error },
       );
     }
   }
 
-  /** Takes this manager out of its group where the others can be asked, so that they do not count on it. */
+  /**
+   * Removes this manager from the Raft group, if the others are reachable, so that it no longer counts toward quorum.
+   */
   async #leaveGroup(manager: GroupManager, signal: AbortSignal): Promise<void> {
     const { clock, logger } = this.#options;
     if (manager.status().members.every((member) => member.isSelf)) return;
-    const bound = { clock, ms: LEAVE_GROUP_MS, what: "leaving the group of managers", parent: signal };
+    const bound = { clock, ms: LEAVE_GROUP_MS, what: "leaving the Raft group", parent: signal };
     try {
       await withDeadline(bound, (until) => manager.leave(until));
     } catch (error) {
       signal.throwIfAborted();
-      logger.warn("this manager leaves, but the group still counts it; demote it on another manager", {
+      logger.warn("this manager is leaving but is still a Raft member; demote it on another manager", {
         error: errorText(error),
       });
     }
@@ -400,7 +408,7 @@ export class SwarmNode {
     return membership;
   }
 
-  /** The managers have other addresses than this node knows: it goes on as the node that it is. */
+  /** Reconnects with the existing identity after the managers' addresses have changed. */
   async #findAgain(
     membership: Membership,
     { remoteAddrs }: SwarmJoinRequest,
@@ -415,16 +423,16 @@ export class SwarmNode {
       return { nodeId, role: role === "manager" ? NodeRole.MANAGER : NodeRole.WORKER };
     throw new SwarmError(
       "Unavailable",
-      `this node is part of that swarm already, and finds no manager at ${remoteAddrs.join(", ")}: ${connection.error}`,
+      `this node is already part of that swarm, but cannot reach a manager at ${remoteAddrs.join(", ")}: ${connection.error}`,
     );
   }
 
-  /** Back to where nothing was joined. */
+  /** Rolls back a failed init or join. */
   async #undo(): Promise<void> {
     const { logger, machine } = this.#options;
     await this.close();
     await machine.clusterNetworks.stop({ remove: true }, AbortSignal.timeout(LEAVE_MS)).catch((error: unknown) => {
-      logger.error("cannot take away the networks of a cluster that was not joined", { error: errorText(error) });
+      logger.error("failed to remove the cluster's networks after a failed join", { error: errorText(error) });
     });
     machine.archive.use(undefined);
     await forgetCluster(this.#options.options.stateDir);
@@ -434,7 +442,7 @@ export class SwarmNode {
     return this.#until(() => agent.connection.kind === "connected", FIRST_SESSION_MS, signal);
   }
 
-  /** Gives up without an error. */
+  /** Returns without an error on timeout. */
   async #until(isSo: () => boolean, msMax: number, signal: AbortSignal): Promise<void> {
     const { clock } = this.#options;
     const deadlineMs = clock.monotonicMs() + msMax;
@@ -468,15 +476,18 @@ export class SwarmNode {
     if (existsSync(join(this.#options.options.stateDir, "manager"))) {
       throw new SwarmError(
         "FailedPrecondition",
-        `${join(this.#options.options.stateDir, "manager")} holds the state of a cluster, but this node has no identity in it: restore the node folder, or forget the cluster with 'tsswarm swarm leave --force'`,
+        `${join(this.#options.options.stateDir, "manager")} holds the state of a cluster, but this node's identity is missing: restore the node directory, or discard the state with 'tsswarm swarm leave --force'`,
       );
     }
   }
 
-  /** One of init, join and leave at a time. */
+  /** Allows only one init, join or leave at a time. */
   async #alone<T>(body: () => Promise<T>): Promise<T> {
     if (this.#busy)
-      throw new SwarmError("FailedPrecondition", "another init, join or leave is under way on this node; wait for it");
+      throw new SwarmError(
+        "FailedPrecondition",
+        "another init, join or leave is in progress on this node; wait for it to finish",
+      );
     this.#busy = true;
     try {
       return await body();

@@ -20,92 +20,100 @@ export interface DaemonOptions {
   /** Path of the local socket. */
   readonly socket: string;
   readonly api: ApiOptions;
-  /** Undefined: none are served. */
+  /** Undefined if metrics are disabled. */
   readonly metricsAddr: MetricsAddr | undefined;
-  /** ADDRESS[:PORT] others reach this node at; empty: to be chosen. */
+  /** The ADDRESS[:PORT] at which other nodes reach this one. Empty to detect it. */
   readonly advertiseAddr: string;
   readonly listenAddr: string;
-  /** Where other nodes get images from this one; 0: nowhere. */
+  /** The port for serving images to other nodes, or 0 to disable it. */
   readonly imagePort: number;
   readonly cgroupParent: string;
   readonly labels: Readonly<Record<string, string>>;
-  /** Resources that only the operator knows. */
+  /** Resources declared by the operator. */
   readonly genericResources: readonly GenericResource[];
-  /** Of every container's processes, where its service says nothing. */
+  /** Apply to every container unless its service overrides them. */
   readonly defaultUlimits: readonly Ulimit[];
-  /** URLs, each with a slash at its end. */
+  /** URLs with a trailing slash. */
   readonly registryMirrors: readonly string[];
   /** host[:port] or CIDR. */
   readonly insecureRegistries: readonly string[];
-  /** How full the disk of the images may become before some go, and how full it is then; in percent. From 100: none goes. */
+  /**
+   * Image garbage collection starts at `fromPercent` disk usage and stops at `toPercent`. A `fromPercent` of 100
+   * disables it.
+   */
   readonly imageCleaning: { readonly fromPercent: number; readonly toPercent: number };
-  /** Undefined: a share of the disk. */
+  /** Undefined to use a share of the disk. */
   readonly buildCacheBytes: number | undefined;
   readonly logLevel: LogLevel;
 }
 
 const RUN_DIR = "/run/tsswarm";
 
-/** Reads a command line (without the program's name). Throws CommanderError or InvalidArgument. */
+/** Parses the arguments, without the program name. Throws CommanderError or InvalidArgument. */
 export function parseDaemonOptions(argv: readonly string[]): DaemonOptions {
   const command = new Command("tsswarmd")
-    .description("The daemon of a tsswarm node: runs its containers and, on managers, the cluster")
+    .description("The tsswarm daemon: runs a node's containers and, on a manager, manages the cluster")
     .version(versionLine("tsswarmd"), "-v, --version", "Print version information and quit")
-    .option("--state-dir <folder>", "Where state is kept", "/var/lib/tsswarm")
-    .option("--run-dir <folder>", "Where sockets live (short: their paths have at most 107 bytes)", RUN_DIR)
-    .option("--socket <path>", `Socket for the command (default ${RUN_DIR}/tsswarmd.sock)`)
-    .option("--listen-addr <address>", "Address for the other nodes (ADDRESS[:PORT])", "0.0.0.0:2377")
-    .option("--advertise-addr <address>", "Address the other nodes reach this one at (ADDRESS[:PORT] or INTERFACE)", "")
+    .option("--state-dir <directory>", "Root directory of persistent state", "/var/lib/tsswarm")
+    .option("--run-dir <directory>", "Directory for sockets (socket paths are limited to 107 bytes)", RUN_DIR)
+    .option("--socket <path>", `Unix socket for the tsswarm CLI (default ${RUN_DIR}/tsswarmd.sock)`)
+    .option("--listen-addr <address>", "Listen address for cluster traffic (ADDRESS[:PORT])", "0.0.0.0:2377")
+    .option("--advertise-addr <address>", "Address advertised to other nodes (ADDRESS[:PORT] or INTERFACE)", "")
     .option(
       "--image-port <port>",
-      `Port where other nodes get images from this one, 0 for none (default ${DEFAULTS.imagePort})`,
+      `Port for serving images to other nodes, 0 to disable (default ${DEFAULTS.imagePort})`,
       parsePort,
     )
-    .option("--metrics-addr <address>", `Address to serve metrics on (IP[:PORT], port ${METRICS_PORT}; default none)`)
-    .option("--cgroup-parent <path>", "Parent of the containers' cgroups", "/tsswarm")
+    .option(
+      "--metrics-addr <address>",
+      `Serve Prometheus metrics on this address (IP[:PORT], default port ${METRICS_PORT}; off unless set)`,
+    )
+    .option("--cgroup-parent <path>", "Set parent cgroup for all containers", "/tsswarm")
     .option(
       "--label <label>",
-      "Engine label of this node (key=value)",
+      "Set an engine label on this node (key=value)",
       (value: string, all: string[]) => [...all, value],
       [],
     )
     .option(
       "--node-generic-resource <resource>",
-      "Resource that tasks can reserve (gpu=4, or single ones by name: gpu=UUID1)",
+      "Advertise a resource that tasks can reserve (a count such as gpu=4, or a name such as gpu=UUID1)",
       (value: string, all: string[]) => [...all, value],
       [],
     )
     .option(
       "--default-ulimit <ulimit>",
-      "Default ulimit for containers (NAME=SOFT[:HARD]; nofile is 1024 and this daemon's hard limit unless given)",
+      "Default ulimit for containers (NAME=SOFT[:HARD]; nofile defaults to 1024 and the daemon's hard limit)",
       (value: string, all: string[]) => [...all, value],
       [],
     )
     .option(
       "--registry-mirror <url>",
-      "Preferred registry mirror of docker.io (https://mirror.example:5000)",
+      "Preferred registry mirror for docker.io (such as https://mirror.example:5000)",
       (value: string, all: string[]) => [...all, value],
       [],
     )
     .option(
       "--image-gc-high-threshold <percent>",
-      "Disk use from which on images that nothing needs are removed (100: never)",
+      "Disk usage at which image garbage collection starts (100 to disable)",
       "85",
     )
-    .option("--image-gc-low-threshold <percent>", "Disk use down to which they are removed", "80")
+    .option("--image-gc-low-threshold <percent>", "Disk usage at which image garbage collection stops", "80")
     .option(
       "--build-cache-size <bytes>",
-      "Most that the build cache keeps (20g; default a tenth of the disk)",
+      "Maximum size of the build cache (such as 20g; default 10% of the disk)",
       parseBytes,
     )
     .option(
       "--insecure-registry <registry>",
-      "Registry that may have a bad certificate or none (HOST[:PORT] or CIDR)",
+      "Allow plain HTTP or an unverified certificate for a registry (HOST[:PORT] or CIDR)",
       (value: string, all: string[]) => [...all, value],
       [],
     )
     .addOption(
-      new Option("--log-level <level>", "What is logged").choices(["debug", "info", "warn", "error"]).default("info"),
+      new Option("--log-level <level>", "Set the logging level")
+        .choices(["debug", "info", "warn", "error"])
+        .default("info"),
     )
     .exitOverride();
   addApiFlags(command).parse(argv, { from: "user" });
@@ -164,23 +172,23 @@ export function parseDaemonOptions(argv: readonly string[]): DaemonOptions {
 function parsePort(text: string): number {
   const port = /^\d{1,5}$/.test(text) ? Number(text) : NaN;
   if (port <= 65_535) return port;
-  throw new SwarmError("InvalidArgument", `invalid --image-port "${text}": it must be a port, or 0 for none`);
+  throw new SwarmError("InvalidArgument", `invalid --image-port "${text}": it must be a port, or 0 to disable`);
 }
 
 function cleaningOf(high: string, low: string): DaemonOptions["imageCleaning"] {
   const fromPercent = Number(high);
-  // Who only lowers the first need not think of the second.
+  // Capped, so that lowering only the high threshold works.
   const toPercent = Math.min(Number(low), fromPercent);
   if ([high, low].every((text) => /^[0-9]{1,3}$/.test(text)) && Number(low) <= 100 && fromPercent <= 100) {
     return { fromPercent, toPercent };
   }
   throw new SwarmError(
     "InvalidArgument",
-    "--image-gc-high-threshold and --image-gc-low-threshold are whole numbers from 0 to 100, such as 85 and 80",
+    "--image-gc-high-threshold and --image-gc-low-threshold must be integers from 0 to 100, such as 85 and 80",
   );
 }
 
-/** A later one of a name wins, as Docker has it. */
+/** If a name is repeated, the last value wins, as in Docker. */
 function ulimitsOf(texts: readonly string[]): readonly Ulimit[] {
   const limits = texts.map(parseUlimit);
   limits.forEach(checkUlimit);

@@ -1,4 +1,4 @@
-// The addresses of this node, from what people ask for and what the machine has.
+// Determines this node's addresses from the user's request and the host's interfaces.
 
 import { networkInterfaces } from "node:os";
 import { chooseAdvertiseAddr, chooseDataPathAddr, joinHostPort, splitHostPort } from "./addresses.ts";
@@ -7,10 +7,13 @@ import type { Surroundings } from "./machine.ts";
 import { type HostNetwork, followAddress } from "./moved-address.ts";
 
 export const NOTHING_WANTED: NodeAddresses = { listenAddr: "", advertiseAddr: "", dataPathAddr: "" };
-/** Made by this program; their addresses mean nothing to others. */
+/** Interfaces created by tsswarm. Other nodes cannot use their addresses. */
 const OWN_INTERFACE = /^ts(swarm|m)\d+$/;
 
-/** Of a node that enters a cluster; what is empty in `wanted` is the daemon's, or found. Throws for what cannot be. */
+/**
+ * Chooses the addresses for a node that enters a cluster. Empty fields of `wanted` come from the daemon's flags or are
+ * detected. Throws if they are invalid.
+ */
 export function newAddresses(options: Surroundings["options"], wanted: NodeAddresses): NodeAddresses {
   const listen = splitHostPort(wanted.listenAddr === "" ? options.listenAddr : wanted.listenAddr, {
     flag: "--listen-addr",
@@ -22,7 +25,7 @@ export function newAddresses(options: Surroundings["options"], wanted: NodeAddre
   return { listenAddr: joinHostPort(listen), advertiseAddr, dataPathAddr, askedAddr };
 }
 
-/** Those that the node was told to use, or as they are now where the machine has moved. `dir`: `<state>/node`. */
+/** Returns the stored addresses, updated if the host's address has changed. `dir` is `<state>/node`. */
 export async function currentAddresses(
   dir: string,
   { logger, options }: Pick<Surroundings, "logger" | "options">,
@@ -33,7 +36,7 @@ export async function currentAddresses(
   if (followed.kind === "foreign") logger.warn(followed.advice);
   if (followed.kind !== "moved") return known;
   const { advertiseAddr } = followed.addresses;
-  logger.warn("this machine has another address now", { before: known.advertiseAddr, now: advertiseAddr });
+  logger.warn("this host's address has changed", { before: known.advertiseAddr, now: advertiseAddr });
   await writeAddresses(dir, followed.addresses);
   return followed.addresses;
 }

@@ -1,5 +1,6 @@
-// One POST to a webhook, with the proxies and the system's authorities that registries are reached with. Only the head of the answer
-// is read. Errors are told by their codes: their texts, like the answer's body, may repeat a URL or a proxy's password.
+// Sends one POST to a webhook, using the same proxies and system CAs as for registries. Only the response headers are
+// read. Errors are reported by code, because their messages and the response body may contain the URL or a proxy
+// password.
 
 import { Agent, type IncomingMessage, request as httpRequest } from "node:http";
 import { Agent as TlsAgent, request as httpsRequest } from "node:https";
@@ -9,19 +10,19 @@ import type { PostWebhook } from "../../manager/index.ts";
 import type { Clock } from "../../proto/base/clock.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
 
-/** Ends the connection to a silent proxy, which belongs to no request yet. */
+/** Timeout for an unresponsive proxy. That connection does not belong to a request yet. */
 const TUNNEL_MS = 20_000;
 const REASONS: Readonly<Record<string, string>> = {
   ENOTFOUND: "no such host",
   EAI_AGAIN: "temporary failure in name resolution",
   ECONNREFUSED: "connection refused",
-  ECONNRESET: "the connection broke off",
+  ECONNRESET: "connection reset",
   EHOSTUNREACH: "no route to host",
   ENETUNREACH: "network is unreachable",
-  EPROTO: "the TLS handshake failed",
-  CERT_HAS_EXPIRED: "its certificate has expired",
-  ERR_TLS_CERT_ALTNAME_INVALID: "its certificate is for another host",
-  ERR_PROXY_TUNNEL: "no tunnel was opened",
+  EPROTO: "TLS handshake failed",
+  CERT_HAS_EXPIRED: "certificate has expired",
+  ERR_TLS_CERT_ALTNAME_INVALID: "certificate is not valid for this host",
+  ERR_PROXY_TUNNEL: "failed to open a tunnel",
 };
 
 export function webhookPoster(clock: Clock, environment: () => Promise<Environment>): PostWebhook {
@@ -54,7 +55,7 @@ export function webhookPoster(clock: Clock, environment: () => Promise<Environme
 }
 
 function reasonOf(error: unknown): string {
-  const code = error instanceof Error && "code" in error ? String(error.code) : "no answer";
-  if (UNKNOWN_AUTHORITY.has(code)) return "certificate signed by unknown authority: name it with --webhook-ca";
-  return REASONS[code] ?? `the request failed: ${code}`;
+  const code = error instanceof Error && "code" in error ? String(error.code) : "no response";
+  if (UNKNOWN_AUTHORITY.has(code)) return "certificate signed by unknown authority: specify the CA with --webhook-ca";
+  return REASONS[code] ?? `request failed: ${code}`;
 }

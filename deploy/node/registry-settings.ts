@@ -1,5 +1,4 @@
-// What this machine's operator says of registries: the daemon's flags and environment, and the same keys of dockerd's own file, which people
-// have.
+// Reads registry settings from the daemon's flags and environment, and from an existing Docker daemon.json.
 
 import { readFile } from "node:fs/promises";
 import { type Environment, type RegistrySettings, checkInsecure, checkMirror } from "../../agent/index.ts";
@@ -10,24 +9,24 @@ import { parsedConfig } from "../credentials/config-file.ts";
 const DOCKER_FILE = "/etc/docker/daemon.json";
 const ENTRIES_MAX = 1_000;
 
-/** What is said where, before it is decided what counts. */
+/** The settings in the file, before precedence is applied. */
 interface FileSettings extends RegistrySettings {
   readonly proxies: Readonly<Record<string, string>>;
 }
 
 const NOTHING: FileSettings = { mirrors: [], insecure: [], proxies: {} };
-/** Keys of "proxies", and the variables that they stand for. */
+/** Maps the keys of "proxies" to environment variables. */
 const PROXIES = { "http-proxy": "HTTP_PROXY", "https-proxy": "HTTPS_PROXY", "no-proxy": "NO_PROXY" } as const;
 
 export interface RegistryOptions {
   readonly settings: RegistrySettings;
-  /** With the proxies that count. */
+  /** Includes the effective proxy settings. */
   readonly environment: Environment;
 }
 
 /**
- * A flag that is given counts instead of the file's key, the file's proxies instead of the environment's, as with dockerd. What is wrong with
- * the file is logged, and the daemon does without it.
+ * As with dockerd, flags override the file, and the file's proxies override the environment. An invalid file is logged
+ * and ignored.
  */
 export async function registryOptions(
   given: {
@@ -39,7 +38,7 @@ export async function registryOptions(
 ): Promise<RegistryOptions> {
   const { flags, environment } = given;
   const { mirrors, insecure, proxies } = await fileSettings(file).catch((error: unknown) => {
-    logger.warn(`${file}, which may name registries, is not used: ${errorText(error)}`);
+    logger.warn(`ignoring the registry settings in ${file}: ${errorText(error)}`);
     return NOTHING;
   });
   return {
@@ -56,7 +55,7 @@ async function fileSettings(file: string): Promise<FileSettings> {
     if (error instanceof Error && "code" in error && error.code === "ENOENT") return "{}";
     throw error;
   });
-  // Editors of other systems begin a file with a mark.
+  // Some editors start a file with a byte order mark.
   const keys = objectOf(parsedConfig(text.replace(/^\uFEFF/, "").trim() || "{}"), "it");
   const proxies = objectOf(keys["proxies"] ?? {}, '"proxies"');
   return {
@@ -72,13 +71,14 @@ async function fileSettings(file: string): Promise<FileSettings> {
 }
 
 function objectOf(value: unknown, what: string): Readonly<Record<string, unknown>> {
-  if (typeof value !== "object" || value === null || Array.isArray(value)) throw new Error(`${what} is no JSON object`);
+  if (typeof value !== "object" || value === null || Array.isArray(value))
+    throw new Error(`${what} is not a JSON object`);
   return value as Readonly<Record<string, unknown>>;
 }
 
 function textsOf(keys: Readonly<Record<string, unknown>>, key: string): readonly string[] {
   const value = keys[key] ?? [];
   const isList = Array.isArray(value) && value.length <= ENTRIES_MAX && value.every((each) => typeof each === "string");
-  if (!isList) throw new Error(`"${key}" must be a list of texts`);
+  if (!isList) throw new Error(`"${key}" must be a list of strings`);
   return value;
 }

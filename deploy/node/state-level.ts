@@ -1,5 +1,5 @@
-// Which programs can read this machine's state folder: one file for all the others in it that have no version of their own. A program that
-// is too old for the folder says so before it touches anything.
+// Records the format level of the state directory, covering all files that have no version of their own. A daemon that
+// is too old for the directory fails before it changes anything.
 
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -8,23 +8,29 @@ import { diskErrorCode } from "../../proto/base/disk.ts";
 import { writeAtomic } from "../../proto/base/durable.ts";
 import { LEVEL, VERSION } from "../../proto/model/levels.ts";
 
-/** Raised to the level of the release that first writes something here which the ones before would misread. New fields are no such thing. */
+/**
+ * Raise this to the level of the first release that writes state which earlier releases would misread. Adding a field
+ * does not require it.
+ */
 const STATE_LEVEL = 1;
 
 interface StateLevel {
   readonly needsLevel: number;
-  /** Version of the program that first needed it. */
+  /** The version that first required this level. */
   readonly writtenBy: string;
 }
 
-/** Throws FailedPrecondition for a folder that a newer program has changed, and notes it where this one does so. */
+/**
+ * Throws FailedPrecondition if the directory needs a newer daemon. Otherwise records this daemon's level if it is
+ * higher.
+ */
 export async function claimStateLevel(stateDir: string): Promise<void> {
   const path = join(stateDir, "level.json");
   const found = await read(path);
   if (found !== undefined && found.needsLevel > LEVEL)
     throw new SwarmError(
       "FailedPrecondition",
-      `state folder ${stateDir} was written by tsswarm ${found.writtenBy}, and this is ${VERSION}: install ${found.writtenBy} or later, ` +
+      `state directory ${stateDir} was written by tsswarm ${found.writtenBy}, and this is ${VERSION}: install ${found.writtenBy} or later, ` +
         "or choose another --state-dir",
     );
   if (found !== undefined && found.needsLevel >= STATE_LEVEL) return;
@@ -32,7 +38,7 @@ export async function claimStateLevel(stateDir: string): Promise<void> {
   await writeAtomic(path, `${JSON.stringify(level)}\n`, { sync: true });
 }
 
-/** Undefined where there is none, or one that a crash left empty. */
+/** Returns undefined if the file is missing or a crash left it empty. */
 async function read(path: string): Promise<StateLevel | undefined> {
   const text = await readFile(path, "utf8").catch((error: unknown) => {
     if (diskErrorCode(error) === "ENOENT") return "";

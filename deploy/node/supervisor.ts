@@ -1,5 +1,5 @@
-// What systemd is told of this daemon (sd_notify(3)): that it is ready, how it does, that it stops; and, as long as all of it answers,
-// that it lives, without which it is killed and started anew. Where nobody asks for that, nothing is sent.
+// Notifies systemd (sd_notify(3)) of readiness, status and shutdown. Watchdog pings are sent only while all components
+// respond, so systemd restarts a hung daemon. Nothing is sent without NOTIFY_SOCKET.
 
 import { abortable } from "../../proto/base/abort.ts";
 import type { Clock } from "../../proto/base/clock.ts";
@@ -7,9 +7,9 @@ import { errorText } from "../../proto/base/errors.ts";
 import type { Logger } from "../../proto/base/log.ts";
 
 export interface Supervisor {
-  /** As native's sendNotice takes it. */
+  /** In the format that native's sendNotice takes. */
   readonly socket: string;
-  /** Between two signs of life. */
+  /** The interval between notifications. */
   readonly everyMs: number;
 }
 
@@ -17,18 +17,20 @@ export interface Reporting {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly send: (socket: string, text: string) => boolean;
-  /** Settles when all parts of the daemon have answered, with a line on how it does. */
+  /** Resolves with a one-line status once all components have responded. */
   readonly health: (signal: AbortSignal) => Promise<string>;
 }
 
-/** Signs of life in the time after which the watchdog bites: a late one or two do no harm. */
+/** Pings per watchdog timeout, so that one or two late ones do no harm. */
 const SIGNS = 4;
-/** Where there is no watchdog, for the line on how the daemon does. */
+/** The status update interval when there is no watchdog. */
 const STATUS_MS = 30_000;
-/** Between two questions whether the daemon is ready. */
+/** The interval between readiness checks. */
 const READY_MS = 1_000;
 
-/** Who started the process `pid` and wants to hear of it. Takes what says so out of `env`: it is not meant for programs started by us. */
+/**
+ * Reads the notification settings for process `pid`. Removes them from `env`, so child processes do not inherit them.
+ */
 export function takeSupervisor(env: NodeJS.ProcessEnv, pid: number): Supervisor | undefined {
   const { NOTIFY_SOCKET: socket = "", WATCHDOG_USEC: usec = "", WATCHDOG_PID: watched = "" } = env;
   delete env["NOTIFY_SOCKET"];
@@ -39,34 +41,35 @@ export function takeSupervisor(env: NodeJS.ProcessEnv, pid: number): Supervisor 
   return { socket, everyMs: watchdogMs > 0 ? watchdogMs / SIGNS : STATUS_MS };
 }
 
-/** Reports until the signal aborts. Never rejects: a daemon does its work whether or not it is heard. */
+/** Reports until the signal aborts. Never rejects, because a failed notification must not stop the daemon. */
 export async function reportTo(supervisor: Supervisor, reporting: Reporting, signal: AbortSignal): Promise<void> {
   const { clock, logger, health } = reporting;
   const { everyMs } = supervisor;
   let isReady = false;
   while (!signal.aborted) {
     const late = clock.after(everyMs, () =>
-      logger.warn("a part of the daemon does not answer; systemd starts it anew if that goes on"),
+      logger.warn("a daemon component is not responding; systemd will restart the daemon if this continues"),
     );
     try {
       const status = await abortable(health(signal), signal);
       tell(supervisor, reporting, `${isReady ? "WATCHDOG=1" : "READY=1"}\nSTATUS=${status.replaceAll("\n", " ")}`);
       isReady = true;
     } catch (error) {
-      if (error !== signal.reason) logger.warn("a part of the daemon fails", { error: errorText(error) });
+      if (error !== signal.reason)
+        logger.warn("a daemon component failed its health check", { error: errorText(error) });
     } finally {
       late();
     }
-    // It rejects only when there is nothing more to report.
+    // Rejects only when the signal aborts.
     await clock.sleep(isReady ? everyMs : READY_MS, signal).catch(() => undefined);
   }
-  tell(supervisor, reporting, "STOPPING=1\nSTATUS=Stopping; containers run on");
+  tell(supervisor, reporting, "STOPPING=1\nSTATUS=Stopping; containers keep running");
 }
 
 function tell({ socket }: Supervisor, { logger, send }: Reporting, text: string): void {
   try {
-    if (!send(socket, text)) logger.warn("systemd does not read what it is told; a message was dropped");
+    if (!send(socket, text)) logger.warn("systemd is not reading notifications; a message was dropped");
   } catch (error) {
-    logger.warn("systemd cannot be told how this daemon does", { error: errorText(error) });
+    logger.warn("failed to notify systemd", { error: errorText(error) });
   }
 }

@@ -80,7 +80,7 @@ test("every manager answers, and knows who leads", async () => {
     assert.equal(info.managerList.find((manager) => manager.leader)?.addr, `${lab.address(leader)}:2377`);
     assert.match(await lab.run("info"), /Managers: +3\n[^]* Reachable: +3 of 3/);
     const anew = await refused(name, "swarm", "init", "--force-new-cluster");
-    assert.match(anew, /the other managers are there, and \S+ leads: .*would make a second cluster/);
+    assert.match(anew, /the other managers are reachable, and \S+ is the leader: .*would create a second cluster/);
   }
 });
 
@@ -113,7 +113,7 @@ test("a worker is promoted and the leader demoted; their containers run on", asy
   await eventually(async () => !(await lab.local(leader).info({}, { signal: bound() })).isManager || undefined);
   assert.match(await refused(leader, "node", "ls"), /This node is not a swarm manager/);
   await eventually(() => !existsSync(`${placesOf(lab.lab.name, leader).stateDir}/manager`) || undefined);
-  assert.match(readFileSync(placesOf(lab.lab.name, leader).log, "utf8"), /no manager any more/);
+  assert.match(readFileSync(placesOf(lab.lab.name, leader).log, "utf8"), /no longer a manager/);
   await untilReady(4);
   assert.deepEqual(idsOf(await lab.untilRunning("web", 4)), idsOf(before));
   // Back to what the next tests know: w1 is a worker.
@@ -177,7 +177,10 @@ test("with the majority lost, changes are refused with what to do, tasks run on,
   assert.match(await refused("m1", "service", "create", "-d", "--name", "lost", DEMO), noLeader);
   assert.match((await lab.tsswarm("m1", ["info"])).stderr, /no leader: 1 of 3/);
   assert.match(await refused("m1", "swarm", "leave"), /may lose the consensus of your cluster/);
-  assert.match(await refused("w1", "swarm", "init", "--force-new-cluster"), /this node is no manager/);
+  assert.match(
+    await refused("w1", "swarm", "init", "--force-new-cluster"),
+    /this node is not a manager: --force-new-cluster/,
+  );
   assert.match(
     await lab.run("swarm", "init", "--force-new-cluster"),
     /Swarm initialized: current node \(\w+\) is now a manager/,

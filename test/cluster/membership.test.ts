@@ -161,11 +161,11 @@ test("a second daemon is refused the state folder and the socket of the first", 
   const sameState = ["--state-dir", stateDir, "--run-dir", other, "--socket", `${other}/s.sock`];
   const state = await lab.on("w1", [`${BIN_DIR}/tsswarmd`, ...sameState]);
   assert.equal(state.code, 1);
-  assert.match(state.stderr, /state folder \S+ is in use by another tsswarmd \(pid \d+\)/);
+  assert.match(state.stderr, /state directory \S+ is in use by another tsswarmd \(pid \d+\)/);
   const sameSocket = ["--state-dir", `${other}/state`, "--run-dir", other, "--socket", socket];
   const second = await lab.on("w1", [`${BIN_DIR}/tsswarmd`, ...sameSocket]);
   assert.equal(second.code, 1);
-  assert.match(second.stderr, /another daemon listens on/);
+  assert.match(second.stderr, /another daemon is listening on/);
   assert.equal((await lab.local("w1").info({}, { signal: bound() })).state, InfoResponse_LocalNodeState.ACTIVE);
 });
 

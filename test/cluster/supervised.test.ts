@@ -32,10 +32,10 @@ test("a daemon under systemd says that it is ready when it answers, gives signs 
   });
   const ended = new Promise((resolve) => daemon.once("exit", resolve));
   try {
-    assert.equal(await eventually(() => systemd.read()), "READY=1\nSTATUS=In no cluster");
+    assert.equal(await eventually(() => systemd.read()), "READY=1\nSTATUS=Not in a cluster");
     const host = { TSSWARM_HOST: `unix://${join(folder, "tsswarmd.sock")}` };
     assert.equal((await runProgram([join(BIN, "tsswarm"), "info"], { env: host })).code, 0);
-    assert.equal(await eventually(() => systemd.read()), "WATCHDOG=1\nSTATUS=In no cluster");
+    assert.equal(await eventually(() => systemd.read()), "WATCHDOG=1\nSTATUS=Not in a cluster");
     daemon.kill("SIGTERM");
     const last = await eventually(() => [systemd.read()].find((said) => said?.startsWith("WATCHDOG=1") === false));
     assert.match(last, /^STOPPING=1\n/);

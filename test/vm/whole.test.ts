@@ -42,7 +42,7 @@ test("install.sh brings the programs and their service to the machines that peop
     const said = await machine.run("tsswarm doctor");
     assert.equal(said.code, 0, said.stdout);
     assert.match(said.stdout, /^ok +cgroups +v2$/m);
-    assert.equal(await machine.must("systemctl show -P StatusText tsswarmd"), "In no cluster\n");
+    assert.equal(await machine.must("systemctl show -P StatusText tsswarmd"), "Not in a cluster\n");
   });
 });
 

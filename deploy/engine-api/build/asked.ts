@@ -1,4 +1,4 @@
-// What both ways of asking for a build say alike.
+// Request parsing shared by the classic and BuildKit build endpoints.
 
 import { isIP } from "node:net";
 import type { BuildOutput, BuildRequest, RunOptions } from "../../../agent/index.ts";
@@ -21,7 +21,7 @@ export function imageOutput(tags: readonly string[]): BuildOutput {
   return { kind: "image", tags };
 }
 
-/** Of "name:address" or "name=address". */
+/** Parses "name:address" or "name=address" entries. */
 export function readHosts(entries: readonly string[]): NonNullable<RunOptions["hosts"]> {
   return entries.map((entry) => {
     const [, name = "", address = ""] = /^([^\s:=]+)[:=]\[?([^\]]+)\]?$/.exec(entry) ?? [];
@@ -30,7 +30,7 @@ export function readHosts(entries: readonly string[]): NonNullable<RunOptions["h
   });
 }
 
-/** 0 where it is empty. */
+/** An empty string is 0. */
 export function readBytes(given: { readonly name: string; readonly text: string }): number {
   if (/^\d{0,15}$/.test(given.text)) return Number(given.text);
   throw refusal(`invalid ${given.name} "${given.text}": it must be a number of bytes`);

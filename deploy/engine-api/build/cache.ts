@@ -1,4 +1,4 @@
-// Listing and pruning the build cache by Docker's filters and bounds on space.
+// Lists and prunes the build cache using Docker's filters and size limits.
 
 import { statfs } from "node:fs/promises";
 import type { CacheRecord } from "../../../agent/index.ts";
@@ -9,10 +9,10 @@ function flag(key: string, holds: (record: CacheRecord) => boolean): FilterTest<
   return (value) => oneOf(key, ["true", "false"], (record: CacheRecord) => String(holds(record)))(value || "true");
 }
 
-/** An empty value, as an unset variable gives, would match every record. */
+/** Rejects an empty value, such as an unset shell variable, because it would match every record. */
 function nonEmpty(key: string, test: FilterTest<CacheRecord>): FilterTest<CacheRecord> {
   return (value) => {
-    if (value === "") throw invalidFilter(`${key}=`, "it needs a value");
+    if (value === "") throw invalidFilter(`${key}=`, "a value is required");
     return test(value);
   };
 }
@@ -28,7 +28,7 @@ export const CACHE_FILTERS: FilterTable<CacheRecord> = {
   immutable: flag("immutable", (record) => record.type === "regular"),
 };
 
-/** A size of 0 is none. */
+/** A size of 0 means no limit. */
 export interface Pruning {
   readonly all: boolean;
   readonly matches: (record: CacheRecord) => boolean;
@@ -37,12 +37,12 @@ export interface Pruning {
   readonly minFreeBytes: number;
 }
 
-/** `docker system df` and `prune` do not load the builder of a daemon that has never built. */
+/** Avoids loading the builder for `docker system df` and `prune` on a daemon that has never built. */
 export async function cacheRecords({ machine }: Backend): Promise<readonly CacheRecord[]> {
   return machine.hasBuildCache() ? (await machine.builder()).cacheRecords() : [];
 }
 
-/** Answers what went. */
+/** Returns the removed records. */
 export async function pruneCache(pruning: Pruning, backend: Backend): Promise<readonly CacheRecord[]> {
   const records = await cacheRecords(backend);
   if (records.length === 0) return [];

@@ -1,5 +1,5 @@
-// The events of one build on their way to its client. When too many wait, the steps wait for the reader; without a reader their output is
-// dropped. Beginnings and ends of steps are always kept: the Dockerfile bounds them.
+// Buffers a build's events for its client. When the buffer is full, steps wait for the reader, or their output is
+// dropped if there is none. Step start and end events are always kept, because the Dockerfile limits their number.
 
 import type { BuildEvent } from "../../../agent/index.ts";
 import { abortable } from "../../../proto/base/abort.ts";
@@ -25,7 +25,7 @@ export class Progress {
     this.#clock = clock;
   }
 
-  /** What it answers settles when there is room, or the signal aborts. */
+  /** The returned promise resolves when the buffer has room or the signal aborts. */
   tell(event: BuildEvent, signal: AbortSignal): Promise<void> | undefined {
     const isFull = this.#heldBytes > HELD_BYTES_MAX;
     const canWait = this.#hasReader && !signal.aborted;
@@ -42,7 +42,8 @@ export class Progress {
   }
 
   async *read(signal: AbortSignal): AsyncGenerator<TimedEvent> {
-    if (this.#hasReader) throw new SwarmError("FailedPrecondition", "another call follows this build already");
+    if (this.#hasReader)
+      throw new SwarmError("FailedPrecondition", "another call is already reading this build's progress");
     this.#hasReader = true;
     try {
       while (this.#held.length > 0 || !this.#hasEnded) {

@@ -1,4 +1,4 @@
-// The routes of builds. Each loads its code at its first request: most daemons never build.
+// The build routes. Each loads its code on first use, because most daemons never build.
 
 import type { Routes } from "../route.ts";
 

@@ -1,4 +1,4 @@
-// POST /containers/{ref}/attach: what a container has written and writes, and its input.
+// POST /containers/{ref}/attach: streams a container's past and live output, and forwards its input.
 
 import type { TerminalSize } from "../../../agent/index.ts";
 import { DetachKeys } from "../../docker/detach-keys.ts";

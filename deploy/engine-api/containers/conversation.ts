@@ -1,4 +1,4 @@
-// Joins a client's connection to the streams of a container or an exec. Each side is read as fast as the other takes it.
+// Connects a client to the streams of a container or an exec, with backpressure in both directions.
 
 import type { Attachment } from "../../../agent/index.ts";
 import { aborted } from "../../../proto/base/abort.ts";
@@ -11,9 +11,9 @@ export interface Wanted {
   readonly stdin: boolean;
   readonly stdout: boolean;
   readonly stderr: boolean;
-  /** Only a terminal has them. */
+  /** Set only with a TTY. */
   readonly keys: DetachKeys | undefined;
-  /** The end of the client's input is the end of all: the program's own input stays open, so it would never answer it. */
+  /** End the session when the client's input ends. The process's stdin stays open, so it would never react to EOF. */
   readonly endsWithInput: boolean;
   readonly onDetach: () => void;
 }
@@ -23,7 +23,7 @@ export class Conversation {
   readonly #wanted: Wanted;
   readonly #signal: AbortSignal;
   readonly #output = new Queue<Output>(1);
-  /** The queue takes one producer at a time. */
+  /** The queue allows one producer at a time. */
   readonly #turn = new Slots(1);
 
   /** The attachment is closed when the signal aborts. */
@@ -37,7 +37,7 @@ export class Conversation {
     });
   }
 
-  /** Ends with the program's output, or when the client detaches. */
+  /** Ends when the process's output ends or the client detaches. */
   talk(input: AsyncIterable<Uint8Array>): AsyncIterable<Output> {
     const fail = (error: unknown): void => this.#output.end({ error });
     Promise.all([this.#pass("stdout"), this.#pass("stderr")]).then(() => this.#output.end(), fail);
@@ -56,7 +56,7 @@ export class Conversation {
     for await (const typed of input) {
       if (!stdin) continue;
       const { passed, isDetached } = keys?.take(typed) ?? { passed: typed, isDetached: false };
-      // A program that reads no more may still have something to say.
+      // A process that has closed stdin may still produce output.
       if (passed.length > 0) await this.#attachment.write(passed).catch(() => undefined);
       if (isDetached) {
         onDetach();

@@ -1,4 +1,4 @@
-// POST /containers/create: completes what the body says with what the machine knows, and hands it to the engine.
+// POST /containers/create: resolves the request against this node's images and networks, and passes it to the engine.
 
 import { MASKED_PATHS, READ_ONLY_PATHS } from "../../../agent/index.ts";
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
@@ -21,7 +21,7 @@ export const create: CheckedRoute<"POST /containers/create"> = async (request, {
   const warnings = [...creation.warnings, ...pathWarnings(body.object("HostConfig"))];
   await checkPlatform(machine, { image: container.image, platform: query.string("platform") });
   const network = await networkOf(creation, machine, signal).catch((error: unknown) => {
-    // Clients take 404 for a missing image, and would pull it.
+    // Clients treat 404 as a missing image and would try to pull it.
     const isMissing = isSwarmError(error, "NotFound") && error.message.startsWith("network ");
     throw isMissing ? new SwarmError("InvalidArgument", error.message, { cause: error }) : error;
   });
@@ -84,7 +84,7 @@ async function withGateway(hosts: readonly string[], machine: Machine): Promise<
   return hosts.map((line) => (isGateway(line) ? line.replace(HOST_GATEWAY, address) : line));
 }
 
-/** A container has the usual ones or none. */
+/** Only the default lists or empty ones are supported. */
 function pathWarnings(host: Fields): string[] {
   return Object.entries({ MaskedPaths: MASKED_PATHS, ReadonlyPaths: READ_ONLY_PATHS })
     .filter(([key, usual]) => ![String(usual.toSorted()), ""].includes(String(host.strings(key).sort())))

@@ -1,4 +1,4 @@
-// Further commands in a running container: made, started, resized and asked for their exit code.
+// The exec routes: create, start, resize and inspect a command in a running container.
 
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { readConsoleSize, readEnv, readWords, readWorkingDir } from "../../docker/container/read-process.ts";
@@ -33,7 +33,7 @@ const start: Route = async (request, { machine }) => {
   const exec = machine.engine.findExec(request.ref);
   const container = machine.engine.find(exec.containerId);
   const { config } = exec;
-  // Whether the answer has frames is said here, whatever the command has.
+  // This request's Tty decides whether the output is framed, regardless of the exec's own setting.
   const [isRaw, isDetached] = [body.boolean("Tty"), body.boolean("Detach")];
   const attachment = await exec.start({ size: readConsoleSize(body) ?? config.size, isDetached }, request.signal);
   if (isDetached) {
@@ -64,7 +64,7 @@ const inspect: CheckedRoute<"GET /exec/{ref}/json"> = ({ ref }, { machine }) => 
     OpenStdout: stdout,
     CanRemove: false,
     ContainerID: exec.containerId,
-    // Docker has bytes here, which Go reads from base64 alone.
+    // Docker declares this as []byte, which Go decodes only from base64.
     DetachKeys: btoa(detachKeys),
     Pid: pid,
   });

@@ -24,7 +24,7 @@ const STATES = ["created", "restarting", "running", "removing", "paused", "exite
 
 const PLAIN: FilterTable<ContainerView> = {
   exited: (value) => {
-    if (!/^-?\d+$/.test(value)) throw invalidFilter(`exited=${value}`, "it is an exit code");
+    if (!/^-?\d+$/.test(value)) throw invalidFilter(`exited=${value}`, "it must be an exit code");
     return ({ state }) => state.status === "exited" && state.exitCode === Number(value);
   },
   expose: byPort("expose", (view) => exposedOf(view, askedOf(view.config))),
@@ -40,7 +40,7 @@ const PLAIN: FilterTable<ContainerView> = {
   volume: (value) => (view) => view.mounts.some(({ mount }) => mount.source === value || mount.target === value),
 };
 
-/** Newest first. */
+/** Returns the matching containers, newest first. */
 export async function filtered(filters: readonly Filter[], machine: Machine): Promise<ContainerView[]> {
   const { engine } = machine;
   const descendants = new Map<string, ReadonlySet<string>>();
@@ -66,12 +66,12 @@ function byPort(key: string, portsOf: (view: ContainerView) => readonly string[]
   return (value) => {
     const wanted = new Set(exposedPorts([value]));
     if (wanted.size === 0)
-      throw invalidFilter(`${key}=${value}`, "it is a port or a range, such as 80 or 8000-8080/udp");
+      throw invalidFilter(`${key}=${value}`, "it must be a port or a range, such as 80 or 8000-8080/udp");
     return (view) => portsOf(view).some((port) => wanted.has(port));
   };
 }
 
-/** Ids of an image and of those that add layers to it. */
+/** Returns the IDs of an image and of the images built on top of it. */
 async function imagesOver(ref: string, { images }: Machine): Promise<ReadonlySet<string>> {
   try {
     const base = await images.inspect(ref);

@@ -1,4 +1,4 @@
-// GET /containers/{ref}/json: all that is known of a container, in Docker's JSON.
+// GET /containers/{ref}/json: a container's details in Docker's JSON.
 
 import { join } from "node:path";
 import { type ContainerView, MASKED_PATHS, READ_ONLY_PATHS, folderBytes } from "../../../agent/index.ts";
@@ -98,7 +98,7 @@ export function configJson(view: ContainerView, asked: Asked): JsonObject & Cont
   };
 }
 
-/** Those of HostConfig.Tmpfs are not among them. */
+/** Excludes the mounts of HostConfig.Tmpfs. */
 export function mountsJson(
   { mounts }: ContainerView,
   asked: Asked,
@@ -120,7 +120,7 @@ export function mountsJson(
     }));
 }
 
-/** What it has written, and that with its image. */
+/** The size of the writable layer, without and with the image. */
 export async function sizesOf(
   { dir, imageId }: ContainerView,
   { images }: Machine,

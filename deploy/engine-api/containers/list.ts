@@ -14,7 +14,9 @@ import { mountsJson, sizesOf } from "./inspect.ts";
 import { networkModeOf, networksJson, portsJson } from "./network-json.ts";
 import { isRunning, statusText } from "./state-json.ts";
 
-/** The JSON of a summary without its closing brace. The view of a stopped container stays the same object until it changes. */
+/**
+ * Caches each summary's JSON without the closing brace. A stopped container's view keeps its identity until it changes.
+ */
 const written = new WeakMap<ContainerView, string>();
 
 export const list: Route = async ({ query, signal }, backend) => {
@@ -49,7 +51,7 @@ export async function sizedSummaries(
   return summaries;
 }
 
-/** Without Status, which changes with the time. */
+/** Omits Status, which depends on the current time. */
 function summaryJson(
   view: ContainerView,
 ): Omit<ContainerSummary, "Status"> & { readonly ImageID: string; readonly HostConfig: JsonObject } {
@@ -71,7 +73,7 @@ function summaryJson(
   };
 }
 
-/** Containers of tasks are the cluster's to remove. */
+/** Skips task containers, which the cluster removes. */
 export const prune: CheckedRoute<"POST /containers/prune"> = async ({ query, signal }, { clock, machine }) => {
   const holds = compileFilters<ContainerView>(query.filters(), {
     ...labelFilters(({ config }) => config.container.labels),
@@ -88,7 +90,7 @@ export const prune: CheckedRoute<"POST /containers/prune"> = async ({ query, sig
       deleted.push(view.id);
       reclaimed += SizeRw;
     } catch (error) {
-      // It was started or removed meanwhile.
+      // The container was started or removed in the meantime.
       if (!isSwarmError(error, "NotFound", "FailedPrecondition")) throw error;
     }
   }

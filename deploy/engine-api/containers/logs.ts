@@ -1,4 +1,4 @@
-// GET /containers/{ref}/logs: a frame for each line, as Docker sends them.
+// GET /containers/{ref}/logs: sends one frame per line, as Docker does.
 
 import type { ContainerView } from "../../../agent/index.ts";
 import type { LogLineRecord } from "../../../native/index.ts";
@@ -18,7 +18,7 @@ export const logs: Route = (request, { machine }) => {
     throw new SwarmError("InvalidArgument", "Bad parameters: you must choose at least one stream");
   const container = machine.engine.find(ref);
   const view = container.view();
-  // Compose goes on without this container's log where the status is 501.
+  // On 501, Compose continues without this container's logs.
   if (view.config.container.logDriver === "none")
     throw new HttpError(501, "configured logging driver does not support reading");
   const range = { tail: query.tail(), sinceMs: query.timeMs("since"), untilMs: query.timeMs("until") };
@@ -35,7 +35,7 @@ export async function* logOutput(
   const isInLine = { stdout: false, stderr: false };
   for await (const record of records) {
     if (record.kind === "lost") {
-      yield { stream: "stderr", data: Buffer.from(`tsswarm: ${record.lines} lines of the log are missing here\n`) };
+      yield { stream: "stderr", data: Buffer.from(`tsswarm: ${record.lines} log lines are missing here\n`) };
       continue;
     }
     const stream = record.stderr ? "stderr" : "stdout";
@@ -45,7 +45,7 @@ export async function* logOutput(
   }
 }
 
-/** The labels and variables that the log options name. */
+/** Formats the labels and environment variables listed in the log options. */
 function detailsOf({ config }: ContainerView): string {
   const { labels = "", env = "" } = askedOf(config).logOptions;
   const variables = config.container.env.map((entry) => entry.split(/=(.*)/s, 2) as [string, string]);

@@ -7,7 +7,7 @@ import { exposedPorts } from "../../docker/container/read-network.ts";
 import type { ContainerDetails, ListedPort } from "../../docker/responses.ts";
 import { type Json, compact } from "../../docker/json.ts";
 
-/** "80/tcp" each. */
+/** Returns entries such as "80/tcp". */
 export function exposedOf({ config, imageConfig }: ContainerView, asked: Asked): string[] {
   return exposedPorts([...Object.keys(imageConfig.ExposedPorts ?? {}), ...asked.exposed, ...config.ports.map(portKey)]);
 }
@@ -18,14 +18,14 @@ export function networkModeOf({ config }: ContainerView, asked: Asked): string {
     : asked.networkMode || config.networkMode || "bridge";
 }
 
-/** Those that are exposed and not published, while it runs on a network of its own. */
+/** Ports that are exposed but not published. Empty unless the container is running with its own IP address. */
 function unpublished(view: ContainerView, asked: Asked): string[] {
   if (view.networks.every(({ address }) => address === "")) return [];
   const published = new Set(view.ports.map(portKey));
   return exposedOf(view, asked).filter((key) => !published.has(key));
 }
 
-/** As lists have them. */
+/** Ports in the format of the container list. */
 export function portsJson(view: ContainerView, asked: Asked): readonly ListedPort[] {
   const inner = (key: string): ListedPort => ({ PrivatePort: parseInt(key), Type: key.slice(key.indexOf("/") + 1) });
   return [

@@ -1,4 +1,4 @@
-// The routes of a container's life, from create to remove.
+// The container lifecycle routes, from create to remove.
 
 import type { EngineContainer, StopOptions, WaitCondition } from "../../../agent/index.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
@@ -27,7 +27,7 @@ const CONDITIONS: Readonly<Record<string, WaitCondition>> = {
   removed: "removed",
 };
 
-/** `act` answers false where there was nothing to do. */
+/** `act` returns false if there was nothing to do. */
 function verb(act: (container: EngineContainer, query: Query) => Promise<unknown>, status = 204): Route {
   return async ({ query, ref }, { machine }) =>
     empty((await act(machine.engine.find(ref), query)) === false ? 304 : status);
@@ -43,18 +43,18 @@ function stopOptions(query: Query): StopOptions {
 
 function remove(container: EngineContainer, query: Query): Promise<void> {
   if (query.boolean("link"))
-    throw new SwarmError("InvalidArgument", "a link cannot be removed by itself: make the container again without it");
+    throw new SwarmError("InvalidArgument", "removing a link is not supported: recreate the container without it");
   return container.remove({ force: query.boolean("force"), volumes: query.boolean("v") });
 }
 
-/** Clients start the container only when they have this answer's header. */
+/** Clients start the container only after they receive this response's headers. */
 const wait: CheckedRoute<"POST /containers/{ref}/wait"> = ({ query, ref, signal, version }, { machine }) => {
   const condition = Fields.of({ condition: query.string("condition") }).choice("condition", CONDITIONS);
   const container = machine.engine.find(ref);
-  // The body begins in the turn in which the header is written, so no end is missed.
+  // The body starts in the same tick as the headers are written, so no exit is missed.
   async function* result(): AsyncGenerator<Responses["POST /containers/{ref}/wait"]> {
     const { exitCode, error } = await container.wait(condition, signal);
-    // Why it could not be started is the answer to the start: the docker command would print it twice.
+    // A start failure is already reported by the start request. The Docker CLI would print it twice.
     const isTold = container.view().state.startedAtMs === 0 && error === container.view().state.error;
     const none = version < 42 ? null : undefined;
     yield { StatusCode: exitCode, Error: error === "" || isTold ? none : { Message: error } };

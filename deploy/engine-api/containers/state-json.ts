@@ -1,4 +1,4 @@
-// A container's state in Docker's JSON, and in the words of `docker ps`.
+// A container's state in Docker's JSON, and the status text of `docker ps`.
 
 import type { ContainerState, HealthView } from "../../../agent/index.ts";
 import { humanDuration } from "../../../proto/base/units.ts";
@@ -8,7 +8,7 @@ import { type Json, isoTime } from "../../docker/json.ts";
 
 const NEVER = "0001-01-01T00:00:00Z";
 
-/** In Docker's sense: what `ps` shows without --all. */
+/** Docker's definition: the containers that `ps` shows without --all. */
 export function isRunning({ status }: ContainerState): boolean {
   return status === "running" || status === "paused" || status === "restarting";
 }

@@ -1,4 +1,4 @@
-// The route of docker commit. The image runs as the container did, with the request's body and then its instructions laid over that.
+// POST /commit. The image gets the container's configuration, overridden by the request body and then by `changes`.
 
 import { type ImageRunConfig, withChanges } from "../../../agent/index.ts";
 import { askedOf } from "../../docker/container/asked.ts";
@@ -26,7 +26,7 @@ export const COMMIT_ROUTES: Routes = {
   },
 };
 
-/** What is empty in the body is the container's; lists of names and maps are joined. */
+/** Empty body fields keep the container's values. Variables and maps are merged. */
 function withBody(own: ImageRunConfig, body: Fields): ImageRunConfig {
   const [entrypoint, cmd, env] = [readWords(body, "Entrypoint"), readWords(body, "Cmd"), body.strings("Env")];
   const variables = new Map([...(own.Env ?? []), ...env].map((entry) => [entry.split("=", 1)[0], entry]));

@@ -1,4 +1,4 @@
-// The routes of a container's files: docker cp, diff and export.
+// The routes for a container's files: docker cp, diff and export.
 
 import { constants } from "node:fs";
 import type { FileChange, PathFacts } from "../../../native/index.ts";
@@ -29,7 +29,7 @@ export const FILE_ROUTES: Routes = {
     stream(await begun(changesJson(files.changes(engine.find(ref), signal))), JSON_TYPE),
 };
 
-/** Go's fs.FileMode, by the kind of file. */
+/** The type bits of Go's fs.FileMode. */
 const KIND_BITS: Readonly<Record<number, number>> = {
   [constants.S_IFDIR]: 2 ** 31,
   [constants.S_IFLNK]: 2 ** 27,
@@ -40,7 +40,7 @@ const KIND_BITS: Readonly<Record<number, number>> = {
 };
 
 function statHeader({ linkTarget, mode, modifiedAtMs, name, sizeBytes }: PathFacts): Headers {
-  // Setuid and setgid are bits 23 and 22 there, sticky is 20.
+  // In Go, setuid and setgid are bits 23 and 22, and sticky is bit 20.
   const goMode =
     (KIND_BITS[mode & constants.S_IFMT] ?? 0) + ((mode & 0o6000) << 12) + ((mode & 0o1000) << 11) + (mode & 0o777);
   const stat: PathStat = { name, size: sizeBytes, mode: goMode, mtime: new Date(modifiedAtMs).toJSON(), linkTarget };
@@ -49,7 +49,7 @@ function statHeader({ linkTarget, mode, modifiedAtMs, name, sizeBytes }: PathFac
 
 const CHANGE_KINDS = { changed: 0, added: 1, deleted: 2 };
 
-/** Docker's list of none is null. */
+/** Docker encodes an empty list as null. */
 async function* changesJson(changes: AsyncIterable<readonly FileChange[]>): AsyncGenerator<string> {
   let before = "[";
   for await (const some of changes) {

@@ -1,4 +1,4 @@
-// What a container uses, as Docker's JSON has it.
+// Container stats in Docker's JSON.
 
 import type { ContainerView, StatsSample } from "../../../agent/index.ts";
 import type { ContainerStats } from "../../docker/responses.ts";
@@ -8,10 +8,10 @@ type WithMore<T> = T & Readonly<Record<string, unknown>>;
 
 type Sample = StatsSample | undefined;
 
-/** Only schedulers that Linux no longer has counted these. */
+/** Only I/O schedulers that Linux has since removed reported these. */
 const UNCOUNTED = ["io_queue", "io_service_time", "io_wait_time", "io_merged", "io_time", "sectors"];
 
-/** Without a sample all is zero, as for a container that does not run. */
+/** Without a sample, all values are zero, as for a stopped container. */
 export function statsJson(
   { id, name }: ContainerView,
   { before, now }: { readonly now: Sample; readonly before: Sample },

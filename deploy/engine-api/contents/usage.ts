@@ -1,4 +1,4 @@
-// The routes of what a container is doing: docker stats and top.
+// The routes for docker stats and docker top.
 
 import { type EngineContainer, type StatsSample, processTable, sampleStats } from "../../../agent/index.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
@@ -23,7 +23,7 @@ export const USAGE_ROUTES: Routes = {
     }
     const first = await sampleStats(container, clock);
     if (isOneShot || first === undefined) return json(statsJson(container.view(), { now: first, before: undefined }));
-    // The share of the processors is a difference of two.
+    // CPU usage is computed from two samples.
     await clock.sleep(EVERY_MS, signal);
     return json(statsJson(container.view(), { now: await sampleStats(container, clock), before: first }));
   },

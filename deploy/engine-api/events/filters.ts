@@ -1,20 +1,20 @@
-// The filters of events: Docker's, and those for what only tsswarm tells.
+// Event filters: Docker's, plus those for tsswarm's own events.
 
 import { hostname } from "node:os";
 import type { EngineEvent } from "../../../agent/index.ts";
 import { type FilterTable, type FilterTest, byLabels } from "../../../proto/model/filters.ts";
 import { STACK_LABEL } from "../../../proto/model/stack.ts";
 
-/** Fewer letters would be taken for the beginning of an id where a name is meant. */
+/** With a shorter minimum, names would be mistaken for ID prefixes. */
 const ID_LENGTH_MIN = 6;
 
-/** As Docker's: by the beginning of its id or name. */
+/** Matches an ID or name prefix, as Docker does. */
 function byObject(kind: string): FilterTest<EngineEvent> {
   return (value) => (event) =>
     event.type === kind && [event.id, event.attributes["name"] ?? ""].some((text) => text.startsWith(value));
 }
 
-/** With what belongs to it: tasks by their attributes, containers by their labels. */
+/** Also matches the object's tasks by their attributes and its containers by their labels. */
 function withParts(kind: string): FilterTest<EngineEvent> {
   const label = `com.docker.swarm.${kind}`;
   return (value) => {
@@ -50,7 +50,7 @@ export const EVENT_FILTERS: FilterTable<EngineEvent> = {
   network: withParts("network"),
   node: (value) => {
     const [isPart, here] = [withParts("node")(value), hostname()];
-    // Only those from Redis name their node.
+    // Only container events from Redis have a node attribute.
     return (event) => isPart(event) || (event.type === "container" && (event.attributes["node"] ?? here) === value);
   },
   plugin: byObject("plugin"),

@@ -1,4 +1,5 @@
-// One stream of the machine's events and, while it is a manager, the cluster's: the past in order of time, then each as it comes.
+// Merges this node's events with the cluster's while the node is a manager. Past events come first, in time order,
+// followed by live ones.
 
 import type { EngineEvent, EventBus } from "../../../agent/index.ts";
 import { childOf } from "../../../proto/base/abort.ts";
@@ -9,9 +10,9 @@ import { printReach } from "../../../proto/base/moment.ts";
 import type { ClusterEvent } from "../../../proto/gen/events.ts";
 import type { ClusterEvents, EventPeriod, EventSource, EventWarning } from "../../../proto/model/events.ts";
 
-/** What a timer can hold. */
+/** The longest delay that a timer supports. */
 const TIMER_MS_MAX = 2 ** 31 - 1;
-/** How soon a listener notices that the node has become a manager. */
+/** How often a listener checks whether the node has become a manager. */
 const ROLE_MS = 500;
 
 type Happening = EngineEvent | EventWarning;
@@ -22,7 +23,7 @@ export interface Sources {
   readonly clock: Clock;
 }
 
-/** May hold more than the period. */
+/** May yield events outside the requested period. */
 export async function* happenings(
   sources: Sources,
   asked: EventPeriod & { readonly withPast: boolean },
@@ -34,12 +35,12 @@ export async function* happenings(
   const leftMs = untilMs - clock.now();
   const cancel = leftMs > TIMER_MS_MAX ? undefined : clock.after(leftMs, () => until.abort());
   try {
-    // In one turn, so that nothing is missed between past and future, and nothing comes twice.
+    // Read in one tick, so no event is missed or repeated between the past and live streams.
     const [own, later, manager] = [bus.past(), bus.follow(until.signal), sources.manager()];
     const cluster = manager?.events();
     const oldestMs = (own[0]?.atUs ?? 0) / 1_000;
     if (bus.hasForgotten && sinceMs > 0 && sinceMs < oldestMs)
-      yield { warning: `the events of this node's containers reach back to ${printReach(oldestMs)}` };
+      yield { warning: `container events on this node only go back to ${printReach(oldestMs)}` };
     if (withPast) yield* byTime(own, cluster?.past(asked, signal) ?? []);
     if (leftMs <= 0) return;
     const merge = new Merge<Happening>();
@@ -56,7 +57,7 @@ export async function* happenings(
   }
 }
 
-/** The cluster's may hold the machine's own once more, from the archive. */
+/** Drops duplicates: the cluster's events may repeat this node's, read back from Redis. */
 async function* byTime(
   own: readonly EngineEvent[],
   cluster: ReturnType<ClusterEvents["past"]> | readonly never[],
@@ -73,7 +74,7 @@ async function* byTime(
   yield* own.slice(next);
 }
 
-/** Of the manager that the node is now, and of each that it becomes. */
+/** Follows the current manager, and any later one if the node is promoted. */
 async function* ofManagers(
   sources: Sources,
   first: {
@@ -88,14 +89,14 @@ async function* ofManagers(
   let { cluster, manager } = first;
   for (let sinceMs = 0; ;) {
     try {
-      // A new manager goes through the old entries of the log, which are no news.
+      // A new manager replays old log entries, which must not appear as live events.
       for await (const told of cluster?.later(untilMs, signal) ?? [])
         if ("warning" in told || told.atUs >= sinceMs * 1_000) yield scoped(told);
     } catch (error) {
       if (!isSwarmError(error, "Unavailable")) throw error;
       await clock.sleep(ROLE_MS, signal);
       if (sources.manager() === manager) throw error;
-      yield { warning: "this node's manager has stopped, and with it the events of the cluster" };
+      yield { warning: "the manager on this node has stopped, so cluster events have ended" };
     }
     sinceMs = clock.now();
     if (sinceMs >= untilMs) return;

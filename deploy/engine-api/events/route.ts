@@ -1,5 +1,5 @@
-// GET /events: what is remembered from `since` on, then what happens, up to `until`. With `extended`, which Docker's clients do not
-// send, also warnings, the error that ends it, and actions that Docker does not have for services.
+// GET /events: stored events from `since`, then live events until `until`. With `extended`, which Docker clients do not
+// send, the stream also has warnings, a final error, and service actions that Docker lacks.
 
 import type { EngineEvent } from "../../../agent/index.ts";
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
@@ -20,7 +20,7 @@ export const events: Route = ({ query, signal }, { clock, machine, manager }) =>
       `\`since\` time (${query.string("since")}) cannot be after \`until\` time (${query.string("until")})`,
     );
   const isExtended = query.boolean("extended");
-  // Docker passes over keys that it does not know here, and tools send such.
+  // Docker ignores unknown filter keys here, and some tools send them.
   const holds = compileFilters(
     query.filters().filter(({ key }) => isExtended || Object.hasOwn(EVENT_FILTERS, key)),
     EVENT_FILTERS,
@@ -43,7 +43,7 @@ export const events: Route = ({ query, signal }, { clock, machine, manager }) =>
   return stream(isExtended ? withError(lines()) : lines(), JSON_TYPE);
 };
 
-/** Most tools ask for no more, and then cost the manager nothing. */
+/** Most tools only want local events, and then put no load on the manager. */
 function isLocal({ key, values }: Filter): boolean {
   if (key !== "type" && key !== "scope") return false;
   return values.length > 0 && values.every((value) => ["container", "image", "volume", "local"].includes(value));
@@ -58,7 +58,10 @@ async function* withError(lines: AsyncIterable<string>): AsyncGenerator<string> 
   }
 }
 
-/** A tool takes every container for this node's, also one from Redis, and anything after "remove" for a service's return. */
+/**
+ * Docker tools assume that every container is local, even one from Redis, and that any event after "remove" means the
+ * service is back.
+ */
 function misleadsTools(event: EngineEvent): boolean {
   const { type, action } = event;
   if (type === "container") return "index" in event;
@@ -78,6 +81,6 @@ function eventLine({ type, action, id, attributes, scope = "local", atUs }: Engi
     scope,
     time: Math.floor(atUs / 1_000_000),
   } satisfies Omit<EventMessage, "timeNano"> & { readonly scope: string; readonly time: number });
-  // Nanoseconds have more digits than a number holds.
+  // Nanosecond timestamps exceed the precision of a number.
   return `${text.slice(0, -1)},"timeNano":${atUs}000}\n`;
 }

@@ -1,5 +1,5 @@
-// What a route answers, as a value. Streams are iterables that are resumed when the client has read, so little waits for a
-// slow reader. They must end soon after the request's signal aborts.
+// Route responses as values. Streams are iterables that advance as the client reads, so little is buffered for a slow
+// reader. They must end soon after the request's signal aborts.
 
 import type { Socket } from "node:net";
 import { AssertionError } from "../../../proto/base/assert.ts";
@@ -18,7 +18,7 @@ export interface WholeAnswer {
   readonly body: string;
 }
 
-/** The connection is `serve`'s from then on, until it settles. */
+/** `serve` owns the connection until it settles. */
 export interface Http2Answer {
   readonly kind: "http2";
   readonly serve: (socket: Socket) => Promise<void>;
@@ -28,17 +28,23 @@ export type Answer = HttpAnswer | Http2Answer;
 
 export type HttpAnswer =
   | WholeAnswer
-  /** The header goes out at once. A failure after it breaks the connection, so that nobody takes a part for the whole. */
+  /**
+   * Headers are sent immediately. A later failure closes the connection, so a truncated body is not mistaken for a
+   * complete one.
+   */
   | { readonly kind: "stream"; readonly headers: Headers; readonly body: Pieces }
-  /** The connection carries bytes both ways. `input` ends when the client has no more to say, which does not mean that it has gone. */
+  /**
+   * A bidirectional byte stream. `input` ends when the client half-closes, which does not mean that it has
+   * disconnected.
+   */
   | { readonly kind: "hijack"; readonly headers: Headers; readonly talk: (input: AsyncIterable<Uint8Array>) => Pieces };
 
-/** Clients compare it as it is: no charset. */
+/** No charset, because clients compare the exact value. */
 export const JSON_TYPE: Headers = { "Content-Type": "application/json" };
 
 declare const BODY: unique symbol;
 
-/** An answer whose JSON has the type `T`. The property exists only for the type checker. */
+/** A response whose JSON has the type `T`. The property exists only for the type checker. */
 export type JsonAnswer<T, Kind extends Answer = Answer> = Kind & { readonly [BODY]: T };
 
 export function json<T>(value: T, status = 200): JsonAnswer<T, WholeAnswer> {
@@ -55,16 +61,16 @@ export function stream(body: Pieces, headers: Headers): Answer {
 }
 
 export function http2(request: ApiRequest, serve: Http2Answer["serve"]): Answer {
-  if (request.header("Upgrade") !== "h2c") throw new HttpError(400, 'this request needs the header "Upgrade: h2c"');
+  if (request.header("Upgrade") !== "h2c") throw new HttpError(400, 'this request requires the header "Upgrade: h2c"');
   return { kind: "http2", serve };
 }
 
-/** One value a line: events, stats. */
+/** Streams one JSON value per line, for events and stats. */
 export function jsonStream<T>(values: AsyncIterable<T>): JsonAnswer<T> {
   return stream(lines(values, "\n"), JSON_TYPE) as JsonAnswer<T>;
 }
 
-/** Of pull, push and load: a failure is the last message. */
+/** Streams the progress of a pull, push or load. A failure becomes the last message. */
 export function progressStream(messages: AsyncIterable<unknown>): Answer {
   async function* withFailure(): AsyncGenerator {
     try {
@@ -82,7 +88,7 @@ async function* lines(values: AsyncIterable<unknown>, end: string): AsyncGenerat
   for await (const value of values) yield JSON.stringify(value) + end;
 }
 
-/** The same items, once the first is there: what fails before it gets a status of its own. `stream(await begun(tar), ...)`. */
+/** Waits for the first item, so an early failure still gets an HTTP error status: `stream(await begun(tar), ...)`. */
 export async function begun<T>(items: AsyncIterable<T>): Promise<AsyncIterable<T>> {
   const iterator = items[Symbol.asyncIterator]();
   const first = await iterator.next();
@@ -95,14 +101,14 @@ export async function begun<T>(items: AsyncIterable<T>): Promise<AsyncIterable<T
   })();
 }
 
-/** A piece of what a program wrote. */
+/** A chunk of a process's output. */
 export interface Output {
-  /** "failure" is the daemon's own last word: clients end with it as their error. */
+  /** "failure" is a final message from the daemon, which clients report as an error. */
   readonly stream: "stdout" | "stderr" | "failure";
   readonly data: Uint8Array;
 }
 
-/** Logs: in frames that tell the two streams apart, or as they are from a terminal. */
+/** Streams logs, multiplexed into stdout and stderr frames, or raw for a TTY. */
 export function outputStream(request: ApiRequest, output: AsyncIterable<Output>, tty: boolean): Answer {
   return stream(framed(output, tty), outputType(request, tty));
 }

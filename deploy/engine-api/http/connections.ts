@@ -1,5 +1,6 @@
-// Bounds on connections. One on which no request is under way is idle, however much of a header it has sent: it is closed after a while, or
-// when there are too many, oldest first. So a new client always gets in, and a quiet stream is never cut.
+// Connection limits. A connection with no active request is idle, even if it has sent part of a header. Idle
+// connections are closed after a timeout, or oldest first when there are too many. A new client can therefore always
+// connect, and a quiet stream is never cut.
 
 import type { Socket } from "node:net";
 import type { Clock } from "../../../proto/base/clock.ts";
@@ -12,9 +13,9 @@ const OVER = new SwarmError("Cancelled", "the client has closed its connection")
 
 export class Connections {
   readonly #clock: Clock;
-  /** Each with its requests under way. */
+  /** The active requests of each connection. */
   readonly #open = new Map<Socket, Set<AbortController>>();
-  /** Oldest first, each with what cancels its timer. */
+  /** Oldest first. The value cancels the idle timer. */
   readonly #idle = new Map<Socket, () => void>();
   #requests = 0;
 
@@ -28,7 +29,7 @@ export class Connections {
 
   add(socket: Socket): void {
     this.#open.set(socket, new Set());
-    // A broken connection closes, which is all that matters.
+    // A broken connection also emits "close", which does the cleanup.
     socket.on("error", () => undefined);
     socket.once("close", () => {
       this.abandon(socket);
@@ -42,7 +43,7 @@ export class Connections {
     return this.#idle.has(socket);
   }
 
-  /** Nobody waits for its requests any more. */
+  /** Aborts the connection's requests. */
   abandon(socket: Socket): void {
     for (const request of this.#open.get(socket) ?? []) request.abort(OVER);
   }

@@ -1,8 +1,8 @@
-// Which HTTP status an error is answered with.
+// Maps errors to HTTP status codes.
 
 import { type ErrorCode, isSwarmError } from "../../../proto/base/errors.ts";
 
-/** For where Docker's status is not the one of a SwarmError's code. */
+/** For cases where Docker's status differs from the default for a SwarmError code. */
 export class HttpError extends Error {
   override readonly name = "HttpError";
   readonly status: number;
@@ -29,7 +29,7 @@ const STATUS: Readonly<Record<ErrorCode, number>> = {
   DeadlineExceeded: 503,
 };
 
-/** Clients tell by 503 that a node is not in the state for what was asked of the swarm. */
+/** Clients rely on 503 to detect that the node has the wrong swarm state for the request. */
 const WRONG_NODE = /^This node is (not a swarm manager|not part of a swarm|already part of a swarm)/;
 
 export function statusOf(error: unknown): number {

@@ -9,10 +9,13 @@ import type { Pieces } from "./answer.ts";
 /** A client that has not read the header by then gets the output anyway. */
 const WAIT_MS_MAX = 10_000;
 const POLL_MS_MAX = 50;
-/** Behind a proxy the SDK's reads cannot be seen. It gets a head start, as it does while dockerd starts the command. */
+/**
+ * Behind a proxy the SDK's reads are not visible. This delay gives it the head start that it gets while dockerd starts
+ * the command.
+ */
 const SDK_DELAY_MS = 50;
 
-/** Holds the first piece back until the client has read the header. Input is not held up. */
+/** Holds back the first chunk until the client has read the header. Input is not delayed. */
 export async function* afterHeader(output: Pieces, message: IncomingMessage, signal: AbortSignal): Pieces {
   let isFirst = true;
   for await (const piece of output) {
@@ -22,7 +25,7 @@ export async function* afterHeader(output: Pieces, message: IncomingMessage, sig
   }
 }
 
-/** The wait is for another process, so it is in real time. */
+/** Uses the system clock because it waits for another process. */
 async function headerRead({ socket, headers }: IncomingMessage, signal: AbortSignal): Promise<void> {
   // The header is a TLS record of its own, and one read returns one record.
   if ("encrypted" in socket) return;

@@ -1,4 +1,4 @@
-// A JSON list of any length, of which one page at a time is in memory.
+// Streams a JSON array of any length, holding one page in memory at a time.
 
 import { type Answer, JSON_TYPE, begun, stream } from "./answer.ts";
 

@@ -1,4 +1,4 @@
-// The query of a request, read as Docker reads it. Unknown keys are ignored: some clients repeat their whole body there.
+// Parses a query string as Docker does. Unknown keys are ignored, because some clients repeat their whole body there.
 
 import { SwarmError } from "../../../proto/base/errors.ts";
 import type { Filter } from "../../../proto/gen/control.ts";
@@ -15,12 +15,12 @@ export class Query {
     this.#values = new URLSearchParams(text);
   }
 
-  /** With the parameters of a form body, which take precedence. */
+  /** Adds the parameters of a form body, which take precedence. */
   withForm(form: string): Query {
     return new Query(`${form}&${this.#values.toString()}`);
   }
 
-  /** Empty where it is absent. */
+  /** Empty if absent. */
   string(key: string): string {
     return this.#values.get(key) ?? "";
   }
@@ -34,20 +34,20 @@ export class Query {
   }
 
   integer(key: string): number | undefined {
-    return this.#number(key, /^[+-]?\d{1,15}$/, "a whole number");
+    return this.#number(key, /^[+-]?\d{1,15}$/, "an integer");
   }
 
-  /** Unix time; 0 where it is absent. */
+  /** Unix time, or 0 if absent. */
   timeMs(key: string): number {
-    return 1_000 * (this.#number(key, /^-?\d{1,12}(\.\d+)?$/, "seconds since 1970") ?? 0);
+    return 1_000 * (this.#number(key, /^-?\d{1,12}(\.\d+)?$/, "a Unix timestamp in seconds") ?? 0);
   }
 
-  /** How many of the last lines of a log; undefined: all. */
+  /** The number of trailing log lines, or undefined for all. */
   tail(): number | undefined {
     return /^\d{1,9}$/.test(this.string("tail")) ? Number(this.string("tail")) : undefined;
   }
 
-  /** For `compileFilters`, from `{"name":["a"]}` or `{"name":{"a":true}}`. */
+  /** Parses `{"name":["a"]}` or `{"name":{"a":true}}` for `compileFilters`. */
   filters(): Filter[] {
     const given = Fields.of(parseJson(this.string("filters"), "filters"), "filters");
     const valuesOf = (key: string): readonly string[] =>

@@ -1,20 +1,20 @@
-// A request as routes see it.
+// The request type that routes receive.
 
 import type { CallContext } from "../../../proto/rpc/caller.ts";
 import type { Fields } from "../../docker/fields.ts";
 import type { Query } from "./query.ts";
 
-/** Its signal aborts when the client goes away, the daemon stops, or the answer is complete. */
+/** The signal aborts when the client disconnects, the daemon stops, or the response is complete. */
 export interface ApiRequest extends CallContext {
-  /** What follows "1." in the version that the client speaks: 24 to 51. */
+  /** The client's minor API version, from 24 to 51. */
   readonly version: number;
-  /** What `{ref}` of the route stands for. */
+  /** The value of `{ref}` in the route's path. */
   readonly ref: string;
   readonly query: Query;
-  /** Empty where it is absent. */
+  /** Empty if absent. */
   header(name: string): string;
-  /** As it comes, without a bound: archives. */
+  /** The raw body with no size limit, for archives. */
   readonly body: AsyncIterable<Uint8Array>;
-  /** The body as a JSON object; no body is an empty one. Once. */
+  /** Parses the body as a JSON object. A missing body is an empty object. Call it only once. */
   json(): Promise<Fields>;
 }

@@ -1,4 +1,4 @@
-// From a request's method and URL to its route, and the version of the API that it asks for.
+// Resolves a request's method and URL to a route and an API version.
 
 import type { Route, Routes } from "../route.ts";
 import { HttpError } from "./errors.ts";
@@ -55,6 +55,6 @@ function decoded(path: string): string {
   try {
     return decodeURIComponent(path);
   } catch (error) {
-    throw new HttpError(400, "invalid path: a % in it must begin the escape of a character", { cause: error });
+    throw new HttpError(400, "invalid path: malformed percent-encoding", { cause: error });
   }
 }

@@ -1,4 +1,4 @@
-// Writes an answer, no faster than the client reads.
+// Writes a response, no faster than the client reads it.
 
 import { once } from "node:events";
 import { STATUS_CODES, type IncomingMessage, type ServerResponse } from "node:http";
@@ -22,9 +22,9 @@ import { API_VERSIONS } from "./router.ts";
 const KEEP_ALIVE_MS = 30_000;
 const WRITE_BYTES = 65_536;
 /**
- * Node's HTTP/2 stops reading a socket while one of its writes is pending, so two Node peers whose writes both wait never read again.
- * With room for all that the client's window admits, the daemon's writes do not wait. The factor covers frame headers, the kernel's
- * overhead, and that a unix socket counts as writable only while it is three quarters empty.
+ * Node's HTTP/2 stops reading a socket while a write is pending, so two Node peers with blocked writes deadlock. A send
+ * buffer that holds the client's entire window keeps the daemon's writes from blocking. The factor covers frame
+ * headers, kernel overhead, and the rule that a Unix socket is writable only while three quarters empty.
  */
 const HTTP2_QUEUE_BYTES = 8 * WINDOW_BYTES;
 
@@ -47,7 +47,7 @@ export async function send(answer: Answer, response: ServerResponse, signal: Abo
   await pour(answer.kind === "stream" ? answer.body : answer.talk(response.req), response, signal);
 }
 
-/** On a connection that Node's server no longer speaks on. The answer ends by closing it. */
+/** Writes to a hijacked connection, and closes it to end the response. */
 export async function sendRaw(
   answer: HttpAnswer,
   { message, input }: { readonly message: IncomingMessage; readonly input: AsyncIterable<Uint8Array> },
@@ -65,7 +65,7 @@ export async function sendRaw(
   await pour(afterHeader(output, message, signal), socket, signal);
 }
 
-/** What came with the header is dropped, as Docker does: dockerode sends an empty body in chunks. */
+/** Discards any bytes that came with the header, as Docker does: dockerode sends an empty chunked body. */
 export async function switchToHttp2({ serve }: Http2Answer, socket: Socket): Promise<void> {
   setSendQueueSize(socket, HTTP2_QUEUE_BYTES);
   const text = headText("101 Switching Protocols", { Connection: "Upgrade", Upgrade: "h2c" });
@@ -84,7 +84,7 @@ function headText(status: string, headers: Headers): string {
   return `HTTP/1.1 ${status}\r\n${lines.join("")}\r\n`;
 }
 
-/** Small pieces that come in one turn leave together: a write for each line of a log would take most of the time. */
+/** Batches the small chunks of one tick, because a write per log line would dominate the cost. */
 async function pour(pieces: Pieces, to: Writable, signal: AbortSignal): Promise<void> {
   const held: Uint8Array[] = [];
   let heldBytes = 0;
@@ -100,6 +100,6 @@ async function pour(pieces: Pieces, to: Writable, signal: AbortSignal): Promise<
     if (to.writableNeedDrain) await once(to, "drain", { signal });
   }
   flush();
-  // A slow reader's connection is not idle before it has the last piece.
+  // The connection must not count as idle until a slow reader has the last chunk.
   await once(to.end(), "finish", { signal });
 }

@@ -1,4 +1,4 @@
-// The HTTP server of Docker's Engine API: from a request to its route and back. It is handed connections, and listens nowhere by itself.
+// The HTTP server for the Docker Engine API. It serves the connections passed to it and opens no listener itself.
 
 import { type IncomingMessage, type Server, type ServerResponse, createServer } from "node:http";
 import { Socket } from "node:net";
@@ -23,7 +23,7 @@ export const BODY_MS = 60_000;
 
 export interface ApiServerOptions extends Pick<Backend, "clock" | "logger"> {
   readonly routes: Routes;
-  /** Requests wait for it. */
+  /** Requests wait until this resolves. */
   readonly backend: Promise<Backend>;
 }
 
@@ -51,7 +51,7 @@ export class ApiServer {
       keepAliveTimeout: 0,
       requireHostHeader: false,
     });
-    // Who closes its half after the request, as netcat does, still gets an answer that is short.
+    // A client that half-closes after its request, as netcat does, still gets a short response.
     this.#http = Object.assign(http, { httpAllowHalfOpen: true });
     http.on("request", (message, response) => void this.#plain(message, response));
     http.on("upgrade", (message, _socket, head) => void this.#takeOver(message, head));
@@ -70,10 +70,10 @@ export class ApiServer {
 
   async #plain(message: IncomingMessage, response: ServerResponse): Promise<void> {
     const pieces = message[Symbol.asyncIterator]() as AsyncIterator<Uint8Array>;
-    // A reader that gives up must not take the connection with it.
+    // Omits `return`, so a reader that stops early does not destroy the connection.
     const body = { [Symbol.asyncIterator]: () => ({ next: () => pieces.next() }) };
     await this.#serve({ message, body, send: (answer, signal) => send(answer, response, signal) });
-    // Many clients read the answer only when they have sent all.
+    // Drain the body: many clients read the response only after they have sent everything.
     message.removeAllListeners("readable").resume();
   }
 
@@ -90,7 +90,7 @@ export class ApiServer {
     return this.#serve({ message, body: raw.body(), send: sendOn });
   }
 
-  /** Rejects only for a failed assertion, which ends the daemon. */
+  /** Rejects only on a failed assertion, which terminates the daemon. */
   #serve(exchange: Exchange): Promise<void> {
     const { message } = exchange;
     const { socket } = message;
@@ -107,10 +107,10 @@ export class ApiServer {
   }
 
   async #answer({ message, body }: Exchange, signal: AbortSignal): Promise<Answer> {
-    if (this.#connections.isOverloaded) throw new HttpError(503, "too many requests are under way; try again later");
+    if (this.#connections.isOverloaded) throw new HttpError(503, "too many concurrent requests; try again later");
     if (isFromWebPage(message)) throw new HttpError(403, "web pages may not call this API without TLS");
     const { route, ...target } = this.#router(message);
-    const deadline = { clock: this.#options.clock, ms: BODY_MS, what: "sending the request's body" };
+    const deadline = { clock: this.#options.clock, ms: BODY_MS, what: "sending the request body" };
     const user = await this.#users.at(message.socket);
     const query = isPruneWithForm(message)
       ? target.query.withForm(await withDeadline(deadline, (until) => abortable(readText(body), until)))
@@ -132,7 +132,7 @@ export class ApiServer {
   #note(error: unknown, { method = "", url = "" }: IncomingMessage, hasGone: boolean): void {
     if (error instanceof AssertionError) throw error;
     const isExpected = hasGone || isSwarmError(error) || error instanceof HttpError;
-    this.#options.logger[isExpected ? "debug" : "warn"]("a request failed", {
+    this.#options.logger[isExpected ? "debug" : "warn"]("request failed", {
       request: `${method} ${url.slice(0, 200).replace(/\?.*/s, "")}`,
       error: !isExpected && error instanceof Error ? (error.stack ?? "") : errorText(error),
     });
@@ -142,8 +142,8 @@ export class ApiServer {
     if (socket.writableEnded) return;
     if (!socket.writable || !this.#connections.isIdle(socket)) socket.destroy();
     else if (code === "HPE_HEADER_OVERFLOW")
-      socket.end(wholeText(json({ message: "the request's URL and header are larger than 1 MiB" }, 431)));
-    else socket.end(wholeText(json({ message: "this socket speaks Docker's Engine API over HTTP/1.1" }, 400)));
+      socket.end(wholeText(json({ message: "request URL and headers are larger than 1 MiB" }, 431)));
+    else socket.end(wholeText(json({ message: "this socket serves the Docker Engine API over HTTP/1.1" }, 400)));
   }
 }
 
@@ -153,7 +153,7 @@ function isPruneWithForm({ method, url = "", headers }: IncomingMessage): boolea
   return isForm && method === "POST" && /^[^?]*\/prune\/?(\?|$)/.test(url);
 }
 
-/** Any page that a browser on this machine shows can send requests to a plain port on loopback. */
+/** Any web page open in a browser on this host can send requests to a non-TLS loopback port. */
 function isFromWebPage({ socket, headers }: IncomingMessage): boolean {
   const isBrowser =
     "origin" in headers || "sec-fetch-site" in headers || /^Mozilla\//.test(headers["user-agent"] ?? "");

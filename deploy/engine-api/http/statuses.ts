@@ -1,4 +1,4 @@
-// For routes where Docker gives a kind of error another status than elsewhere.
+// Overrides error statuses for routes where Docker deviates from its usual mapping.
 
 import { type ErrorCode, isSwarmError } from "../../../proto/base/errors.ts";
 import type { Route } from "../route.ts";

@@ -1,5 +1,5 @@
-// Connections that leave HTTP: attach and exec. Docker takes them over whether or not the client asked for an upgrade, and clients count on
-// that: they send input after the body, and close their half while they still read.
+// Hijacked connections for attach and exec. Docker hijacks them whether or not the client requested an upgrade. Clients
+// rely on that: they send input after the body, and half-close while still reading.
 
 import { IncomingMessage } from "node:http";
 import type { Socket } from "node:net";
@@ -7,14 +7,14 @@ import type { Clock } from "../../../proto/base/clock.ts";
 import { HttpError } from "./errors.ts";
 
 const TAKES_OVER = /^[^?]*\/(containers\/[^?]+\/attach|exec\/[^?]+\/start)(\?|$)/;
-/** Those of builds. Some clients offer "h2c" with every request, so the header does not tell. */
+/** The build endpoints. Matched by path because some clients offer "h2c" on every request. */
 const TO_HTTP2 = /^(https?:\/\/[^/]*)?(\/v[\d.]+)?\/(grpc|session)(\?|$)/;
 const PROBE_MS = 5_000;
-/** For the client to close first: closing over input that was not read can take the end of the answer with it. */
+/** Time for the client to close first. Closing with unread input can discard the end of the response. */
 const LINGER_MS = 5_000;
 const LINE_BYTES_MAX = 256;
 
-/** Node hands the connection of a request over where its `upgrade` says so. Input in chunks without an upgrade is plain HTTP. */
+/** Node hands over a request's connection if `upgrade` is true. Chunked input without an upgrade stays plain HTTP. */
 export class ApiMessage extends IncomingMessage {
   get upgrade(): boolean {
     if (this.method === "POST" && TO_HTTP2.test(this.url ?? "")) return true;
@@ -23,14 +23,14 @@ export class ApiMessage extends IncomingMessage {
   }
 
   set upgrade(_asked: boolean) {
-    // What the parser found does not decide.
+    // The parser's value is ignored.
   }
 }
 
-/** Closes the socket when its answer is complete or its client has gone. */
+/** Closes the socket when the response is complete or the client has disconnected. */
 export function tend(socket: Socket, clock: Clock): void {
   let cancel = (): void => undefined;
-  // A client that has gone looks like one that has no more input, until something is written.
+  // Only a write can distinguish a disconnected client from a half-closed one.
   const probe = (): void => {
     if (socket.writable && socket.writableLength === 0) socket.write("");
     cancel = clock.after(PROBE_MS, probe);
@@ -44,12 +44,12 @@ export function tend(socket: Socket, clock: Clock): void {
   socket.once("close", () => cancel());
 }
 
-/** What follows the header: the body, then the input. */
+/** Reads the bytes after the header: first the body, then the input stream. */
 export class RawInput {
   readonly #message: IncomingMessage;
   readonly #pieces: AsyncIterator<Buffer>;
   #held: Buffer;
-  /** Of the body, or of its present chunk. */
+  /** Bytes left in the body or in its current chunk. */
   #leftBytes: number;
 
   constructor(message: IncomingMessage, head: Buffer) {
@@ -69,7 +69,7 @@ export class RawInput {
     }
   }
 
-  /** A body that nobody has read is no input. */
+  /** Skips an unread body, which is not part of the input. */
   async *input(): AsyncGenerator<Buffer> {
     for await (const _skipped of this.#counted());
     for (let piece = await this.#take(Infinity); piece.length > 0; piece = await this.#take(Infinity)) yield piece;
@@ -93,7 +93,7 @@ export class RawInput {
     throw broken();
   }
 
-  /** Empty at the end. */
+  /** Returns an empty buffer at EOF. */
   async #take(maxBytes: number): Promise<Buffer> {
     if (this.#held.length === 0) {
       const next = await this.#pieces.next();
@@ -106,5 +106,5 @@ export class RawInput {
 }
 
 function broken(): HttpError {
-  return new HttpError(400, "the request's body is not as long as it says");
+  return new HttpError(400, "request body does not match its declared length");
 }

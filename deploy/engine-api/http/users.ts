@@ -1,4 +1,5 @@
-// Who a client of Docker's API is, for the record of what was done. It decides nothing: whoever gets in may do everything.
+// Identifies Docker API clients for the audit trail. This is not authorization: any client that connects has full
+// access.
 
 import { execFile } from "node:child_process";
 import type { Socket } from "node:net";
@@ -14,7 +15,7 @@ export class Users {
   readonly #ofSocket = new WeakMap<Socket, Promise<string>>();
   readonly #names = new Map<number, Promise<string>>();
 
-  /** "root", "alice", "alice (as root)", "deployer (certificate)". Never rejects. */
+  /** Returns a name such as "root", "alice", "alice (as root)" or "deployer (certificate)". Never rejects. */
   at(socket: Socket): Promise<string> {
     const user = this.#ofSocket.get(socket) ?? this.#find(socket).then(userText);
     this.#ofSocket.set(socket, user);
@@ -31,7 +32,7 @@ export class Users {
     return peer.loginUid === 0 ? "root" : `${await this.#nameOf(peer.loginUid)} (as root)`;
   }
 
-  /** getent also knows the users of a directory service. */
+  /** Uses getent, which also resolves users from a directory service. */
   #nameOf(uid: number): Promise<string> {
     if (this.#names.size >= NAMES_MAX) this.#names.clear();
     const name =

@@ -1,4 +1,4 @@
-// What requests say of images: a name in two parts, a platform, a login.
+// Parses the image name, platform and credentials of a request.
 
 import { SwarmError } from "../../../proto/base/errors.ts";
 import type { Image } from "../../../proto/gen/local.ts";
@@ -11,20 +11,20 @@ import { parseJson } from "../http/body.ts";
 import type { ApiRequest } from "../http/request.ts";
 import type { Backend } from "../route.ts";
 
-/** A name without its tag and digest. */
+/** Strips the tag and digest from a name. */
 export function repositoryOf(name: string): string {
   const [tagged = ""] = name.split("@", 1);
   const colon = tagged.indexOf(":", tagged.lastIndexOf("/") + 1);
   return colon < 0 ? tagged : tagged.slice(0, colon);
 }
 
-/** The query's `tag`, which may be a digest, takes the place of the one in the name. */
+/** The `tag` parameter, which may be a digest, replaces the tag in the name. */
 export function withTag(name: string, { query }: ApiRequest): string {
   const tag = query.string("tag");
   return tag === "" || name === "" ? name : `${repositoryOf(name)}${tag.includes(":") ? "@" : ":"}${tag}`;
 }
 
-/** "linux/arm64", which some routes get as JSON; empty: any. */
+/** Returns a platform such as "linux/arm64", or an empty string for any. Some routes receive it as JSON. */
 export function platformOf({ query }: ApiRequest): string {
   const text = query.string("platform");
   if (!text.startsWith("{")) return text === "linux" ? "" : text;
@@ -32,7 +32,7 @@ export function platformOf({ query }: ApiRequest): string {
   return `${platform.string("os")}/${platform.string("architecture")}`;
 }
 
-/** Throws NotFound, also where it is here for another platform than the one that is asked for. */
+/** Throws NotFound if the image is missing or is for a different platform. */
 export async function findImage(ref: string, request: ApiRequest, { local }: Backend): Promise<Image> {
   const { image } = await local.inspectImage({ ref }, request);
   if (image === undefined) throw noSuchImage(ref);
@@ -52,7 +52,10 @@ export function readLogin(fields: Fields): RegistryLogin {
   };
 }
 
-/** The login of X-Registry-Auth; undefined: there is none, or it names another registry, whose password stays with us. */
+/**
+ * Returns the credentials in X-Registry-Auth. Undefined if there are none, or if they are for another registry and must
+ * not leak to this one.
+ */
 export function loginFor(registry: string, request: ApiRequest): RegistryLogin | undefined {
   const fields = authHeader(request);
   const login = readLogin(fields);
@@ -68,7 +71,7 @@ function authHeader(request: ApiRequest): Fields {
     return Fields.of(parseJson(Buffer.from(request.header(name), "base64").toString(), name), name);
   } catch (error) {
     if (!(error instanceof SwarmError)) throw error;
-    // Clients send any text for "nobody", because Docker once demanded the header.
+    // Clients send arbitrary text for anonymous access, because Docker once required the header.
     return Fields.of({});
   }
 }

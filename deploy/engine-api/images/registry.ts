@@ -1,4 +1,4 @@
-// The routes that speak to registries, and import, which shares its path with pull.
+// The routes that contact registries, plus import, which shares its path with pull.
 
 import { bytesAt } from "../../../agent/index.ts";
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
@@ -17,14 +17,14 @@ import { withStatuses } from "../http/statuses.ts";
 import type { Backend, Routes } from "../route.ts";
 import { findImage, loginFor, platformOf, readLogin, repositoryOf, withTag } from "./asked.ts";
 
-/** 503 would say that this daemon is not there. */
+/** 503 would suggest that this daemon is unavailable. */
 const REGISTRY_FAILED = { Unavailable: 500, DeadlineExceeded: 500, FailedPrecondition: 500 };
-/** Of a local image that only other nodes have, just the digest is known. */
+/** For a local image that exists only on other nodes, just the digest is known. */
 const UNSEEN_MANIFEST = { mediaType: "application/vnd.oci.image.manifest.v1+json", sizeBytes: 0 };
 const SEARCH_LIMIT_MAX = 100;
 
 export const REGISTRY_ROUTES: Routes = {
-  // Registries refuse what they do not have, and clients take 404 for "no such image".
+  // Registries deny access to images that do not exist, and clients expect 404 for "no such image".
   "POST /images/create": withStatuses({ ...REGISTRY_FAILED, PermissionDenied: 404 }, async (request, backend) => {
     const steps = request.query.string("fromImage") === "" ? importImage(request, backend) : pull(request, backend);
     return progressStream(await begun(messages(steps)));
@@ -64,7 +64,7 @@ function importImage(request: ApiRequest, { clock, local }: Backend): AsyncItera
   const { query, signal } = request;
   const source = query.string("fromSrc");
   if (source === "")
-    throw new SwarmError("InvalidArgument", "name an image to pull (fromImage), or send one to import (fromSrc=-)");
+    throw new SwarmError("InvalidArgument", "specify an image to pull (fromImage) or send one to import (fromSrc=-)");
   const archive = source === "-" ? request.body : bytesAt(source, { clock, signal });
   const header = {
     reference: withTag(query.string("repo"), request),
@@ -93,7 +93,10 @@ async function search(request: ApiRequest, { local }: Backend): Promise<Answer> 
   );
 }
 
-/** What a name refers to. A local image has a digest too, by which other nodes fetch it. A failed lookup is an error, as in Docker. */
+/**
+ * Resolves a name to a descriptor. Local images have a digest too, which other nodes use to fetch them. A failed lookup
+ * is an error, as in Docker.
+ */
 async function describe(request: ApiRequest, { machine }: Backend): Promise<Answer> {
   const login = loginFor(parseImageReference(request.ref).domain, request);
   const found = await machine.lookup.resolve({ reference: request.ref, login }, request.signal);

@@ -1,4 +1,4 @@
-// The routes for the images that this machine has.
+// The routes for images stored on this node.
 
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { ImageUploadHeader, type RemoveImageResponse } from "../../../proto/gen/local.ts";
@@ -31,7 +31,7 @@ export const IMAGE_ROUTES: Routes = {
   },
   "POST /images/{ref}/tag": async (request, { local }) => {
     const target = withTag(request.query.string("repo"), request);
-    if (target === "") throw new SwarmError("InvalidArgument", "repo is missing: it is the name that the image gets");
+    if (target === "") throw new SwarmError("InvalidArgument", "repo is missing: specify the new image name");
     await local.tagImage({ ref: request.ref, target }, request);
     return empty(201);
   },

@@ -1,4 +1,4 @@
-// The routes for networks, of this machine and of the cluster.
+// The routes for local and cluster networks.
 
 import { type JsonObject, listOrNull } from "../../docker/container/host-config.ts";
 import { readPlace } from "../../docker/container/read-network.ts";
@@ -65,7 +65,7 @@ export const NETWORK_ROUTES: Routes = {
   },
   "POST /networks/{ref}/disconnect": async (request, backend) => {
     const container = backend.machine.engine.find((await request.json()).string("Container"));
-    // One that it was on may be there no more.
+    // Check the container's own attachments first, because the network may no longer exist.
     const known = container.view().networks.find(({ name, networkId }) => [name, networkId].includes(request.ref));
     await container.disconnect(known?.networkId ?? (await findNetwork(backend, lookupOf(request), request)).id);
     return empty(200);

@@ -1,5 +1,6 @@
-// What a client of Docker's API means by the whole spec that it sends back. It has dropped the settings that it does not know, spelled out
-// defaults and sorted lists; so what it sends is compared with what it was shown, and only the differences are applied to the stored spec.
+// Works out which changes a Docker API client intends when it sends back a full spec. Clients drop unknown settings,
+// fill in defaults and sort lists. The request is therefore compared with the spec that the client was shown, and only
+// the differences are applied to the stored spec.
 
 import { isDeepStrictEqual } from "node:util";
 import { isSwarmError } from "../../../proto/base/errors.ts";
@@ -18,7 +19,7 @@ interface Versions<T> {
   readonly asked: T;
 }
 
-/** Lists whose order says nothing. */
+/** Lists whose order is irrelevant. */
 const SETS = new Set([
   "mounts",
   "ulimits",
@@ -31,7 +32,7 @@ const SETS = new Set([
   "constraints",
 ]);
 
-/** `asked` names its networks by id. */
+/** `asked` must refer to networks by ID. */
 export function changedSpec({ asked, stored }: Omit<Versions<WholeServiceSpec>, "shown">): WholeServiceSpec {
   const shown = readServiceSpec(Fields.of(apiSpecJson(stored)));
   const spec = merged({ stored, shown, asked }, "") as WholeServiceSpec;
@@ -62,7 +63,7 @@ function merged({ asked, shown, stored }: Versions<unknown>, name: string): unkn
 
 function comparable(value: unknown, name: string): unknown {
   if (!Array.isArray(value)) return value;
-  // Of a variable that is there twice the last one counts.
+  // If a variable appears twice, the last value wins.
   if (name === "env") return new Map(value.map((line) => [String(line).split("=", 1)[0], line]));
   return SETS.has(name) ? value.map((item) => JSON.stringify(item, withSortedKeys)).sort() : value;
 }
@@ -81,12 +82,12 @@ function fullImage(container: ContainerSpec): string {
     return fullReference(parseImageReference(imageText(container)));
   } catch (error) {
     if (!isSwarmError(error, "InvalidArgument")) throw error;
-    // An id, or something that the managers refuse.
+    // An image ID, or an invalid reference that the managers will reject.
     return imageText(container);
   }
 }
 
-/** Docker has one list for the platforms that people ask for and those that the image has. */
+/** Docker uses one list for both the platforms that the user requested and those that the image supports. */
 function changedPlatforms({ asked, shown, stored }: Versions<WholeTaskSpec>, isSameImage: boolean): Partial<Placement> {
   const listed = ({ placement }: WholeTaskSpec): Placement["platforms"] => [
     ...placement.platforms,
@@ -98,7 +99,7 @@ function changedPlatforms({ asked, shown, stored }: Versions<WholeTaskSpec>, isS
   return { platforms, imagePlatforms: isSameImage ? imagePlatforms : asked.placement.imagePlatforms };
 }
 
-/** Those that stay keep their place and their fixed addresses. */
+/** Networks that remain keep their position and static addresses. */
 function changedNetworks({ asked, shown, stored }: Versions<WholeTaskSpec>): WholeTaskSpec["networks"] {
   const kept = stored.networks.flatMap((place, index) =>
     asked.networks

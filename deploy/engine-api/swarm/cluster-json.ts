@@ -8,7 +8,7 @@ import { metaFields } from "../../docker/objects.ts";
 import type { Json } from "../../docker/json.ts";
 
 const NS_PER_MS = 1_000_000;
-/** The managers' own figures, which nobody can set. */
+/** The managers' Raft settings, which are not configurable. */
 export const RAFT_SETTINGS: Readonly<Record<string, number>> = {
   SnapshotInterval: 10_000,
   KeepOldSnapshots: 1,
@@ -17,7 +17,7 @@ export const RAFT_SETTINGS: Readonly<Record<string, number>> = {
   HeartbeatTick: 1,
 };
 
-/** Without its join tokens. */
+/** Omits the join tokens. */
 export function clusterJson(cluster: Cluster): Readonly<Record<string, Json>> {
   const { id, meta, spec } = wholeCluster(cluster);
   const pools = spec.addressPools.length > 0 ? spec.addressPools : DEFAULTS.addressPools;
@@ -51,7 +51,10 @@ export function tlsInfoJson(cluster: Cluster): Json {
   };
 }
 
-/** In DER: the sixth element of the signed part, after version, serial number, algorithm, issuer and validity. */
+/**
+ * Returns the DER subject: the sixth element of tbsCertificate, after version, serial number, algorithm, issuer and
+ * validity.
+ */
 function subjectOf(certificate: Buffer): Buffer {
   const element = (at: number): { readonly content: number; readonly end: number } => {
     const first = certificate.readUInt8(at + 1);

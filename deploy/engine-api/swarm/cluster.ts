@@ -1,4 +1,4 @@
-// The routes for the swarm itself: making, joining and leaving it, its settings and its tokens.
+// The /swarm routes: init, join, leave, settings and tokens.
 
 import type { SwarmJoinRequest } from "../../../proto/gen/local.ts";
 import { ClusterSpec } from "../../../proto/gen/specs.ts";
@@ -68,7 +68,7 @@ export const CLUSTER_ROUTES: Routes = {
 function readOwnNode(body: Fields): Omit<SwarmJoinRequest, "remoteAddrs" | "token"> {
   const listenAddr = body.string("ListenAddr");
   return {
-    // Docker's command sends this where nobody said any: then the daemon's own flag counts.
+    // The Docker CLI sends this when the user gave no address. The daemon's flag applies in that case.
     listenAddr: listenAddr === `0.0.0.0:${DEFAULTS.clusterPort}` ? "" : listenAddr,
     advertiseAddr: body.string("AdvertiseAddr"),
     dataPathAddr: body.string("DataPathAddr"),
@@ -86,7 +86,7 @@ function refuseUnsupported(spec: Fields, { isLocking }: { readonly isLocking: bo
     if (![0, own].includes(spec.object("Raft").integer(key)))
       throw new HttpError(501, `Raft.${key} is ${own} and cannot be set: ${SNAPSHOTS}`);
   if (spec.object("TaskDefaults").object("LogDriver").string("Name") !== "")
-    throw new HttpError(501, "a default log driver is not supported: name the driver in each service");
+    throw new HttpError(501, "a default log driver is not supported: set the driver on each service");
   if (Object.keys(spec.stringMap("Labels")).length > 0)
-    throw new HttpError(501, "labels of the swarm are not supported: label its nodes or services");
+    throw new HttpError(501, "swarm labels are not supported: label nodes or services instead");
 }

@@ -1,12 +1,12 @@
-// Tasks whose lines were lately sent from Redis. Docker's command inspects the task of each line for its slot and gives up at one
-// that is not found, so those that the store has forgotten are answered from here.
+// Remembers tasks whose logs were recently served from Redis. The Docker CLI inspects each line's task to get its slot
+// and aborts if one is not found, so tasks that are no longer in the store are served from here.
 
 import type { TaskLogLine } from "../../../proto/gen/control.ts";
 import { Task } from "../../../proto/gen/objects.ts";
 import { TaskState } from "../../../proto/model/task-state.ts";
 
 const TASKS_MAX = 20_000;
-/** The one that was sent longest ago stands first. */
+/** Least recently used first. */
 const tasks = new Map<string, Pick<Task, "serviceId" | "nodeId" | "slot"> & { readonly atMs: number }>();
 
 export function noteLoggedTask({ line, nodeId, origin, taskId }: TaskLogLine, serviceId: string): void {
@@ -16,7 +16,7 @@ export function noteLoggedTask({ line, nodeId, origin, taskId }: TaskLogLine, se
   if (tasks.size > TASKS_MAX) tasks.delete(tasks.keys().next().value ?? "");
 }
 
-/** Its times are that of its last line: the command cannot read a task without any. */
+/** Uses the time of the task's last line, because the Docker CLI cannot parse a task without timestamps. */
 export function loggedTask(id: string): Task | undefined {
   const known = tasks.get(id);
   if (known === undefined) return undefined;

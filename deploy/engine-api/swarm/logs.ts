@@ -1,4 +1,5 @@
-// The logs of a service or a task, from whichever nodes have them: one whole line a frame, as Docker's command expects them.
+// Service and task logs, collected from the nodes that have them. Each frame is one complete line, as the Docker CLI
+// expects.
 
 import { SwarmError, errorText, isSwarmError } from "../../../proto/base/errors.ts";
 import { nanoTime } from "../../../proto/base/nano-time.ts";
@@ -35,7 +36,7 @@ function wantedLines({ query }: ApiRequest): LogsRequest {
   return LogsRequest.create({ stdout, stderr, sinceMs, follow: query.boolean("follow"), tail: query.tail() });
 }
 
-/** What is missing is said at the end: clients stop reading at the first failure. */
+/** Reports missing logs at the end, because clients stop reading at the first failure. */
 async function* outputOf(messages: AsyncIterable<LogsMessage>, print: Printer): AsyncGenerator<Output> {
   const joined = new JoinedLines();
   const warnings = new Set<string>();

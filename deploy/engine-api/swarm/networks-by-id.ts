@@ -1,4 +1,4 @@
-// The networks of the cluster, for the services and tasks that name them.
+// Indexes the cluster's networks for the services and tasks that refer to them.
 
 import { type WholeNetwork, wholeNetwork } from "../../../proto/model/objects.ts";
 import { gather } from "../../../proto/rpc/pages.ts";

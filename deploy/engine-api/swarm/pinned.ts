@@ -1,5 +1,6 @@
-// Which image a service of Docker's API runs. Clients send a digest that they got from /distribution, or a bare name; the daemon's lookup
-// decides what each means. It also finds the volumes that the image declares.
+// Pins the image of a service created or updated through the Docker API. Clients send either a digest from
+// /distribution or a bare name, and the daemon's lookup interprets both. Also finds the volumes that the image
+// declares.
 
 import { withDeadline } from "../../../proto/base/abort.ts";
 import type { PinnedImage, ResolveImageResponse } from "../../../proto/gen/local.ts";
@@ -32,18 +33,18 @@ export async function withImagePinned(
   const current = call.before && pinnedImageOf(call.before);
   const { container } = spec.task;
   const found = await lookUp(spec, current, call);
-  // Clients spell a name in their own way, which alone must replace no task.
+  // A different spelling of the same name must not replace tasks.
   const isSame = current !== undefined && found?.digest === current.digest && isSameTag(current.image, container.image);
   const named = isSame ? { ...spec, task: { ...spec.task, container: { ...container, image: current.image } } } : spec;
   const pinned = found === undefined || found.digest === "" ? spec : withPinned(named, found);
   const { image, imageDigest: digest = "", localImage } = pinned.task.container;
   const leaves = localImage === undefined || digest === "" ? leavesLocalImage(current, { image, digest }) : "";
-  // Docker's command has already said that a name stays without a digest.
+  // The Docker CLI has already warned that the image has no digest.
   const isSaid = found?.failure !== undefined && found.digest === "" && isDockerCommand(call.request);
   return { spec: pinned, warnings: [(isSaid ? "" : found?.warning) || leaves].filter((text) => text !== "") };
 }
 
-/** Undefined: the image stays as the client sent it. */
+/** Returns undefined to keep the image as the client sent it. */
 async function lookUp(
   spec: WholeServiceSpec,
   current: PinnedImage | undefined,
@@ -54,7 +55,7 @@ async function lookUp(
   const domain = registryOfImage(image);
   if (domain === undefined) return undefined;
   const question = { reference: image, login: loginFor(domain, request), current };
-  // Scaling a service must replace no task.
+  // Scaling a service must not replace tasks.
   if (image === current?.image && digest === current.digest) {
     const isForced = spec.task.forceUpdate !== before?.spec.task.forceUpdate && tagOfImage(image) !== undefined;
     return isForced ? lookup.resolve({ ...question, onlyIfRebuilt: true }, request.signal) : undefined;
@@ -64,19 +65,20 @@ async function lookUp(
     const local = await lookup.localImageOf(image, digest, request.signal);
     return { digest, platforms: spec.task.placement.imagePlatforms, warning: "", local };
   }
-  // Docker's command sends a bare name when its own lookup failed, or when it was told to make none.
+  // The Docker CLI sends a bare name if its own lookup failed or was disabled.
   if (isDockerCommand(request)) {
     const found = await lookup.resolve({ ...question, isOffline: true }, request.signal);
     return found.failure === undefined ? undefined : found;
   }
-  // Other clients may never ask. A registry's name then stays unpinned, as with Docker, unless that would give up a digest which
-  // the nodes cannot replace from the registry. Local images are pinned, because other nodes fetch them by digest.
+  // Other clients may never look up a digest. A registry image then stays unpinned, as with Docker, unless that would
+  // drop a digest that the nodes cannot replace from the registry. Local images are pinned, because other nodes fetch
+  // them by digest.
   const givesUpDigest = current !== undefined && current.digest !== "" && isSameTag(current.image, image);
   const found = await lookup.resolve({ ...question, isOffline: !givesUpDigest }, request.signal);
   return found.local === undefined && found.failure === undefined ? undefined : found;
 }
 
-/** `isChanged`: the image or the mounts are new, which is worth a question to the registry. */
+/** `isChanged` means that the image or the mounts have changed, which justifies a registry request. */
 export function imageVolumesOf(
   { task: { container } }: WholeServiceSpec,
   {
@@ -86,11 +88,16 @@ export function imageVolumesOf(
   }: { readonly backend: Backend; readonly isChanged: boolean; readonly request: ApiRequest },
 ): Promise<ImageVolumes | undefined> {
   const domain = registryOfImage(container.image);
-  // Docker's command sends no digest when it was told not to ask the registry, or got no answer.
+  // The Docker CLI sends no digest if its registry lookup was disabled or failed.
   const mayAsk = isChanged && (imageDigestOf(container) !== undefined || !isDockerCommand(request));
   const registry = mayAsk && domain !== undefined ? { login: loginFor(domain, request) } : undefined;
-  const patience = { clock: backend.clock, ms: VOLUMES_LOOKUP_MS, what: "the image's volumes", parent: request.signal };
-  // A registry that is slow costs only the warning.
+  const patience = {
+    clock: backend.clock,
+    ms: VOLUMES_LOOKUP_MS,
+    what: "looking up the image's volumes",
+    parent: request.signal,
+  };
+  // If the registry is slow, only the warning is lost.
   return withDeadline(patience, (signal) =>
     lookUpImageVolumes(backend.local, { container, registry }, { caller: request.caller, signal }),
   ).catch(() => undefined);

@@ -1,4 +1,5 @@
-// What the progress bars of Docker's command rely on while it waits for a service, where our managers keep things in another way.
+// Adapts services and tasks to what the Docker CLI's progress bars expect, where tsswarm's managers differ from
+// Swarm's.
 
 import { isDeepStrictEqual } from "node:util";
 import { SwarmError } from "../../../proto/base/errors.ts";
@@ -12,7 +13,7 @@ import type { Backend } from "../route.ts";
 
 const PAUSES_MS = [5, 20, 75, 200, 700, 2_000, 7_000];
 
-/** The command reads a job's run once, right after its change; the leader begins the run one commit later. */
+/** The Docker CLI reads a job's run once, right after changing it, but the leader starts the run one commit later. */
 export async function settledService(request: ApiRequest, { clock, control }: Backend): Promise<WholeService> {
   const read = async (): Promise<WholeService> => wholeService(await control.getService({ ref: request.ref }, request));
   for (const ms of PAUSES_MS) {
@@ -23,7 +24,10 @@ export async function settledService(request: ApiRequest, { clock, control }: Ba
   return read();
 }
 
-/** We keep the end of an update over later scaling, and the command would take it for the end of the scaling. */
+/**
+ * tsswarm keeps a completed update's status after later scaling. The Docker CLI would conclude that the scaling has
+ * finished.
+ */
 export function withoutPastUpdate(service: WholeService): WholeService {
   const { meta, previousSpec, spec, updateStatus } = service;
   const endMs = updateStatus?.completedAtMs ?? 0;
@@ -31,7 +35,9 @@ export function withoutPastUpdate(service: WholeService): WholeService {
   return isPast ? { ...service, updateStatus: undefined } : service;
 }
 
-/** The filter `_up-to-date`. A task that an update need not replace is given the new version by the managers. */
+/**
+ * Implements the `_up-to-date` filter. The managers give the new spec version to tasks that an update need not replace.
+ */
 export async function upToDate(
   filters: readonly Filter[],
   request: ApiRequest,
@@ -39,9 +45,9 @@ export async function upToDate(
 ): Promise<(task: Task) => readonly Task[]> {
   const [ref, second] = valuesOf(filters, "service");
   if (ref === undefined || second !== undefined)
-    throw new SwarmError("InvalidArgument", "invalid filter '_up-to-date': it goes with the filter for one service");
+    throw new SwarmError("InvalidArgument", "invalid filter '_up-to-date': it requires exactly one service filter");
   const { spec, specVersion } = wholeService(await control.getService({ ref }, request));
-  // The bars of a job are counted from 0, and the command picks the tasks of the run itself.
+  // The Docker CLI numbers a job's bars from 0, and selects the tasks of the current run itself.
   if (isJob(spec)) return (task) => [{ ...task, slot: Math.max(0, task.slot - 1) }];
   return (task) => (task.specVersion >= specVersion ? [task] : []);
 }

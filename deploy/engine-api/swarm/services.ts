@@ -97,7 +97,7 @@ async function update(request: ApiRequest, backend: Backend): Promise<Answer> {
 async function rollBack(request: ApiRequest, backend: Backend): Promise<Answer> {
   const { control } = backend;
   if (request.query.string("rollback") !== "previous")
-    throw new SwarmError("InvalidArgument", "unrecognized rollback option: it is previous or none");
+    throw new SwarmError("InvalidArgument", "unrecognized rollback option: it must be previous or none");
   const version = versionOf(request);
   const { previousSpec } = wholeService(await control.getService({ ref: request.ref }, request));
   const imageVolumes = previousSpec && (await imageVolumesOf(previousSpec, { request, backend, isChanged: false }));
@@ -108,7 +108,7 @@ async function rollBack(request: ApiRequest, backend: Backend): Promise<Answer> 
   return json({ Warnings: orNull(warnings) });
 }
 
-/** Stacks call networks by name. One that is not there is the managers' to refuse. */
+/** Stacks refer to networks by name. Unknown names are left for the managers to reject. */
 async function withNetworkIds(
   spec: WholeServiceSpec,
   request: ApiRequest,
@@ -123,7 +123,7 @@ async function withNetworkIds(
   return { ...spec, task: { ...spec.task, networks } };
 }
 
-/** `--with-registry-auth`: the managers keep the login for the service. */
+/** Handles `--with-registry-auth`: the managers store the credentials for the service. */
 function offeredLogin(spec: WholeServiceSpec, request: ApiRequest, { control }: Backend): Promise<OfferedLogins> {
   const registry = registryOfImage(spec.task.container.image);
   const login = registry === undefined ? undefined : loginFor(registry, request);

@@ -1,5 +1,5 @@
-// What Docker has and tsswarm has not. Lists of it are empty, so that `docker system prune` and `docker inspect` work; the rest is answered
-// with 501 and what to do instead.
+// Docker features that tsswarm lacks. Lists are empty so that `docker system prune` and `docker inspect` work. Other
+// routes return 501 with an alternative.
 
 import { json } from "../http/answer.ts";
 import type { Route, Routes } from "../route.ts";
@@ -8,13 +8,13 @@ function absent(message: string): Route {
   return () => json({ message }, 501);
 }
 
-const plugins = absent("tsswarm has no plugins: its volume, network and log drivers are built in");
-const checkpoints = absent("tsswarm makes no checkpoints of containers");
-const locking = absent("tsswarm does not lock a swarm, so there is no unlock key and nothing to unlock");
+const plugins = absent("plugins are not supported: tsswarm's volume, network and log drivers are built in");
+const checkpoints = absent("container checkpoints are not supported");
+const locking = absent("autolock is not supported, so there is no unlock key and nothing to unlock");
 const noSuchPlugin: Route = ({ ref }) => json({ message: `plugin "${ref}" not found` }, 404);
 
 export const ABSENT_ROUTES: Routes = {
-  "POST /build/cancel": absent("a build is cancelled by closing the connection of its request"),
+  "POST /build/cancel": absent("to cancel a build, close the connection of its request"),
   "GET /plugins": () => json([]),
   "GET /plugins/{ref}/json": noSuchPlugin,
   "DELETE /plugins/{ref}": noSuchPlugin,
@@ -22,7 +22,9 @@ export const ABSENT_ROUTES: Routes = {
   "POST /plugins/{ref}": plugins,
   "GET /containers/{ref}/checkpoints": checkpoints,
   "POST /containers/{ref}/checkpoints": checkpoints,
-  "GET /containers/{ref}/attach/ws": absent("tsswarm does not attach over WebSocket: use POST /containers/ID/attach"),
+  "GET /containers/{ref}/attach/ws": absent(
+    "attaching over WebSocket is not supported: use POST /containers/ID/attach",
+  ),
   "POST /swarm/unlock": locking,
   "GET /swarm/unlockkey": locking,
 };

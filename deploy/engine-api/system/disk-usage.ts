@@ -1,4 +1,4 @@
-// GET /system/df. Only the kinds that are asked for are measured: large volumes take their time.
+// GET /system/df. Measures only the requested types, because large volumes are slow to measure.
 
 import { volumeMessage } from "../../../agent/index.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
@@ -17,7 +17,7 @@ export const diskUsage: CheckedRoute<"GET /system/df"> = async ({ query, signal,
   const asked = query.strings("type");
   const unknown = asked.find((kind) => !KINDS.includes(kind));
   if (unknown !== undefined)
-    throw new SwarmError("InvalidArgument", `unknown object type: ${unknown}; there are ${KINDS.join(", ")}`);
+    throw new SwarmError("InvalidArgument", `unknown object type: ${unknown}; valid types are ${KINDS.join(", ")}`);
   const wants = (kind: string): boolean => asked.length === 0 || asked.includes(kind);
   const views = machine.engine.list().map((container) => container.view());
   return json({

@@ -1,4 +1,4 @@
-// GET /info: this machine, what its containers can have, and its place in a swarm.
+// GET /info: the host, the container features that it supports, and its swarm membership.
 
 import { createHash } from "node:crypto";
 import { readFile, readdir } from "node:fs/promises";
@@ -20,7 +20,7 @@ import { ENGINE_VERSION } from "./version.ts";
 
 const NO_COMMIT = { ID: "", Expected: "" };
 
-/** The same on every machine. */
+/** Values that are the same on every node. */
 const BUILT_IN = {
   ServerVersion: ENGINE_VERSION,
   Driver: STORAGE_DRIVER,
@@ -90,7 +90,7 @@ async function machineJson({ description, stateDir }: InfoResponse): Promise<Jso
   };
 }
 
-/** Which limits the kernel's controllers allow. */
+/** Reports which limits the kernel's cgroup controllers support. */
 async function limitsJson({ cgroupVersion }: InfoResponse): Promise<JsonObject> {
   const isUnified = cgroupVersion === "v2";
   const names = (await textOf(isUnified ? "/sys/fs/cgroup/cgroup.controllers" : "/proc/self/cgroup")).split(/[\s:,]/);
@@ -128,7 +128,7 @@ function registriesJson({ settings, environment }: RegistryClientOptions): JsonO
   };
 }
 
-/** Empty on a machine that has no such file. */
+/** Returns an empty string if the file cannot be read. */
 function textOf(path: string): Promise<string> {
   return readFile(path, "utf8").catch(() => "");
 }

@@ -1,4 +1,4 @@
-// /_ping, the first call of every client: its headers say which API and which builder to use.
+// /_ping, every client's first request. Its headers select the API version and the builder.
 
 import type { Route, Routes } from "../route.ts";
 

@@ -1,4 +1,4 @@
-// The routes about the daemon as a whole.
+// The system routes: ping, version, info, events and disk usage.
 
 import type { Routes } from "../route.ts";
 import { ABSENT_ROUTES } from "./absent.ts";

@@ -1,4 +1,4 @@
-// The Swarm part of /info. It answers on a manager that has lost the others too, and says so.
+// The Swarm section of /info. On a manager that has lost quorum it still succeeds, and includes the error.
 
 import { withDeadline } from "../../../proto/base/abort.ts";
 import { isSwarmError } from "../../../proto/base/errors.ts";
@@ -13,7 +13,7 @@ import { clusterJson } from "../swarm/cluster-json.ts";
 const CLUSTER_MS = 5_000;
 
 export async function swarmInfo(node: InfoResponse, { clock, control }: Backend, context: CallContext): Promise<Json> {
-  // A worker knows its managers by address alone.
+  // A worker knows only the addresses of its managers.
   const managers = node.isManager ? node.managerList : node.managers.map((addr) => ({ nodeId: "", addr }));
   const own = {
     ...membershipJson(node),
@@ -21,7 +21,7 @@ export async function swarmInfo(node: InfoResponse, { clock, control }: Backend,
   };
   if (node.nodeCount === 0) return own;
   try {
-    const deadline = { clock, ms: CLUSTER_MS, what: "asking the leader for the cluster", parent: context.signal };
+    const deadline = { clock, ms: CLUSTER_MS, what: "fetching the cluster from the leader", parent: context.signal };
     const cluster = await withDeadline(deadline, (signal) => control.getCluster({}, { ...context, signal }));
     return { ...own, Nodes: node.nodeCount, Managers: node.managerCount, Cluster: clusterJson(cluster) };
   } catch (error) {

@@ -5,7 +5,7 @@ import { json } from "../http/answer.ts";
 import { API_VERSIONS } from "../http/router.ts";
 import type { Route } from "../route.ts";
 
-/** Tools refuse an engine whose version is low, so this begins with that of the first Docker that had our API. */
+/** Tools reject engines with a low version, so this starts with the first Docker version that had this API version. */
 export const ENGINE_VERSION: string = `28.3.0+tsswarm.${VERSION}`;
 
 export const version: Route = async (request, { local }) => {

@@ -1,5 +1,5 @@
-// Docker's Engine API as a part of the daemon. It listens before the machine is opened, because tasks that start then may
-// bind its socket; requests wait until the daemon is ready.
+// Runs the Docker Engine API in the daemon. It listens before the agent's components open, because tasks that start
+// then may bind-mount its socket. Requests wait until the daemon is ready.
 
 import { aborted } from "../../../proto/base/abort.ts";
 import { linkSockets } from "../../../proto/base/socket-links.ts";
@@ -11,7 +11,7 @@ import { takeHanded } from "./handed.ts";
 import { ApiListeners } from "./listeners.ts";
 
 export interface EngineApi {
-  /** Answers until the signal aborts. */
+  /** Serves requests until the signal aborts. */
   run(parts: Pick<Backend, "control" | "local" | "machine" | "manager" | "role">, signal: AbortSignal): Promise<void>;
 }
 

@@ -1,4 +1,5 @@
-// Listening sockets that systemd hands over (sd_listen_fds(3)). They outlive the daemon, so a container that has one bound keeps it.
+// Listening sockets passed by systemd (sd_listen_fds(3)). They outlive the daemon, so a container's bind mount of one
+// survives a restart.
 
 import { socketPath } from "../../../native/index.ts";
 
@@ -6,11 +7,11 @@ const FIRST_FD = 3;
 
 export interface Handed {
   readonly fd: number;
-  /** Of a unix socket. */
+  /** Set for Unix sockets. */
   readonly path: string | undefined;
 }
 
-/** Takes what says so out of `env`: it is not meant for programs started by us. */
+/** Removes the variables from `env`, so child processes do not inherit them. */
 export function takeHanded(env: NodeJS.ProcessEnv, pid: number): readonly Handed[] {
   const length = Number(env["LISTEN_PID"]) === pid ? Number(env["LISTEN_FDS"]) : 0;
   delete env["LISTEN_PID"];

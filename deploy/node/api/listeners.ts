@@ -1,4 +1,4 @@
-// Where Docker's Engine API listens: unix sockets, TCP ports, and what systemd hands over.
+// The Docker API's listeners: Unix sockets, TCP ports, and sockets passed by systemd.
 
 import { execFile } from "node:child_process";
 import { statSync } from "node:fs";
@@ -30,7 +30,7 @@ export class ApiListeners {
     if (options.needsHanded && options.handed.length === 0)
       throw new SwarmError(
         "FailedPrecondition",
-        "-H fd:// needs a socket from systemd, and got none: start tsswarmd.socket first",
+        "-H fd:// requires socket activation, but systemd passed no socket: start tsswarmd.socket first",
       );
     const listeners = new ApiListeners(options);
     try {
@@ -47,7 +47,7 @@ export class ApiListeners {
     this.#options = options;
   }
 
-  /** Ends every connection too. */
+  /** Also closes all connections. */
   close(): void {
     for (const listener of this.#listeners) {
       listener.stop();
@@ -62,7 +62,10 @@ export class ApiListeners {
     for (const { fd, path } of handed) {
       if (path === undefined) continue;
       if (!path.startsWith("/"))
-        throw new SwarmError("InvalidArgument", `any user could call the socket ${path} from systemd: give it a path`);
+        throw new SwarmError(
+          "InvalidArgument",
+          `any user could connect to the abstract socket ${path} from systemd: use a file system path`,
+        );
       await this.#listen({ fd }, accept);
       served.push(path);
     }
@@ -89,7 +92,7 @@ export class ApiListeners {
     };
     const tls = files === undefined ? undefined : await openTls(files);
     tls?.on("secureConnection", admit).on("tlsClientError", (error, socket) => {
-      logger.debug("a client of Docker's API was turned away", { error: errorText(error) });
+      logger.debug("rejected a Docker API client", { error: errorText(error) });
       socket.destroy();
     });
     for (const at of [...ports, ...handed.filter(({ path }) => path === undefined).map(({ fd }) => ({ fd }))]) {
@@ -100,14 +103,14 @@ export class ApiListeners {
       });
       if (tls !== undefined) continue;
       checkLoopback(host);
-      logger.warn("Docker's API is on a port without TLS: every user of this machine can do all that root can", at);
+      logger.warn("the Docker API is listening on a port without TLS: every user of this host has root access", at);
     }
   }
 
   async #listen(at: Parameters<Listener["listen"]>[0], onConnection: (socket: Socket) => void): Promise<Listener> {
     const listener = new Listener(onConnection);
     await listener.listen(at).catch((error: unknown) => {
-      throw new SwarmError("FailedPrecondition", `Docker's API cannot be served: ${errorText(error)}`, {
+      throw new SwarmError("FailedPrecondition", `failed to listen for the Docker API: ${errorText(error)}`, {
         cause: error,
       });
     });
@@ -116,7 +119,7 @@ export class ApiListeners {
   }
 }
 
-/** The same for two paths of one file. */
+/** Equal for two paths to the same file. */
 function fileId(path: string): string | undefined {
   const found = statSync(path, { throwIfNoEntry: false });
   return found && `${found.dev}:${found.ino}`;
@@ -128,7 +131,7 @@ async function groupId(group: string): Promise<number> {
     const { stdout } = await promisify(execFile)("getent", ["group", "--", group], { timeout: GROUP_MS });
     return Number(stdout.split(":")[2]);
   } catch (error) {
-    const message = `--docker-group ${group}: there is no such group; make it with groupadd, or give its number`;
+    const message = `--docker-group ${group}: no such group; create it with groupadd, or specify its GID`;
     throw new SwarmError("InvalidArgument", message, { cause: error });
   }
 }

@@ -1,4 +1,4 @@
-// The daemon's flags that say where Docker's Engine API is served. They are dockerd's where it has them.
+// The daemon flags that configure the Docker API's listeners. They match dockerd's flags where those exist.
 
 import { isIP } from "node:net";
 import { homedir } from "node:os";
@@ -7,14 +7,14 @@ import type { Command } from "commander";
 import { invalid } from "../../../proto/base/errors.ts";
 
 export interface ApiOptions {
-  /** Paths; the command calls the first. */
+  /** Socket paths. The CLI uses the first. */
   readonly sockets: readonly [string, ...string[]];
-  /** Who besides root may use them, by name or number; empty: nobody. */
+  /** The name or GID of the group that may use the sockets. Empty for root only. */
   readonly group: string;
   readonly ports: readonly { readonly host: string; readonly port: number }[];
-  /** Sockets that systemd hands over are always served; with `fd://` there must be one. */
+  /** Sockets passed by systemd are always served. `fd://` requires at least one. */
   readonly needsHanded: boolean;
-  /** Paths, by their flags. Undefined: no TLS. */
+  /** File paths by flag name. Undefined without TLS. */
   readonly tls: Readonly<Record<"tlscacert" | "tlscert" | "tlskey", string>> | undefined;
 }
 
@@ -27,17 +27,17 @@ const SOCKET_PATH_BYTES_MAX = 107;
 
 export function addApiFlags(command: Command): Command {
   return command
-    .option("--docker-socket <path>", "Socket for Docker's API (default docker.sock beside --socket)")
-    .option("--docker-group <group>", "Group that may use it, and so do all that root can")
+    .option("--docker-socket <path>", "Unix socket for the Docker API (default docker.sock next to --socket)")
+    .option("--docker-group <group>", "Group for the Docker API socket (grants root access)")
     .option(
       "-H, --host <address>",
-      "Where else Docker's API is served (unix://PATH, tcp://ADDRESS:PORT or fd://)",
-      // Docker's manual writes -H=ADDRESS.
+      "Additional Docker API socket(s) to listen on (unix://PATH, tcp://ADDRESS:PORT or fd://)",
+      // Docker's documentation uses the form -H=ADDRESS.
       (value: string, all: readonly string[] | undefined) => [...(all ?? []), value.replace(/^=/, "")],
     )
-    .option("--tls", "Use TLS; implied by --tlsverify, and refused without it")
-    .option("--tlsverify", "Use TLS on TCP, and verify the clients")
-    .option("--tlscacert <file>", "Trust clients signed only by this CA (default ~/.docker/ca.pem)")
+    .option("--tls", "Use TLS; implied by --tlsverify, and not allowed without it")
+    .option("--tlsverify", "Use TLS on TCP sockets and verify client certificates")
+    .option("--tlscacert <file>", "Trust only client certificates signed by this CA (default ~/.docker/ca.pem)")
     .option("--tlscert <file>", "Path to TLS certificate file (default ~/.docker/cert.pem)")
     .option("--tlskey <file>", "Path to TLS key file (default ~/.docker/key.pem)");
 }
@@ -52,16 +52,17 @@ export function apiOptionsOf(command: Command, rpcSocket: string): ApiOptions {
   for (const path of sockets) {
     if (!isAbsolute(path) || Buffer.byteLength(path) > SOCKET_PATH_BYTES_MAX)
       throw invalid(
-        `the socket "${path}" for Docker's API (--docker-socket, -H) must be an absolute path of at most 107 bytes`,
+        `the Docker API socket "${path}" (--docker-socket, -H) must be an absolute path of at most 107 bytes`,
       );
-    if (normalize(path) === normalize(rpcSocket)) throw invalid(`${path} is --socket; Docker's API needs another path`);
+    if (normalize(path) === normalize(rpcSocket))
+      throw invalid(`${path} is already used as --socket; the Docker API needs a different path`);
   }
   const ports = tcp.map((text) => portOf(text, tls === undefined ? 2375 : 2376));
   if (tls === undefined) for (const port of ports) checkLoopback(port.host);
   return { sockets, group: dockerGroup, ports, needsHanded: fd.length > 0, tls };
 }
 
-/** Never Docker's own, nor that of a second daemon in the same folder. */
+/** Avoids Docker's own socket, and that of a second daemon in the same directory. */
 function defaultSocket(rpcSocket: string): string {
   const dir = dirname(normalize(rpcSocket));
   const hasOwnFolder = basename(rpcSocket) === "tsswarmd.sock" && dir !== "/run" && dir !== "/var/run";
@@ -71,7 +72,7 @@ function defaultSocket(rpcSocket: string): string {
 function tlsOf({ tls, tlsverify, tlscacert, tlscert, tlskey }: Flags): ApiOptions["tls"] {
   if (tlsverify !== true) {
     if ((tls ?? tlscacert ?? tlscert ?? tlskey) === undefined) return undefined;
-    throw invalid("TLS needs --tlsverify: without it anybody could call, and do all that root can");
+    throw invalid("TLS requires --tlsverify: without it, any client would have root access");
   }
   const usual = (name: string): string => join(process.env["DOCKER_CERT_PATH"] ?? join(homedir(), ".docker"), name);
   return {
@@ -91,10 +92,10 @@ function portOf(text: string, usualPort: number): ApiOptions["ports"][number] {
   );
 }
 
-/** Throws unless only this machine reaches the address. */
+/** Throws unless the address is a loopback address. */
 export function checkLoopback(address: string): void {
   if (address.startsWith("127.") || address === "::1") return;
   throw invalid(
-    `Docker's API is not served on ${address} without TLS, as whoever reaches it can do all that root can: add --tlsverify with --tlscacert, --tlscert and --tlskey, or listen on 127.0.0.1`,
+    `cannot serve the Docker API on ${address} without TLS, because any client would have root access: add --tlsverify with --tlscacert, --tlscert and --tlskey, or listen on 127.0.0.1`,
   );
 }

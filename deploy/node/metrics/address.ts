@@ -1,18 +1,18 @@
-// The daemon's flag --metrics-addr.
+// Parses --metrics-addr.
 
 import { isIP, isIPv6 } from "node:net";
 import { SwarmError } from "../../../proto/base/errors.ts";
 
-/** Docker's. */
+/** The same port as Docker uses. */
 export const METRICS_PORT = 9323;
 
 export interface MetricsAddr {
-  /** Empty: every address of the machine. */
+  /** Empty for all addresses. */
   readonly host: string;
   readonly port: number;
 }
 
-/** Undefined for the empty text, as with dockerd. */
+/** An empty string disables metrics, as with dockerd. */
 export function parseMetricsAddr(text: string): MetricsAddr | undefined {
   if (text === "") return undefined;
   if (isIPv6(text)) return { host: text, port: METRICS_PORT };

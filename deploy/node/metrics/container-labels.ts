@@ -1,11 +1,11 @@
-// The labels of containers' series: cAdvisor's names, but no id of a task or container among the values. A task continues the series of
-// its slot, so a service that crashes all night makes no new ones.
+// Labels for container series. They use cAdvisor's names, but no value contains a task or container ID. A task
+// continues its slot's series, so a crash loop creates no new ones.
 
 import type { DetailedSample } from "../../../agent/index.ts";
 import type { MetricLabels } from "../../../proto/model/metrics.ts";
 import { STACK_LABEL } from "../../../proto/model/stack.ts";
 
-/** Of labels that people write. */
+/** Limit for user-defined label values. */
 const VALUE_CHARACTERS_MAX = 256;
 
 export interface Labelled<Sample = DetailedSample> {
@@ -14,10 +14,16 @@ export interface Labelled<Sample = DetailedSample> {
 }
 
 export class ContainerLabels {
-  /** The label `id` by container, of those that ran at the last look. Invariant: no value is there twice. */
+  /**
+   * The `id` label of each container that was running at the last scrape.
+   * Invariant: the values are unique.
+   */
   #ids = new Map<string, string>();
 
-  /** Of all that run, newest first. Where two of one slot do, as in a start-first update, each keeps a series of its own until it ends. */
+  /**
+   * Takes all running containers, newest first. If two share a slot, as in a start-first update, each keeps its own
+   * series until it exits.
+   */
   of(samples: readonly DetailedSample[]): readonly Labelled[] {
     const before = this.#ids;
     const taken = new Set(samples.map(({ id }) => before.get(id)));
@@ -32,7 +38,7 @@ export class ContainerLabels {
   }
 }
 
-/** Dashboards tell containers from other control groups by "/docker/". */
+/** Dashboards distinguish containers from other cgroups by the "/docker/" prefix. */
 function freeId(name: string, taken: ReadonlySet<string | undefined>): string {
   let id = `/docker/${name}`;
   for (let number = 2; taken.has(id); number += 1) id = `/docker/${name}/${number}`;

@@ -1,4 +1,4 @@
-// Metrics of a machine beside those of single containers: its CPUs, memory and disk, its published ports and images, and the daemon itself.
+// Node-level metrics: CPUs, memory, disk, published ports, images and the daemon process.
 
 import { readdir, stat } from "node:fs/promises";
 import type { MachineSample, PortSample } from "../../../agent/index.ts";
@@ -11,9 +11,9 @@ export function machineFamilies(machine: MachineSample): MetricFamily[] {
     gauge("machine_cpu_cores", "Logical CPUs.", machine.cpus),
     gauge("machine_memory_bytes", "Memory installed.", machine.memoryBytes),
     counter("tsswarm_machine_cpu_seconds_total", "Busy time of all CPUs.", machine.cpuUs / 1e6),
-    gauge("tsswarm_machine_memory_used_bytes", "Memory that is not available.", machine.memoryUsedBytes),
-    gauge("tsswarm_disk_size_bytes", "Size of the state folder's file system.", machine.diskBytes),
-    gauge("tsswarm_disk_used_bytes", "Used space of the state folder's file system.", machine.diskUsedBytes),
+    gauge("tsswarm_machine_memory_used_bytes", "Memory in use (total minus available).", machine.memoryUsedBytes),
+    gauge("tsswarm_disk_size_bytes", "Size of the state directory's file system.", machine.diskBytes),
+    gauge("tsswarm_disk_used_bytes", "Used space on the state directory's file system.", machine.diskUsedBytes),
   ];
 }
 
@@ -24,9 +24,13 @@ export function portFamilies(ports: readonly PortSample[]): MetricFamily[] {
       value: port[key],
     }));
   return [
-    counter("tsswarm_port_connections_total", "Connections begun at a published port.", each("connections")),
-    counter("tsswarm_port_receive_bytes_total", "Bytes from clients of a published port.", each("receivedBytes")),
-    counter("tsswarm_port_transmit_bytes_total", "Bytes to clients of a published port.", each("sentBytes")),
+    counter("tsswarm_port_connections_total", "Connections opened to a published port.", each("connections")),
+    counter(
+      "tsswarm_port_receive_bytes_total",
+      "Bytes received from clients of a published port.",
+      each("receivedBytes"),
+    ),
+    counter("tsswarm_port_transmit_bytes_total", "Bytes sent to clients of a published port.", each("sentBytes")),
   ];
 }
 
@@ -34,20 +38,24 @@ export async function imageFamilies(store: Machine["images"]): Promise<MetricFam
   const { images, reclaimableBytes, sizeBytes } = await store.usage();
   return [
     gauge("tsswarm_images", "Images on this node.", images.length),
-    gauge("tsswarm_images_size_bytes", "Disk space of images.", sizeBytes),
-    gauge("tsswarm_images_reclaimable_bytes", "Disk space of images that no container uses.", reclaimableBytes),
+    gauge("tsswarm_images_size_bytes", "Disk space used by images.", sizeBytes),
+    gauge("tsswarm_images_reclaimable_bytes", "Disk space used by images that no container uses.", reclaimableBytes),
   ];
 }
 
 export async function processFamilies(): Promise<MetricFamily[]> {
   const { system, user } = process.cpuUsage();
-  // From Linux 6.2 on the size is their number; listing thousands takes milliseconds.
+  // Since Linux 6.2 the directory's size is the number of descriptors. Listing thousands takes milliseconds.
   const files = (await stat("/proc/self/fd")).size || (await readdir("/proc/self/fd")).length;
   return [
     gauge("tsswarm_build_info", "The daemon's version.", [{ labels: { version: VERSION }, value: 1 }]),
     counter("process_cpu_seconds_total", "CPU time of the daemon.", (user + system) / 1e6),
     gauge("process_resident_memory_bytes", "Resident memory of the daemon.", process.memoryUsage.rss()),
-    gauge("process_open_fds", "File descriptors of the daemon.", files),
-    gauge("process_start_time_seconds", "When the daemon started.", Math.floor(performance.timeOrigin / 1000)),
+    gauge("process_open_fds", "Open file descriptors of the daemon.", files),
+    gauge(
+      "process_start_time_seconds",
+      "Start time of the daemon, in seconds since the Unix epoch.",
+      Math.floor(performance.timeOrigin / 1000),
+    ),
   ];
 }

@@ -1,5 +1,5 @@
-// Metrics as a part of the daemon: which parts are asked at a scrape. Loaded only with --metrics-addr. It listens before the machine is
-// opened, so that a port in use is told before anything has begun; requests wait until the daemon is ready.
+// Collects the daemon's metrics for a scrape. Loaded only with --metrics-addr. It listens before the components open,
+// so a port conflict is reported before anything starts. Requests wait until the daemon is ready.
 
 import type { GroupManager } from "../../../manager/index.ts";
 import { type MetricFamily, gauge } from "../../../proto/model/metrics.ts";
@@ -51,9 +51,17 @@ async function memberFamilies({ agent, identity, manager }: Membership, signal: 
   const { clusterId, expiresAtMs, nodeId, role } = identity.facts;
   const labels = { cluster_id: clusterId, node_id: nodeId, role };
   return [
-    gauge("tsswarm_node_info", "This node's place in its cluster.", [{ labels, value: 1 }]),
-    gauge("tsswarm_node_connected", "1 with a session at a manager.", Number(agent.connection.kind === "connected")),
-    gauge("tsswarm_node_certificate_expiry_time_seconds", "When its certificate expires.", expiresAtMs / 1000),
+    gauge("tsswarm_node_info", "This node's cluster, ID and role.", [{ labels, value: 1 }]),
+    gauge(
+      "tsswarm_node_connected",
+      "1 if the node has a session with a manager.",
+      Number(agent.connection.kind === "connected"),
+    ),
+    gauge(
+      "tsswarm_node_certificate_expiry_time_seconds",
+      "Expiry of the node's certificate, in seconds since the Unix epoch.",
+      expiresAtMs / 1000,
+    ),
     ...(manager === undefined ? [] : await managerFamilies(manager, signal)),
   ];
 }
@@ -63,8 +71,12 @@ async function managerFamilies(manager: GroupManager, signal: AbortSignal): Prom
   return [
     ...(await manager.metrics(signal)),
     ...(manager.alerts?.metrics() ?? []),
-    gauge("tsswarm_history_size_bytes", "Disk space of this manager's history.", diskBytes),
-    gauge("tsswarm_history_start_time_seconds", "The earliest moment of its history.", fromMs / 1000),
-    gauge("tsswarm_history_gaps", "Stretches of time that its history lacks.", gaps.length),
+    gauge("tsswarm_history_size_bytes", "Disk space used by this manager's history.", diskBytes),
+    gauge(
+      "tsswarm_history_start_time_seconds",
+      "Earliest time in this manager's history, in seconds since the Unix epoch.",
+      fromMs / 1000,
+    ),
+    gauge("tsswarm_history_gaps", "Number of gaps in this manager's history.", gaps.length),
   ];
 }

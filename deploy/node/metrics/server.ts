@@ -1,5 +1,6 @@
-// Answers GET /metrics. Nobody is asked who they are, so nobody may hold much: a connection carries one request and lasts a minute at most
-// (proto/rpc/listener.ts), few answers are on their way at once, and those who ask together share one look at the node.
+// Serves GET /metrics. Clients are unauthenticated, so resources are limited: a connection carries one request and
+// lasts at most a minute (proto/rpc/listener.ts), few responses are in flight at once, and concurrent scrapes share one
+// collection.
 
 import { type IncomingMessage, type ServerResponse, createServer } from "node:http";
 import { pipeline } from "node:stream/promises";
@@ -35,10 +36,10 @@ export class MetricsServer {
     this.#listener = new Listener((socket) => http.emit("connection", socket));
   }
 
-  /** Settles with the port. */
+  /** Resolves with the port. */
   listen(addr: MetricsAddr): Promise<number> {
     return this.#listener.listen(addr).catch((error: unknown) => {
-      const message = `metrics cannot be served: ${errorText(error)}; choose another --metrics-addr`;
+      const message = `failed to listen for metrics: ${errorText(error)}; choose another --metrics-addr`;
       throw new SwarmError("FailedPrecondition", message, { cause: error });
     });
   }
@@ -53,7 +54,7 @@ export class MetricsServer {
     response.setHeader("Connection", "close");
     if (url.split("?", 1)[0] !== "/metrics") refuse(response, 404, "metrics are at /metrics");
     else if (!["GET", "HEAD"].includes(method)) refuse(response.setHeader("Allow", "GET, HEAD"), 405, "use GET");
-    else if (this.#answers >= ANSWERS_MAX) refuse(response, 503, `${ANSWERS_MAX} scrapes are under way; try again`);
+    else if (this.#answers >= ANSWERS_MAX) refuse(response, 503, `${ANSWERS_MAX} scrapes are in progress; try again`);
     else {
       this.#answers += 1;
       await this.#answer(request, response);
@@ -64,7 +65,7 @@ export class MetricsServer {
   async #answer({ headers }: IncomingMessage, response: ServerResponse): Promise<void> {
     const families = await (this.#collecting ??= this.#collect().finally(() => (this.#collecting = undefined)));
     if (families === undefined) {
-      refuse(response, 500, "metrics cannot be collected; the daemon's log says why");
+      refuse(response, 500, "failed to collect metrics; see the daemon log");
       return;
     }
     const open = weightOf("application/openmetrics-text", headers.accept);
@@ -74,7 +75,7 @@ export class MetricsServer {
     if (isPacked) response.setHeader("Content-Encoding", "gzip");
     const text = this.#inTurns(families, format);
     await (isPacked ? pipeline(text, createGzip(GZIP), response) : pipeline(text, response)).catch((error: unknown) =>
-      this.#options.logger.debug("a scrape was not read to its end", { error: errorText(error) }),
+      this.#options.logger.debug("a scrape was not read completely", { error: errorText(error) }),
     );
   }
 
@@ -83,7 +84,7 @@ export class MetricsServer {
       return await this.#options.collect();
     } catch (error) {
       if (error instanceof AssertionError) throw error;
-      this.#options.logger.warn("metrics cannot be collected", { error: errorText(error) });
+      this.#options.logger.warn("failed to collect metrics", { error: errorText(error) });
       return undefined;
     }
   }
@@ -100,7 +101,7 @@ function refuse(response: ServerResponse, status: number, sentence: string): voi
   response.writeHead(status, { "Content-Type": "text/plain; charset=utf-8" }).end(`${sentence}\n`);
 }
 
-/** The "q" that an Accept header gives to the name; 0 where it is not named. */
+/** Returns the "q" value of the name in an Accept header, or 0 if it is not listed. */
 function weightOf(name: string, header = ""): number {
   const entries = header.toLowerCase().split(",");
   const named = entries.filter((entry) => entry.split(";", 1)[0]?.trim() === name);

@@ -1,4 +1,4 @@
-// Metrics as text: OpenMetrics 1.0, or Prometheus' older format 0.0.4. Pure.
+// Formats metrics as OpenMetrics 1.0 or the Prometheus text format 0.0.4. Pure.
 
 import type { MetricFamily, MetricLabels } from "../../../proto/model/metrics.ts";
 
@@ -12,9 +12,9 @@ export type TextFormat = keyof typeof CONTENT_TYPES;
 const PIECE_CHARACTERS = 100_000;
 const NO_LABELS: MetricLabels = {};
 
-/** In pieces of whole lines. A family without points is left out. */
+/** Yields chunks of complete lines. Families without points are omitted. */
 export function* metricsText(families: readonly MetricFamily[], format: TextFormat): Generator<string> {
-  // A container's labels are the same object in all its families.
+  // Cached by identity: a container's labels are the same object in all its families.
   const written = new Map<MetricLabels, string>();
   let piece = "";
   for (const family of families) {
@@ -44,7 +44,10 @@ function labelsText(labels: MetricLabels): string {
   return pairs.length === 0 ? "" : `{${pairs.join(",")}}`;
 }
 
-/** Other control characters have no escape, and would steer the terminal of who reads with curl. */
+/**
+ * Other control characters have no escape sequence. They are replaced so that they cannot affect a curl user's
+ * terminal.
+ */
 function escaped(text: string, special = /[\\"\p{Cc}]/gu): string {
   return text.replace(special, (found) => ({ "\\": "\\\\", '"': '\\"', "\n": "\\n" })[found] ?? "\uFFFD");
 }

@@ -88,7 +88,7 @@ export async function pruneNetworks(
       await removeLocalNetwork(deps, network, context);
       names.push(network.spec.name);
     } catch (error) {
-      // It is in use, or gone already.
+      // The network is in use or already removed.
       if (!isSwarmError(error, "PermissionDenied", "NotFound")) throw error;
     }
   }

@@ -44,7 +44,7 @@ test("nobody guesses among several addresses, or without any", () => {
   for (const networks of [[ETH0, ETH1], []]) {
     const answer = followAddress(known("172.20.0.5:2377", { askedAddr: "" }), { flag: "", addresses: networks });
     assert.ok(answer.kind === "foreign");
-    assert.match(answer.advice, /172\.20\.0\.5:2377 is none of this machine's.*--advertise-addr/);
+    assert.match(answer.advice, /172\.20\.0\.5:2377 is not an address of this host.*--advertise-addr/);
   }
 });
 

@@ -29,7 +29,7 @@ test("the data path takes an address or an interface of this machine, or what is
   assert.equal(chosen("fd00::1"), "fd00::1");
   assert.throws(() => chosen("10.9.9.9"), {
     code: "InvalidArgument",
-    message: /^--data-path-addr "10\.9\.9\.9" is not an address of this machine, which has 10\.0\.0\.1 on eth0, /,
+    message: /^--data-path-addr "10\.9\.9\.9" is not an address of this host, which has 10\.0\.0\.1 on eth0, /,
   });
   assert.throws(() => chosen("eth7"), {
     message: /^--data-path-addr "eth7" is neither an IP address nor an interface/,
@@ -57,7 +57,7 @@ test("a manager to join is named with or without its port", () => {
   assert.equal(managerAddr("m1.example:99"), "m1.example:99");
   assert.equal(managerAddr("fd00::1"), "[fd00::1]:2377");
   for (const wrong of ["10.0.0.1:", ":2377", "", "http://m1:2377", "m1:0"])
-    assert.throws(() => managerAddr(wrong), { code: "InvalidArgument", message: /^invalid address of a manager "/ });
+    assert.throws(() => managerAddr(wrong), { code: "InvalidArgument", message: /^invalid manager address "/ });
 });
 
 test("what is no address of anything is refused", () => {

@@ -34,10 +34,10 @@ test("dockerd's file counts as it is, and a flag instead of its key", async () =
 
 test("a bad file is named in a warning, and the daemon starts without it", async () => {
   for (const [text, why] of [
-    ["{ bad", /daemon\.json, which may name registries, is not used: .*JSON/],
-    ['{"registry-mirrors": "https://mirror.example"}', /"registry-mirrors" must be a list of texts/],
+    ["{ bad", /ignoring the registry settings in .*daemon\.json: .*JSON/],
+    ['{"registry-mirrors": "https://mirror.example"}', /"registry-mirrors" must be a list of strings/],
     ['{"registry-mirrors": ["mirror.example"]}', /invalid mirror: "mirror\.example" is no URL/],
-    ["[]", /it is no JSON object/],
+    ["[]", /it is not a JSON object/],
   ] as const) {
     const [mirrors, insecure, warning] = await read(text);
     assert.deepEqual([mirrors, insecure], [[], []]);

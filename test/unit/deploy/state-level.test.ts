@@ -25,7 +25,7 @@ test("a folder that a newer program has changed is refused, one of this or an ol
     await writeFile(path, '{"needsLevel":9,"writtenBy":"1.3.0"}');
     await assert.rejects(claimStateLevel(dir), {
       code: "FailedPrecondition",
-      message: `state folder ${dir} was written by tsswarm 1.3.0, and this is ${VERSION}: install 1.3.0 or later, or choose another --state-dir`,
+      message: `state directory ${dir} was written by tsswarm 1.3.0, and this is ${VERSION}: install 1.3.0 or later, or choose another --state-dir`,
     });
   } finally {
     await rm(dir, { recursive: true });

@@ -38,10 +38,10 @@ function daemon(health: () => Promise<string>): {
 }
 
 test("a daemon is ready when it answers, gives signs of life while it does, and says that it stops", async () => {
-  let status = "In no cluster";
+  let status = "Not in a cluster";
   const { clock, said, stop } = daemon(() => Promise.resolve(status));
   await settled();
-  assert.deepEqual(said.splice(0), ["READY=1\nSTATUS=In no cluster"]);
+  assert.deepEqual(said.splice(0), ["READY=1\nSTATUS=Not in a cluster"]);
   status = "Worker,\nrunning";
   await clock.advance(60_000);
   assert.deepEqual(said.splice(0), Array(2).fill("WATCHDOG=1\nSTATUS=Worker, running"));
@@ -55,14 +55,14 @@ test("a part that fails or does not answer keeps the signs of life back, and the
   const { clock, said, logged, stop } = daemon(() => health());
   await clock.advance(2_000);
   assert.deepEqual(said, []);
-  assert.match(logged.splice(0).join(), /fails.*no socket/);
+  assert.match(logged.splice(0).join(), /failed its health check.*no socket/);
   health = () => Promise.resolve("fine");
   await clock.advance(1_000);
   assert.equal(said.splice(0).length, 1);
   health = () => new Promise(() => undefined);
   await clock.advance(600_000);
   assert.deepEqual(said, []);
-  assert.match(logged.join(), /does not answer/);
+  assert.match(logged.join(), /is not responding/);
   await stop();
 });
 

@@ -99,7 +99,9 @@ test("a private CA counts where it is named, also through a proxy, whose passwor
   const { caPem, server: pair } = await makeCertificates({ names: ["hook.invalid"] });
   const server = createTlsServer({ cert: pair.certPem, key: pair.keyPem }, (_request, response) => response.end());
   const url = `https://${await listen(t, server)}/hush`;
-  await assert.rejects(post(url), { message: "certificate signed by unknown authority: name it with --webhook-ca" });
+  await assert.rejects(post(url), {
+    message: "certificate signed by unknown authority: specify the CA with --webhook-ca",
+  });
   assert.deepEqual(await post(url, { caPem }), { status: 200 });
   const proxy = createServer().on("connect", (request, socket: Duplex) => {
     if (request.url === "hook.invalid:443")
@@ -109,6 +111,6 @@ test("a private CA counts where it is named, also through a proxy, whose passwor
   const environment = { HTTPS_PROXY: `http://me:hush@${await listen(t, proxy)}` };
   assert.deepEqual(await post("https://hook.invalid/", { caPem, environment }), { status: 200 });
   await assert.rejects(post("https://other.invalid/", { environment }), {
-    message: "no tunnel was opened (through the proxy)",
+    message: "failed to open a tunnel (through the proxy)",
   });
 });

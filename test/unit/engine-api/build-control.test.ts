@@ -177,7 +177,7 @@ testAsRoot("what is not served is refused with a sentence", async (t) => {
   await openSession();
   const refused: [Partial<SolveRequest>, RegExp][] = [
     [{ exporter: "oci" }, /output type "oci" is not supported/],
-    [{ frontend: "gateway.v0" }, /Dockerfiles only/],
+    [{ frontend: "gateway.v0" }, /only builds Dockerfiles/],
     [{ options: { "attest:sbom": "" } }, /--sbom=false/],
     [{ options: { requestid: "frontend.outline" } }, /--call=outline/],
     [{ options: { "add-hosts": "a" } }, /NAME:ADDRESS/],

@@ -35,8 +35,8 @@ test("the flags name sockets and ports, and never a plain port beyond loopback",
   assert.deepEqual(parsed("-H tcp://localhost").ports, [{ host: "127.0.0.1", port: 2375 }]);
   assert.deepEqual(parsed("-H tcp://[::] --tlsverify").ports, [{ host: "::", port: 2376 }]);
   assert.deepEqual(parsed("-H=0.0.0.0:7 --tlsverify").ports, [{ host: "0.0.0.0", port: 7 }]);
-  assert.throws(() => parsed("-H tcp://0.0.0.0:2375"), /not served on 0.0.0.0 without TLS/);
-  assert.throws(() => parsed("-H tcp://0.0.0.0 --tls"), /needs --tlsverify/);
+  assert.throws(() => parsed("-H tcp://0.0.0.0:2375"), /cannot serve the Docker API on 0.0.0.0 without TLS/);
+  assert.throws(() => parsed("-H tcp://0.0.0.0 --tls"), /requires --tlsverify/);
   assert.throws(() => parsed("-H tcp://127.example:1"), /invalid -H/);
   assert.throws(() => parsed("--docker-socket here"), /absolute path/);
 });
@@ -45,7 +45,7 @@ testAsRoot("the socket is root's or a group's, and takes the place of nothing th
   const path = join(folderOf(t), "api.sock");
   const own = (await served(t, ROUTES)).api.socketPath;
   assert.equal(statSync(own).mode & 0o777, 0o600);
-  await assert.rejects(served(t, ROUTES, ["--docker-socket", own]), /another daemon listens/);
+  await assert.rejects(served(t, ROUTES, ["--docker-socket", own]), /another daemon is listening/);
   mkdirSync(path);
   await served(t, ROUTES, ["--docker-socket", path, "-H", `unix://${path}`, "--docker-group", "4242"]);
   assert.deepEqual([statSync(path).mode & 0o777, statSync(path).gid], [0o660, 4242]);
@@ -53,7 +53,7 @@ testAsRoot("the socket is root's or a group's, and takes the place of nothing th
   await assert.rejects(served(t, ROUTES, ["--docker-socket", `${path}.txt`]), /is not a socket/);
   assert.equal(readFileSync(`${path}.txt`, "utf8"), "mine");
   await assert.rejects(served(t, ROUTES, ["--docker-group", "no-such-group"]), /no such group/);
-  await assert.rejects(served(t, ROUTES, ["-H", "fd://"]), /needs a socket from systemd/);
+  await assert.rejects(served(t, ROUTES, ["-H", "fd://"]), /systemd passed no socket/);
 });
 
 testAsRoot("a client of the socket is known by its user", async (t) => {
@@ -86,7 +86,7 @@ test("with --tlsverify only clients of the CA get an answer", async (t) => {
     return served(t, ROUTES, [...HOST, "--tlsverify", ...files.map(([flag]) => `--${flag}=${join(dir, flag)}`)]);
   };
   await assert.rejects(serve("nothing"), /--tlskey .* must be a key/);
-  await assert.rejects(serve(client.keyPem), /is not the key of --tlscert/);
+  await assert.rejects(serve(client.keyPem), /does not match --tlscert/);
   await serve(own.keyPem);
   const answerTo = (who: ConnectionOptions) =>
     answerOn(connectTls({ ...AT, ...who, ca: own.caPem, checkServerIdentity: () => undefined }));

@@ -1,4 +1,5 @@
-// POST /build. A request or Dockerfile that is wrong is answered with a status; of a build that fails, the last message tells.
+// POST /build. An invalid request or Dockerfile gets an HTTP error status. A failed build is reported in the last
+// message.
 
 import { BuildError } from "../../../../agent/index.ts";
 import { AssertionError } from "../../../../proto/base/assert.ts";
@@ -12,7 +13,7 @@ import { Progress, type TimedEvent } from "../progress.ts";
 import { type RunningBuild, classicMessages, failureMessage, quietMessages } from "./lines.ts";
 import { leftOut, readBuild } from "./query.ts";
 
-/** To clients, 404 would mean that there is no such route. */
+/** NotFound maps to 500 because clients read 404 as an unknown route. */
 export const build: Route = withStatuses({ NotFound: 500, FailedPrecondition: 500 }, async (request, backend) => {
   const { query } = request;
   const version = query.string("version") || "1";
@@ -34,7 +35,7 @@ function start(asked: AskedBuild, { machine, clock }: Backend, signal: AbortSign
   const result = machine
     .builder()
     .then((builder) => builder.build({ ...asked, progress: (event) => progress.tell(event, signal) }, signal));
-  // Its reader may have gone.
+  // The reader of the result may have disconnected.
   void result
     .finally(() => progress.end())
     .catch((error: unknown) => {
@@ -51,7 +52,7 @@ async function* withFailure(messages: AsyncIterable<unknown>): AsyncGenerator {
       yield message;
     }
   } catch (error) {
-    // Base images are fetched before the first line.
+    // Base images are pulled before the first line of output.
     const isOfStep = error instanceof BuildError && error.code !== "InvalidArgument";
     if (!isSwarmError(error) || !(hasBegun || isOfStep)) throw error;
     yield failureMessage(error);

@@ -1,4 +1,4 @@
-// The build cache in Docker's JSON: POST /build/prune, and its part of GET /system/df.
+// The build cache in Docker's JSON: POST /build/prune and the cache section of GET /system/df.
 
 import type { CacheRecord } from "../../../../agent/index.ts";
 import { compileFilters } from "../../../../proto/model/filters.ts";
@@ -11,7 +11,7 @@ import { CACHE_FILTERS, cacheRecords, pruneCache, sumBytes } from "../cache.ts";
 
 export const prune: CheckedRoute<"POST /build/prune"> = async ({ query }, backend) => {
   const until = byUntil<CacheRecord>(({ lastUsedAtMs }) => lastUsedAtMs, backend.clock.now());
-  // `docker system prune` passes its filters on, and no record has labels.
+  // `docker system prune` forwards its label filters, but cache records have no labels.
   const labels = labelFilters(() => ({}));
   const bytes = (name: string): number => readBytes({ name, text: query.string(name) });
   const pruning = {

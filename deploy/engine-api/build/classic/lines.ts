@@ -1,4 +1,4 @@
-// A build in the words of Docker's classic builder, which clients search for the image's id.
+// Formats a build as the output of Docker's classic builder. Clients search this text for the image ID.
 
 import { StringDecoder } from "node:string_decoder";
 import type { BuildEvent, BuildResult } from "../../../../agent/index.ts";
@@ -20,7 +20,7 @@ export async function* classicMessages({ events, result }: RunningBuild, leftOut
   for (const tag of tags) yield { stream: `Successfully tagged ${tag}\n` };
 }
 
-/** The id alone; of a build that fails, the end of what it would have said. */
+/** Yields only the image ID or, if the build fails, the tail of the suppressed output. */
 export async function* quietMessages({ events, result }: RunningBuild): AsyncGenerator {
   let text = "";
   for await (const line of lines(events)) {
@@ -35,7 +35,7 @@ export async function* quietMessages({ events, result }: RunningBuild): AsyncGen
   }
 }
 
-/** The docker command exits with its `code`. */
+/** The Docker CLI uses `code` as its exit code. */
 export function failureMessage(error: unknown): unknown {
   const { exitCode, command = "" } = isSwarmError(error) ? error.details : {};
   if (exitCode === undefined) return { errorDetail: { message: errorText(error) }, error: errorText(error) };
@@ -44,7 +44,7 @@ export function failureMessage(error: unknown): unknown {
 }
 
 async function* lines(events: AsyncIterable<BuildEvent>): AsyncGenerator<string> {
-  /** A character may be cut between two pieces of output. */
+  /** A multibyte character may be split across two chunks. */
   const decoders = new Map<string, StringDecoder>();
   for await (const event of events) {
     if (event.kind !== "log") {

@@ -1,4 +1,4 @@
-// What POST /build asks for, from its query, header and body.
+// Parses the query, headers and body of POST /build.
 
 import type { RunOptions } from "../../../../agent/index.ts";
 import type { RegistryLogin } from "../../../../proto/gen/specs.ts";
@@ -18,12 +18,12 @@ export function readBuild(request: ApiRequest): AskedBuild {
   const { query } = request;
   const given = Fields.of(Object.fromEntries(IN_JSON.map((key) => [key, parseJson(query.string(key), key)])));
   if (query.boolean("squash"))
-    throw refusal("--squash is not supported: copy the files into a last stage that is FROM scratch");
+    throw refusal("--squash is not supported: copy the files into a final FROM scratch stage instead");
   if (given.objects("outputs").some((output) => output.string("Type") !== "moby"))
-    throw refusal("POST /build makes images only: use buildx for --output");
+    throw refusal("POST /build only produces images: use buildx for --output");
   const url = query.string("remote");
   const logins = readLogins(request);
-  // Null is an argument that the client's environment has no value for.
+  // Null marks an argument that has no value in the client's environment.
   const args = given.object("buildargs").json;
   return {
     context: url === "" ? { kind: "tar", stream: request.body } : { kind: "url", url },
@@ -41,7 +41,7 @@ export function readBuild(request: ApiRequest): AskedBuild {
   };
 }
 
-/** The limits that are asked for and not set. */
+/** Returns the requested limits that are not applied to builds. */
 export function leftOut(query: Query): string[] {
   return LEFT_OUT.filter((key) => query.string(key) !== "" && (key.startsWith("cpuset") || query.string(key) !== "0"));
 }

@@ -1,5 +1,5 @@
-// Version 2 of POST /build, by which libraries and docker commands before 23 ask for BuildKit: a session beside the request, and BuildKit's
-// progress inside the JSON messages.
+// Version 2 of POST /build, which libraries and Docker CLIs before 23 use to request BuildKit. A session runs alongside
+// the request, and BuildKit's progress is embedded in the JSON messages.
 
 import { StatusResponse } from "../../../../proto/gen/buildkit.ts";
 import type { ApiRequest } from "../../http/request.ts";
@@ -15,7 +15,9 @@ import type { RunningBuild } from "./lines.ts";
 export async function withSession(asked: AskedBuild, request: ApiRequest, backend: Backend): Promise<AskedBuild> {
   const { query } = request;
   if (query.string("remote") === "upload-request" || query.string("buildid").startsWith("upload-request:"))
-    throw refusal("a context in a request of its own is not supported: install buildx, or set DOCKER_BUILDKIT=0");
+    throw refusal(
+      "uploading the context in a separate request is not supported: install buildx, or set DOCKER_BUILDKIT=0",
+    );
   if (query.string("session") === "") return asked;
   const session = await sessionsOf(backend).find(query.string("session"), request.signal);
   const secrets = clientSecrets(session);

@@ -1,4 +1,4 @@
-// The answer to `docker build --check`: the builder's warnings, as buildx prints them.
+// The result of `docker build --check`: the builder's warnings in the format that buildx prints.
 
 import type { BuildEvent } from "../../../../agent/index.ts";
 import { Plan } from "../../../../proto/gen/buildkit.ts";

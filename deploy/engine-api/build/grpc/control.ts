@@ -1,4 +1,4 @@
-// POST /grpc: BuildKit's control service, as buildx's docker driver and `tsswarm build` call it.
+// POST /grpc: BuildKit's control service, used by buildx's docker driver and `tsswarm build`.
 
 import { HOST_ARCHITECTURE } from "../../../../proto/base/host-architecture.ts";
 import { CONTROL } from "../../../../proto/buildkit/methods.ts";
@@ -18,7 +18,7 @@ export const control: Route = (request, backend) =>
     serveGrpc(socket, [
       unary(CONTROL.info, () => ({ version })),
       unary(CONTROL.listWorkers, () => listWorkers(backend)),
-      // No history is kept. A refusal would fail --metadata-file, which Compose uses.
+      // No history is stored. Returning an error would break --metadata-file, which Compose uses.
       streaming(CONTROL.history, () => Promise.resolve()),
       sessionHandler(backend),
       ...solveHandlers(backend),

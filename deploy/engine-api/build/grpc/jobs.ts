@@ -1,4 +1,4 @@
-// The builds of one connection, where the calls about each meet. They come in any order, so whichever is first makes its job.
+// Tracks the builds of one connection. The calls for a build arrive in any order, so the first one creates the job.
 
 import { SwarmError } from "../../../../proto/base/errors.ts";
 import type { Clock } from "../../../../proto/base/clock.ts";
@@ -9,23 +9,23 @@ import { Progress } from "../progress.ts";
 const JOBS_MAX = 1_024;
 const REF_LENGTH_MAX = 256;
 
-/** Its promises do not reject. */
+/** The promises never reject. */
 export interface Job {
   readonly ref: string;
   readonly progress: Progress;
   readonly asked: PromiseWithResolvers<SolveRequest>;
   readonly returned: PromiseWithResolvers<ReturnRequest>;
   readonly ended: PromiseWithResolvers<{ readonly imageId: string } | { readonly error: unknown }>;
-  /** What is built when the client has returned. */
+  /** The plan to build once the client calls Return. */
   plan?: PlanRequest;
-  /** Another build needs its image, even if its client wants none. */
+  /** Another build needs this image, even if the client requested no output. */
   isContext?: boolean;
   state: "named" | "solving" | "ended";
 }
 
 export class Jobs {
   readonly #clock: Clock;
-  /** Oldest first. One that has ended stays for calls that are late, until its place is needed. */
+  /** Oldest first. A finished job stays for late calls until it is evicted. */
   readonly #jobs = new Map<string, Job>();
 
   constructor(clock: Clock) {
@@ -41,10 +41,12 @@ export class Jobs {
   }
 
   #add(ref: string): Job {
-    if (ref === "" || ref.length > REF_LENGTH_MAX) throw refusal(`a build's id has 1 to ${REF_LENGTH_MAX} characters`);
+    if (ref === "" || ref.length > REF_LENGTH_MAX)
+      throw refusal(`invalid build ID: it must be 1 to ${REF_LENGTH_MAX} characters`);
     if (this.#jobs.size >= JOBS_MAX) {
       const old = this.#jobs.values().find(({ state }) => state === "ended");
-      if (old === undefined) throw new SwarmError("ResourceExhausted", `a connection has ${JOBS_MAX} builds at most`);
+      if (old === undefined)
+        throw new SwarmError("ResourceExhausted", `too many builds on one connection: the limit is ${JOBS_MAX}`);
       this.#jobs.delete(old.ref);
     }
     const job: Job = {

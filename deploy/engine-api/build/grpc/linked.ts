@@ -1,5 +1,5 @@
-// One build as the context of another: `target:NAME` of bake, `service:NAME` of Compose. The client hands what it takes for the first one's
-// image configuration on to the second, so that is where the first one's id travels.
+// Uses one build as the context of another (`target:NAME` in bake, `service:NAME` in Compose). The client forwards the
+// first build's image configuration to the second, so that field carries the first build's ID.
 
 import { hash } from "node:crypto";
 import { abortable } from "../../../../proto/base/abort.ts";
@@ -12,7 +12,7 @@ import { prefixed } from "./options.ts";
 
 const CONFIG = "containerimage.config";
 
-/** The client demands a graph, and does nothing with it but hand it on. */
+/** The client requires a graph but only forwards it. */
 export function planOf({ ref }: Job): Plan {
   const source = Operation.encode({ inputs: [], source: { name: `build://${ref}` } }).finish();
   const name = `sha256:${hash("sha256", source)}`;
@@ -23,27 +23,27 @@ export function planOf({ ref }: Job): Plan {
   };
 }
 
-/** By the names of the contexts that they are. */
+/** Yields each linked job with its context name. */
 export function* linkedJobs({ options }: PlanRequest, jobs: Jobs): Generator<[string, Job]> {
   for (const [name, text] of prefixed(options, "context:")) {
     if (!text.startsWith("input:")) continue;
     const metadata = fieldsOf(options[text.replace("input:", "input-metadata:")] ?? "");
     const job = jobs.find(fieldsOf(Buffer.from(metadata.string(CONFIG), "base64").toString()).string("ref"));
-    if (job === undefined) throw refusal(`the context "${name}" is no build of this command`);
+    if (job === undefined) throw refusal(`context "${name}" does not refer to a build of this command`);
     yield [name, job];
   }
 }
 
-/** Waits for the builds that it names as contexts, and names their images instead. */
+/** Waits for the builds that the plan uses as contexts, and replaces them with their images. */
 export async function withLinkedImages(plan: PlanRequest, jobs: Jobs, signal: AbortSignal): Promise<PlanRequest> {
-  // A check reads no context, and the client would not let the other build begin before it is answered.
+  // A check reads no context, and the client does not start the other build until the check returns.
   if (plan.options["requestid"] !== undefined) return plan;
   const options = { ...plan.options };
   for (const [name, job] of linkedJobs(plan, jobs)) {
     const outcome = await abortable(job.ended.promise, signal);
     if ("error" in outcome) throw outcome.error;
     if (outcome.imageId === "")
-      throw refusal(`the build that is the context "${name}" makes no image: name it among the targets too`);
+      throw refusal(`the build for context "${name}" produces no image: add it to the targets`);
     options[`context:${name}`] = `docker-image://${outcome.imageId}`;
   }
   return { ...plan, options };

@@ -1,4 +1,4 @@
-// What BuildKit's clients ask for: the options of its Dockerfile frontend, exporters and caches.
+// Parses the options that BuildKit clients send for the Dockerfile frontend, exporters and caches.
 
 import type { BuildOutput, CacheExport, ContextSource, RunOptions } from "../../../../agent/index.ts";
 import type { PlanRequest, SolveRequest, TypedOption } from "../../../../proto/gen/buildkit.ts";
@@ -19,7 +19,7 @@ export function readSolve(
   const { context = "", contextkey = "context", dockerfilekey, filename = "", target = "", platform = "" } = options;
   const { "no-cache": noCache, "image-resolve-mode": resolving, requestid } = options;
   if (requestid !== undefined && requestid !== "frontend.lint")
-    throw refusal(`--call=${requestid.replace("frontend.", "")} is not supported: there are build and check`);
+    throw refusal(`--call=${requestid.replace("frontend.", "")} is not supported: use build or check`);
   if (solve.sourcePolicy.length > 0) throw refusal("source policies are not supported");
   for (const [kind, setting] of prefixed(options, "attest:"))
     if (!setting.includes("disabled=true")) throw refusal(`attestations are not supported: build with --${kind}=false`);
@@ -46,7 +46,7 @@ export function readSolve(
   };
 }
 
-/** Sorted: clients send a map in another order each time. */
+/** The result is sorted because clients send maps in random order. */
 export function prefixed(options: Options, prefix: string): Map<string, string> {
   const keys = Object.keys(options).filter((key) => key.startsWith(prefix));
   return new Map(keys.sort().map((key) => [key.slice(prefix.length), options[key] ?? ""]));
@@ -61,22 +61,22 @@ function readContext(text: string, { session, signal }: Destination): ContextSou
   if (text.startsWith("local:")) return clientFolder(session, text.slice("local:".length));
   if (text.startsWith("http://buildkit-session/")) return clientArchive(session, new URL(text), signal);
   if (text.startsWith("oci-layout:"))
-    throw refusal("an OCI layout cannot be a build context: load it, and name it as docker-image://NAME");
+    throw refusal("an OCI layout cannot be a build context: load it, then refer to it as docker-image://NAME");
   return { kind: "url", url: text };
 }
 
 function readOutput(solve: SolveRequest, client: Destination): BuildOutput {
-  if (solve.exporters.length > 1) throw refusal("a build has one output: build once for each");
+  if (solve.exporters.length > 1) throw refusal("multiple outputs are not supported: run one build per output");
   const { type, attributes } = solve.exporters[0] ?? { type: solve.exporter, attributes: solve.exporterAttributes };
   if (type === "") return { kind: "cache" };
-  // With "moby", pushing is the client's next request.
+  // With "moby", the client pushes in a separate request.
   if (type === "moby") return imageOutput(listOf(attributes["name"]));
   if (type === "tar") return { kind: "files", take: (tar) => writeArchive(tar, client) };
   if (type === "local") return { kind: "files", take: (tar) => writeFolder(tar, client) };
   throw refusal(`the output type "${type}" is not supported: build an image (type=moby), then save or push it`);
 }
 
-/** A cache that cannot be had fails no build. */
+/** An unavailable cache does not fail the build. */
 function readCacheImport({ type, attributes: { ref } }: TypedOption): string[] {
   return type === "registry" && ref !== undefined ? [ref] : [];
 }

@@ -1,5 +1,6 @@
-// The calls that make a build. Solve lasts as long as the build. It names the Dockerfile's options itself, or, from buildx, leaves that to the
-// bridge: there the client asks for a plan and returns it, and only then the build begins.
+// The gRPC calls that run a build. Solve lasts for the whole build. It either carries the Dockerfile options itself or,
+// with buildx, leaves them to the bridge service. In that case the build starts only after the client has requested a
+// plan and returned it.
 
 import type { BuildEvent, BuildRequest, BuildResult } from "../../../../agent/index.ts";
 import { abortable } from "../../../../proto/base/abort.ts";
@@ -54,7 +55,7 @@ export function solveHandlers(backend: Backend): Handler[] {
     unary(BRIDGE.plan, async (request, call) => ({
       plan: await makePlan(request, { backend, jobs, job: jobOf(call), signal: call.signal }),
     })),
-    // It asks for the steps to run now. They run before Solve answers, which tells of a failure.
+    // Evaluate asks for the steps to run now. They run before Solve returns, and Solve reports any failure.
     unary(BRIDGE.evaluate, () => ({})),
     unary(BRIDGE.return, (request, call) => {
       jobOf(call).returned.resolve(request);
@@ -65,7 +66,7 @@ export function solveHandlers(backend: Backend): Handler[] {
 
 async function solve(request: SolveRequest, scope: Scope): Promise<SolveResponse> {
   const { job } = scope;
-  if (job.state !== "named") throw refusal(`build ${job.ref} was asked for before`);
+  if (job.state !== "named") throw refusal(`build ${job.ref} was already requested`);
   job.state = "solving";
   job.asked.resolve(request);
   try {
@@ -82,7 +83,7 @@ async function solve(request: SolveRequest, scope: Scope): Promise<SolveResponse
   }
 }
 
-/** Undefined: there is nothing to build, as where buildx only probes what the builder can do. */
+/** Returns undefined if there is nothing to build, such as when buildx only probes the builder's capabilities. */
 async function awaitPlan(request: SolveRequest, { job, signal }: Scope): Promise<PlanRequest | undefined> {
   if (request.frontend !== "" || request.definition.length > 0) return { ...request, cacheImports: [] };
   const { failure } = await abortable(job.returned.promise, signal);
@@ -109,7 +110,8 @@ async function build(
   { backend, jobs, job, signal }: Scope,
   progress: BuildRequest["progress"] = (event) => job.progress.tell(event, signal),
 ): Promise<BuildResult> {
-  if (plan.frontend !== "dockerfile.v0") throw refusal("tsswarm builds Dockerfiles only: no LLB, no other frontend");
+  if (plan.frontend !== "dockerfile.v0")
+    throw refusal("tsswarm only builds Dockerfiles: LLB and other frontends are not supported");
   const request = await abortable(job.asked.promise, signal);
   const session = await sessionsOf(backend).find(request.session, signal);
   const client = { session, signal, spoolDir: backend.options.stateDir };

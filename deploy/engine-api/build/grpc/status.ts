@@ -1,4 +1,4 @@
-// A build's events and failures as BuildKit's messages.
+// Converts build events and failures to BuildKit messages.
 
 import { BuildError, type SourcePlace } from "../../../../agent/index.ts";
 import { type Excerpt, GrpcError, STATUS, nearLines } from "../../../../proto/buildkit/status.ts";
@@ -10,7 +10,10 @@ export function momentOf(ms: number): Moment {
 }
 
 export async function* statusMessages(events: AsyncIterable<TimedEvent>): AsyncGenerator<StatusResponse> {
-  /** Of steps and their lines. A client takes another start for another run, and waits for the end of the first. */
+  /**
+   * Start times of steps and status lines. A client treats a different start time as a new run and keeps waiting for
+   * the first to finish.
+   */
   const starts = new Map<string, Moment>();
   for await (const event of events) {
     if (event.kind === "running" || (event.step.name === "" && event.kind !== "warning")) continue;

@@ -24,7 +24,7 @@ export function usageHandlers(backend: Backend): Handler[] {
   ];
 }
 
-/** Any filter, with all its conditions: "type==regular,id~=ab". */
+/** A record matches if it meets all conditions of any one filter, such as "type==regular,id~=ab". */
 function matcherOf({ filters, unusedForNs }: UsageRequest, nowMs: number): (record: CacheRecord) => boolean {
   const anyOf = filters.map((filter) => listOf(filter).map(conditionOf));
   const endMs = unusedForNs === "0" ? Infinity : nowMs - Number(unusedForNs) / 1_000_000;

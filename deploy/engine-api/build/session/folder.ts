@@ -1,4 +1,5 @@
-// A context that lies at the client: a folder, of which it lists what is selected and sends what is asked for, or an archive.
+// Reads a build context from the client, either as an archive or as a directory. For a directory, the client lists the
+// selected entries and sends files on request.
 
 import type { ContextSource, FolderTransfer, RemoteEntry } from "../../../../agent/index.ts";
 import { SwarmError } from "../../../../proto/base/errors.ts";
@@ -9,7 +10,7 @@ import { Packet, PacketType } from "../../../../proto/gen/buildkit.ts";
 import { refusal } from "../asked.ts";
 import type { Session } from "./sessions.ts";
 
-/** Some 1,000,000 entries with names of usual length. */
+/** About 1,000,000 entries with typical name lengths. */
 const LIST_BYTES_MAX = 256 * 1024 * 1024;
 const ENTRY_BYTES = 160;
 
@@ -53,7 +54,7 @@ async function readList(call: Call): Promise<RemoteEntry[]> {
     listBytes += ENTRY_BYTES + stat.path.length + stat.linkPath.length;
     for (const [name, value] of Object.entries(stat.xattrs)) listBytes += ENTRY_BYTES + name.length + value.length;
     if (listBytes > LIST_BYTES_MAX)
-      throw refusal(`the build context has too many files (over ${entries.length}): list some in .dockerignore`);
+      throw refusal(`the build context has too many files (over ${entries.length}): exclude some in .dockerignore`);
     entries.push({ ...stat, mode: unixMode(stat.mode), mtimeNs: BigInt(stat.mtimeNs) });
   }
 }
@@ -64,17 +65,17 @@ function transfer(call: Call, entries: readonly RemoteEntry[]): FolderTransfer {
     entries,
     async *fetch(indexes) {
       awaited = new Set(indexes);
-      // The client reads no more requests while its files are not read. Sending does not fail.
+      // Not awaited: the client stops reading requests until its files are read. Sending never rejects.
       void ask(call, [...awaited]);
       while (awaited.size > 0) {
         const { index, data } = await next(call, PacketType.DATA);
-        if (!awaited.has(index)) throw refusal(`the client sent entry ${index}, which was not asked for`);
+        if (!awaited.has(index)) throw refusal(`the client sent entry ${index}, which was not requested`);
         if (data.length === 0) awaited.delete(index);
         yield { index, data };
       }
     },
     async [Symbol.asyncDispose]() {
-      // All that was needed is here, however the client takes its leave.
+      // All files have arrived, so an error while closing does not matter.
       if (awaited.size === 0) await finish(call).catch(() => undefined);
       call[Symbol.dispose]();
     },
@@ -92,8 +93,8 @@ async function finish(call: Call): Promise<void> {
 
 async function next(call: Call, type: PacketType): Promise<Packet> {
   const read = await call[Symbol.asyncIterator]().next();
-  if (read.done === true) throw new SwarmError("Unavailable", "the client broke off the transfer of its files");
+  if (read.done === true) throw new SwarmError("Unavailable", "the client aborted the file transfer");
   if (read.value.type === type) return read.value;
-  const why = read.value.type === PacketType.ERROR ? Buffer.from(read.value.data).toString() : "a packet out of order";
+  const why = read.value.type === PacketType.ERROR ? Buffer.from(read.value.data).toString() : "unexpected packet";
   throw refusal(`error from sender: ${why}`);
 }

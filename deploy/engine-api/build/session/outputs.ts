@@ -1,4 +1,4 @@
-// A build's files on their way to the client: as an archive, or into a folder.
+// Sends a build's output files to the client, as an archive or into a directory.
 
 import { type FileHandle, constants, open } from "node:fs/promises";
 import { type TarEntry, TarReader } from "../../../../native/index.ts";
@@ -9,11 +9,11 @@ import { Stat } from "../../../../proto/gen/buildkit.ts";
 import type { Session } from "./sessions.ts";
 
 const PIECE_BYTES = 256 * 1024;
-/** A file without a name, of which a daemon that is killed leaves nothing. */
+/** Creates an unnamed file, so a killed daemon leaves nothing behind. */
 const O_TMPFILE = 0o20_000_000 | constants.O_DIRECTORY;
 const metadata = { "buildkit-attachable-exporter-id": ["0"] };
 
-/** Devices are left out: only root could make them. */
+/** Devices are omitted because only root could create them. */
 const TYPES: Partial<Record<TarEntry["kind"], number>> = {
   file: constants.S_IFREG,
   directory: constants.S_IFDIR,
@@ -23,7 +23,7 @@ const TYPES: Partial<Record<TarEntry["kind"], number>> = {
 
 export interface Destination {
   readonly session: Session;
-  /** On a disk with room for the files. */
+  /** Must be on a disk with room for the files. */
   readonly spoolDir: string;
   readonly signal: AbortSignal;
 }
@@ -38,7 +38,7 @@ export async function writeArchive(tar: AsyncIterable<Uint8Array>, { session, si
   await call.finish();
 }
 
-/** The client asks for files in an order of its own, so they wait on the disk. */
+/** The client requests files in any order, so they are spooled to disk first. */
 export async function writeFolder(tar: AsyncIterable<Uint8Array>, to: Destination): Promise<void> {
   await using file = await open(to.spoolDir, O_TMPFILE | constants.O_RDWR, 0o600);
   const spooled = await spool(tar, file);
@@ -56,7 +56,7 @@ interface Spooled {
   readonly start: number;
 }
 
-/** With NUL for the slash, a folder sorts right before what is in it. */
+/** Replacing slashes with NUL sorts a directory right before its contents. */
 function keyOf(path: string): string {
   return path
     .split("/")
@@ -99,7 +99,7 @@ function offer(key: string, { entry, start }: Spooled, file: FileHandle): Offere
   });
   async function* read(): AsyncGenerator<Uint8Array> {
     for (let at = 0; at < sizeBytes; at += PIECE_BYTES) {
-      // What was never written is a hole.
+      // Ranges that were never written are holes and read as zeros.
       const piece = Buffer.alloc(Math.min(PIECE_BYTES, sizeBytes - at));
       yield (await file.read(piece, { position: start + at })).buffer;
     }

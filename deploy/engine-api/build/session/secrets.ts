@@ -1,4 +1,4 @@
-// What a client keeps to itself until a step needs it: secrets, SSH agents, logins to registries.
+// Fetches secrets, SSH agents and registry credentials from the client when a step needs them.
 
 import type { BuildRequest } from "../../../../agent/index.ts";
 import { SESSION } from "../../../../proto/buildkit/methods.ts";
@@ -11,7 +11,7 @@ export function clientSecrets({ client }: Session): Required<Pick<BuildRequest, 
   return {
     secret: async (name, signal) => (await offered(client.unary(SESSION.secret, { name }, { signal })))?.data,
     async ssh(name, signal) {
-      // buildx has no status of its own for an agent that it was not given.
+      // buildx has no specific status code for an agent that it was not given.
       const found = await offered(client.unary(SESSION.checkAgent, { name }, { signal }), STATUS.unknown);
       if (found === undefined) return undefined;
       return async (connection, until) => {
@@ -31,7 +31,7 @@ export function clientSecrets({ client }: Session): Required<Pick<BuildRequest, 
   };
 }
 
-/** Undefined where the client has none. */
+/** Returns undefined if the client does not provide the value. */
 async function offered<T>(answer: Promise<T>, ...alsoNone: number[]): Promise<T | undefined> {
   try {
     return await answer;

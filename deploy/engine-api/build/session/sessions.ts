@@ -1,4 +1,4 @@
-// POST /session: connections on which a client serves its files and secrets, and builds are the callers.
+// POST /session: reverse connections on which the client serves its files and secrets to builds.
 
 import { EventEmitter, once } from "node:events";
 import { type Duplex, duplexPair } from "node:stream";
@@ -17,7 +17,7 @@ const ARRIVAL_MS = 60_000;
 
 export interface Session {
   readonly client: GrpcClient;
-  /** The same for the same folder; may be empty. */
+  /** Identifies the client's directory across sessions. May be empty. */
   readonly sharedKey: string;
 }
 
@@ -34,7 +34,7 @@ class Sessions {
     return this.#open.has(id);
   }
 
-  /** Until its connection closes. */
+  /** Registers the session until its connection closes. */
   async keep(id: string, session: Session): Promise<void> {
     this.#open.set(id, session);
     this.#arrivals.emit(`session ${id}`, session);
@@ -42,7 +42,7 @@ class Sessions {
     this.#open.delete(id);
   }
 
-  /** A build may be asked for before its session has come. */
+  /** Waits for the session, because the build request may arrive first. */
   async find(id: string, parent: AbortSignal): Promise<Session> {
     const open = this.#open.get(id);
     if (open !== undefined) return open;
@@ -68,7 +68,7 @@ export const acceptSession: Route = (request, backend) =>
     keeperOf((name) => request.header(name), backend),
   );
 
-/** A session inside a call. buildx opens one besides where builds share a folder. */
+/** Serves a session tunneled through a gRPC call. buildx opens an extra one when builds share a directory. */
 export function sessionHandler(backend: Backend): Handler {
   return streaming(CONTROL.session, async (call) => {
     const [ours, theirs] = duplexPair();
@@ -81,7 +81,7 @@ export function sessionHandler(backend: Backend): Handler {
 function keeperOf(header: (name: string) => string, backend: Backend): (connection: Duplex) => Promise<void> {
   const sessions = sessionsOf(backend);
   const id = header("x-docker-expose-session-uuid");
-  if (id === "") throw refusal("a session needs the header X-Docker-Expose-Session-Uuid");
+  if (id === "") throw refusal("missing header X-Docker-Expose-Session-Uuid");
   if (sessions.has(id)) throw new SwarmError("AlreadyExists", `session ${id} already exists`);
   const sharedKey = header("x-docker-expose-session-sharedkey");
   return (connection) => sessions.keep(id, { client: new GrpcClient(connection), sharedKey });

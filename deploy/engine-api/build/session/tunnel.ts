@@ -1,11 +1,11 @@
-// A connection's bytes inside a call, both ways.
+// Tunnels a connection through a bidirectional gRPC call.
 
 import type { Duplex } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import type { Messages } from "../../../../proto/buildkit/messages.ts";
 import type { Chunk } from "../../../../proto/gen/buildkit.ts";
 
-/** Settles when the call brings no more. A failure closes the connection, which is how its other end learns of it. */
+/** Resolves when the call's stream ends. A failure is reported to the peer by closing the connection. */
 export async function tunnel(connection: Duplex, call: Messages<Chunk, Chunk>, onEnd?: () => void): Promise<void> {
   async function send(): Promise<void> {
     for await (const data of connection.iterator({ destroyOnReturn: false })) await call.send({ data: data as Buffer });
