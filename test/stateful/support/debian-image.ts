@@ -10,9 +10,10 @@ import { cachePath } from "../../support/setup-cache.ts";
 const ELF_MAGIC = "\x7fELF";
 
 /** The folder into which set-up unpacks the packages of one program. */
-export function unpackedDir(name: "postgresql" | "etcd" | "rabbitmq"): string {
+export function unpackedDir(name: "postgresql" | "prometheus" | "etcd" | "rabbitmq"): string {
   const dir = cachePath(name);
-  assert.ok(existsSync(dir), `${name} is not unpacked: run "node deploy/setup.mjs stateful"`);
+  const profile = name === "prometheus" ? "all" : "stateful";
+  assert.ok(existsSync(dir), `${name} is not unpacked: run "node deploy/setup.mjs ${profile}"`);
   return dir;
 }
 

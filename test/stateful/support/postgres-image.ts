@@ -10,6 +10,9 @@ const SHARE = "usr/share/postgresql/15";
 const PROGRAMS = ["postgres", "initdb", "pg_isready"].map((name) => `${HOME}/bin/${name}`);
 const MODULES = ["plpgsql", "dict_snowball", "amcheck"].map((name) => `${HOME}/lib/${name}.so`);
 
+/** The server's files in the unpacked packages. */
+export const SERVER_PATHS: readonly string[] = [...PROGRAMS, ...MODULES, SHARE];
+
 export const DATA_DIR = "/var/lib/postgresql/data";
 
 const ENTRYPOINT = `#!/bin/sh
@@ -44,7 +47,7 @@ export function clientProgram(name: "psql" | "pg_amcheck"): string {
 /** The image's files as a tar archive. */
 export function postgresArchive(): Buffer {
   return writeTar([
-    ...programFiles(unpackedDir("postgresql"), [...PROGRAMS, ...MODULES, SHARE]),
+    ...programFiles(unpackedDir("postgresql"), SERVER_PATHS),
     ...accountFiles({ user: "postgres", home: "/" }),
     { path: "var/run/postgresql", type: "5", mode: 0o1777 },
     { path: DATA_DIR.slice(1), type: "5" },

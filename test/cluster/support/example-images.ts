@@ -1,0 +1,61 @@
+// Stand-ins for the public images that docs/examples uses, built from Debian's programs. They have the paths, users and variables
+// that the examples rely on.
+
+import { type TarMember, writeTar } from "../../../deploy/demo-image/tar-writer.ts";
+import { accountFiles, file, programFiles, unpackedDir } from "../../stateful/support/debian-image.ts";
+import { DATA_DIR, IMAGE_CHANGES, SERVER_PATHS } from "../../stateful/support/postgres-image.ts";
+
+const CLIENTS = ["psql", "pg_dump"].map((name) => `usr/lib/postgresql/15/bin/${name}`);
+const PERL = ["usr/bin/perl", `usr/lib/${process.arch === "x64" ? "x86_64" : "aarch64"}-linux-gnu/perl-base`];
+
+const POSTGRES_ENTRYPOINT = `#!/bin/sh
+set -e
+if [ "$(id -u)" = 0 ]; then
+  chown postgres:postgres "$PGDATA"
+  chmod 700 "$PGDATA"
+  exec su postgres -c "PATH=$PATH exec $0"
+fi
+if [ ! -s "$PGDATA/PG_VERSION" ]; then
+  initdb --auth=scram-sha-256 --pwfile="$POSTGRES_PASSWORD_FILE" --no-locale --no-sync
+  echo "host all all all scram-sha-256" >> "$PGDATA/pg_hba.conf"
+fi
+exec postgres -c listen_addresses=0.0.0.0
+`;
+
+/** A tar archive, and the Dockerfile instructions for `tsswarm import`. */
+export interface StandIn {
+  readonly archive: Buffer;
+  readonly changes: readonly string[];
+}
+
+/** For postgres:15, which like every Debian image also has perl-base. Connections need the password. */
+export function postgresStandIn(): StandIn {
+  const archive = tarOf([
+    ...programFiles(unpackedDir("postgresql"), [...SERVER_PATHS, ...CLIENTS]),
+    ...programFiles("/", PERL),
+    ...accountFiles({ user: "postgres", home: "/" }),
+    { path: "var/run/postgresql", type: "5", mode: 0o1777 },
+    { path: DATA_DIR.slice(1), type: "5" },
+    { path: "bin/perl", type: "2", linkPath: "/usr/bin/perl" },
+    file("bin/entrypoint", POSTGRES_ENTRYPOINT),
+  ]);
+  return { archive, changes: IMAGE_CHANGES };
+}
+
+/** For prom/prometheus, which is based on BusyBox and runs as nobody. */
+export function prometheusStandIn(): StandIn {
+  const archive = tarOf([
+    ...programFiles(unpackedDir("prometheus"), ["usr/bin/prometheus"]),
+    ...accountFiles({ user: "nobody", home: "/" }),
+  ]);
+  const changes = [
+    "USER nobody",
+    'ENTRYPOINT ["/usr/bin/prometheus"]',
+    'CMD ["--config.file=/etc/prometheus/prometheus.yml", "--storage.tsdb.path=/prometheus"]',
+  ];
+  return { archive, changes };
+}
+
+function tarOf(members: readonly TarMember[]): Buffer {
+  return writeTar([...new Map(members.map((member) => [member.path, member])).values()]);
+}
