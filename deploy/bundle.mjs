@@ -1,6 +1,6 @@
-// Makes dist/: what ships. The daemon and the Workers as ES modules that share chunks, the command as one script with its compiled code,
-// the native binaries, koffi, the image of the demo, and the terms of what others have written of it. What is bundled here is a
-// devDependency: an installed package has no need of it.
+// Builds dist/: the daemon and its workers as ES modules with shared chunks, the CLI as one script with a V8 code
+// cache, the native binaries, koffi, the demo image and the third-party licenses. Bundled packages are devDependencies,
+// because an installation does not need them.
 
 import { execFileSync } from "node:child_process";
 import { cpSync, mkdirSync, rmSync, renameSync, existsSync, statSync, writeFileSync } from "node:fs";
@@ -15,11 +15,14 @@ const MADE = join(ROOT, "dist.new");
 const DIST = join(ROOT, "dist");
 const OLD = join(ROOT, "dist.old");
 
-/** Packages that use require() inside find it here; ES modules have none of their own. */
+/** Defines require() for bundled CommonJS packages, because ES modules do not have it. */
 const REQUIRE =
   'import { createRequire as tsswarmRequire } from "node:module"; const require = tsswarmRequire(import.meta.url);';
 
-/** Of koffi's folders and files, what is loaded; not its sources, and not its build for another C library than the pinned Node has. */
+/**
+ * Selects the koffi files needed at run time. Its sources and musl build are left out, because the pinned Node uses
+ * glibc.
+ */
 function isRun(path) {
   return statSync(path).isDirectory()
     ? !/\/koffi\/(doc|lib|vendor|src\/koffi\/src\/abi)$|\/musl_/.test(path)
@@ -53,7 +56,7 @@ volumes:
   data:
 `;
 
-/** Runs the command once, with a verb that needs no daemon, and keeps what V8 has compiled by then. */
+/** Runs a CLI command that needs no daemon and saves the code that V8 compiled for it. */
 function compileCommand() {
   const program = `
     import { writeFileSync } from "node:fs";
@@ -87,13 +90,13 @@ await build({
   ...COMMON,
   entryPoints: { command: "deploy/cli/main.ts" },
   format: "cjs",
-  // Its build for Node prints what it reads when the user has LOG_STREAM or LOG_TOKENS set.
+  // The Node build of yaml prints its input if the user has LOG_STREAM or LOG_TOKENS set.
   alias: { yaml: "./node_modules/yaml/browser/index.js" },
   banner: { js: '(function (require, tsswarmMeta) { "use strict"; const module = {};' },
   footer: { js: "return module.exports; })" },
   define: { "import.meta": "tsswarmMeta" },
   supported: { "dynamic-import": false },
-  // All of it is read at every start.
+  // The whole file is read at every start.
   minifyWhitespace: true,
   lineLimit: 200,
 });
@@ -107,7 +110,8 @@ for (const name of ["tsswarm-shim", "tsswarm-init", "tsswarm-volume"]) {
 }
 await buildDemoImage({ outDir: MADE });
 writeFileSync(join(MADE, TERMS_NAME), licensesOfBundle(MADE));
-// The old one stands aside first: a command that starts meanwhile finds a whole bundle but for an instant.
+// Swaps by renaming, so that a CLI that starts meanwhile never sees a partial bundle. dist/ is missing only between the
+// two renames.
 if (existsSync(DIST)) renameSync(DIST, OLD);
 renameSync(MADE, DIST);
 rmSync(OLD, { recursive: true, force: true, maxRetries: 3 });

@@ -1,24 +1,24 @@
-# For the launchers in bin/, which have set $root and $main: sets $node, the Node that came with these programs. It is looked for in its
-# package, inside ours, beside it or in a folder above, because not every npm links it into node_modules/.bin.
+# Sourced by the launchers in bin/, which set $root and $main. Sets $node to the pinned Node. It searches for Node's package here and in
+# the parent directories, because some npm versions do not link it into node_modules/.bin.
 
-refuse() {
+fail() {
   echo "tsswarm: $*" >&2
   exit 1
 }
 
-[ -f "$main" ] || refuse "the programs were not built: npm builds a package from git by a script, and was told to run none." \
-  "Install it again with --ignore-scripts=false, or install the file that 'npm pack' makes in a clone."
+[ -f "$main" ] || fail "this package was not built: installing from git needs a build script, and npm scripts are disabled." \
+  "Install it again with --ignore-scripts=false, or install the file that 'npm pack' creates in a clone."
 case $(uname -m) in
   x86_64) machine=linux-x64 ;;
   *) machine=linux-arm64 ;;
 esac
 [ ! -d "$root/dist" ] || [ -d "$root/dist/node_modules/@koromix/koffi-$machine" ] ||
-  refuse "these programs were built for another kind of machine than this one ($(uname -m)); build them on one like it."
+  fail "this package was built for another architecture; build it on a host with this one ($(uname -m))."
 for up in . ../.. ../../.. ../../../.. ../../../../..; do
   node=$root/$up/node_modules/node-$machine/bin/node
   [ ! -x "$node" ] || return
 done
 node=node
 node -e 'process.exit(parseInt(process.versions.node) < 24 ? 1 : 0)' 2>/dev/null ||
-  refuse "there is no Node 24 here. npm installs it with tsswarm, as the package node-$machine:" \
+  fail "Node 24 not found. npm installs it as the optional dependency node-$machine:" \
     "install tsswarm again, without --omit=optional."

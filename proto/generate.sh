@@ -1,8 +1,8 @@
 #!/bin/sh
-# Makes proto/gen/*.ts from proto/*.proto with the compiler and the plugin that package-lock.json pins.
+# Generates proto/gen/*.ts from proto/*.proto with the compiler and plugin pinned in package-lock.json.
 set -eu
 cd "$(dirname "$0")"
-# Beside what is there, which stays in use until all is made.
+# Writes to a new directory, so that the old code stays usable until generation succeeds.
 rm -rf gen.new && mkdir gen.new
 PATH="$PWD/../node_modules/.bin:$PATH"
 protoc --plugin=../node_modules/.bin/protoc-gen-ts_proto --ts_proto_out=gen.new --proto_path=. \

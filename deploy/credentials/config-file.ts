@@ -1,4 +1,4 @@
-// Docker's config.json as a file: found, read as people and editors leave it, and written whole with everything in it that is not ours.
+// Finds, reads and atomically writes Docker's config.json. It tolerates hand-edited files and preserves unknown keys.
 
 import { randomBytes } from "node:crypto";
 import { mkdir, readFile, readlink, realpath, rm, stat } from "node:fs/promises";
@@ -10,7 +10,7 @@ import { SwarmError, errorText } from "../../proto/base/errors.ts";
 export type Json = Readonly<Record<string, unknown>>;
 export type Environment = Readonly<Record<string, string | undefined>>;
 
-/** More is no configuration that somebody wrote. */
+/** No real configuration is larger. */
 const BYTES_MAX = 4 * 1024 * 1024;
 const LINKS_MAX = 40;
 
@@ -19,20 +19,23 @@ export function configPath(env: Environment): string {
   return join(folder === "" ? join(env["HOME"] || homedir(), ".docker") : folder, "config.json");
 }
 
-/** Empty where there is none. Throws FailedPrecondition, naming the file, for what cannot be read. */
+/**
+ * Returns an empty object if the file does not exist. Throws FailedPrecondition, naming the file, if it is unreadable
+ * or invalid.
+ */
 export async function readConfig(path: string): Promise<Json> {
   try {
     const bytes = await readFile(path);
-    if (bytes.length > BYTES_MAX) throw new Error(`it is longer than ${BYTES_MAX} bytes`);
+    if (bytes.length > BYTES_MAX) throw new Error(`the file is larger than ${BYTES_MAX} bytes`);
     const text = bytes.toString("utf8").replace(/^\uFEFF/, "");
-    return text.trim() === "" ? {} : asObject(parsedConfig(text), "it");
+    return text.trim() === "" ? {} : asObject(parsedConfig(text), "the content");
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === "ENOENT") return {};
-    throw new SwarmError("FailedPrecondition", `${path} cannot be read: ${errorText(error)}`, { cause: error });
+    throw new SwarmError("FailedPrecondition", `cannot read ${path}: ${errorText(error)}`, { cause: error });
   }
 }
 
-/** Replaces the file, or what it links to, whole. It is for its owner alone then. */
+/** Atomically replaces the file, or the target of a symlink. The new file is accessible only to its owner. */
 export async function writeConfig(path: string, config: Json): Promise<void> {
   try {
     const target = await linkTarget(path);
@@ -51,23 +54,26 @@ export async function writeConfig(path: string, config: Json): Promise<void> {
   }
 }
 
-/** Throws FailedPrecondition that says where the text is wrong, and none of its words, as the parser would: they may be a password. */
+/**
+ * Throws FailedPrecondition with the position of a syntax error. The parser's own message is dropped, because it may
+ * quote a password.
+ */
 export function parsedConfig(text: string): unknown {
   try {
     return JSON.parse(text);
   } catch (error) {
     const place = / \(line \d+ column \d+\)$/.exec(errorText(error))?.[0] ?? "";
-    throw new SwarmError("FailedPrecondition", `it is no valid JSON${place}`);
+    throw new SwarmError("FailedPrecondition", `invalid JSON${place}`);
   }
 }
 
-/** Throws FailedPrecondition for what is no object. */
+/** Throws FailedPrecondition if `value` is not an object. */
 export function asObject(value: unknown, what: string): Json {
   if (typeof value === "object" && value !== null && !Array.isArray(value)) return value as Json;
   throw new SwarmError("FailedPrecondition", `${what} is not a JSON object`);
 }
 
-/** Where a file by that name is, or would be made. */
+/** Resolves symlinks, even if the final target does not exist yet. */
 async function linkTarget(path: string): Promise<string> {
   let target = resolve(path);
   for (let links = 0; links < LINKS_MAX; links += 1) {
@@ -80,5 +86,5 @@ async function linkTarget(path: string): Promise<string> {
     if (next === undefined) return target;
     target = resolve(dirname(target), next);
   }
-  throw new Error("too many links");
+  throw new Error("too many symbolic links");
 }

@@ -1,5 +1,5 @@
-// Logins at registries, kept as Docker keeps them, so that both programs have the same: in its config.json, or with the helper that this
-// names. Exactly one place is asked for a registry.
+// Stores registry credentials as Docker does, so that both CLIs share them: in config.json, or in the credential helper
+// that it names. Only one store is consulted for each registry.
 
 import { SwarmError, errorText } from "../../proto/base/errors.ts";
 import { RegistryLogin } from "../../proto/gen/specs.ts";
@@ -18,22 +18,25 @@ import { keyOf, registryOf } from "./registry-name.ts";
 export interface Surroundings {
   readonly env: Environment;
   readonly signal: AbortSignal;
-  /** How long a helper may take. */
+  /** Timeout for a credential helper. */
   readonly helperMs: number;
 }
 
-/** Where a login went. */
+/** Where credentials were stored. */
 export type Kept =
   | { readonly kind: "helper"; readonly name: string }
   | { readonly kind: "file"; readonly path: string };
 
-/** The name under which helpers have identity tokens. */
+/** The user name under which helpers store identity tokens. */
 const TOKEN_USER = "<token>";
 
-/** What to log in with at a registry ("docker.io"); undefined: as nobody. Throws FailedPrecondition naming what cannot be read. */
+/**
+ * Returns the credentials for a registry ("docker.io"), or undefined for anonymous access. Throws FailedPrecondition if
+ * they cannot be read.
+ */
 export async function loginFor(registry: string, surroundings: Surroundings): Promise<RegistryLogin | undefined> {
   const { env } = surroundings;
-  // Images may name it in capitals.
+  // Image references may spell the host in upper case.
   const host = registryOf(registry);
   const given = entryFor(host, environmentAuths(env));
   if (given !== undefined) return loginIn(given, { registry, where: "DOCKER_AUTH_CONFIG" });
@@ -46,7 +49,7 @@ export async function loginFor(registry: string, surroundings: Surroundings): Pr
   return entry === undefined ? undefined : loginIn(entry, { registry, where: path });
 }
 
-/** Keeps a login in place of the one before. Throws FailedPrecondition. */
+/** Stores credentials, replacing earlier ones. Throws FailedPrecondition. */
 export async function keepLogin(login: RegistryLogin, surroundings: Surroundings): Promise<Kept> {
   const { identityToken, password, registry, username } = login;
   const path = configPath(surroundings.env);
@@ -60,12 +63,12 @@ export async function keepLogin(login: RegistryLogin, surroundings: Surroundings
   const [user, secret] = identityToken === "" ? [username, password] : [TOKEN_USER, identityToken];
   const input = JSON.stringify({ ServerURL: key, Username: user, Secret: secret });
   await ask({ helper, action: "store", input }, surroundings);
-  // Docker lists there what its helpers have.
+  // Docker adds an empty entry for each registry that a helper stores.
   await writeConfig(path, withEntry(config, registry, {}));
   return { kind: "helper", name: helper };
 }
 
-/** Forgets what is kept for a registry, under all its names. Throws FailedPrecondition. */
+/** Removes a registry's credentials under all its aliases. Throws FailedPrecondition. */
 export async function forgetLogin(registry: string, surroundings: Surroundings): Promise<void> {
   const path = configPath(surroundings.env);
   const config = await readConfig(path);
@@ -82,17 +85,17 @@ function ask(
   return callHelper({ name: helper, action, input, env, timeoutMs: helperMs }, signal);
 }
 
-/** The helper that has a registry's credentials; undefined: the file has them. */
+/** Returns the registry's credential helper, or undefined if its credentials are in the file. */
 function helperFor(registry: string, config: Json): string | undefined {
   const own = Object.entries(section(config, "credHelpers")).find(([key]) => registryOf(key) === registry)?.[1];
   return [own, config["credsStore"]].find((name) => typeof name === "string" && name !== "") as string | undefined;
 }
 
 function section(config: Json, name: string): Json {
-  return asObject(config[name] ?? {}, `"${name}" of Docker's config.json`);
+  return asObject(config[name] ?? {}, `"${name}" in Docker's config.json`);
 }
 
-/** The registry's own key comes before what others have called it. */
+/** Prefers the registry's canonical key to its aliases. */
 function entryFor(registry: string, auths: Json): unknown {
   const key = Object.keys(auths).find((each) => registryOf(each) === registry);
   return auths[keyOf(registry)] ?? (key === undefined ? undefined : auths[key]);
@@ -107,9 +110,9 @@ function environmentAuths(env: Environment): Json {
   const text = env["DOCKER_AUTH_CONFIG"] ?? "";
   if (text.trim() === "") return {};
   try {
-    return section(asObject(parsedConfig(text), "it"), "auths");
+    return section(asObject(parsedConfig(text), "the value"), "auths");
   } catch (error) {
-    throw new SwarmError("FailedPrecondition", `DOCKER_AUTH_CONFIG cannot be read: ${errorText(error)}`, {
+    throw new SwarmError("FailedPrecondition", `cannot read DOCKER_AUTH_CONFIG: ${errorText(error)}`, {
       cause: error,
     });
   }
@@ -121,12 +124,12 @@ function entryOf({ identityToken, password, registryToken, username }: RegistryL
   return Object.fromEntries(Object.entries(all).filter(([, value]) => value !== ""));
 }
 
-/** Undefined for an entry that says nothing. */
+/** Returns undefined for an empty entry. */
 function loginIn(
   value: unknown,
   { registry, where }: { readonly registry: string; readonly where: string },
 ): RegistryLogin | undefined {
-  const entry = asObject(value, `what ${where} has for ${registry}`);
+  const entry = asObject(value, `the entry for ${registry} in ${where}`);
   const words = (name: string): string => (typeof entry[name] === "string" ? entry[name] : "");
   let [username, password] = [words("username"), words("password")];
   if (words("auth") !== "") {
@@ -134,7 +137,7 @@ function loginIn(
     if (user === undefined || secret === undefined)
       throw new SwarmError(
         "FailedPrecondition",
-        `${where}: "auth" of ${registry} is no base64 of USER:PASSWORD; log in again`,
+        `${where}: invalid "auth" for ${registry}: expected USER:PASSWORD in base64; log in again`,
       );
     [username, password] = [user, secret];
   }
@@ -153,9 +156,9 @@ function helpersLogin(answer: string | undefined, registry: string): RegistryLog
   if (answer === undefined) return undefined;
   let said: Json;
   try {
-    said = asObject(parsedConfig(answer), "its answer");
+    said = asObject(parsedConfig(answer), "the response");
   } catch (error) {
-    throw new SwarmError("FailedPrecondition", `the credential helper of ${registry} answered what is no JSON object`, {
+    throw new SwarmError("FailedPrecondition", `the credential helper for ${registry} did not return a JSON object`, {
       cause: error,
     });
   }

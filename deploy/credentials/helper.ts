@@ -1,17 +1,16 @@
-// Programs that keep credentials for Docker, `docker-credential-NAME get|store|erase`: one is started, told something, and listened to
-// within bounds.
+// Runs a Docker credential helper (`docker-credential-NAME get|store|erase`) with limits on its time and output.
 
 import { spawn } from "node:child_process";
 import { SwarmError } from "../../proto/base/errors.ts";
 import type { Environment } from "./config-file.ts";
 
 export interface HelperCall {
-  /** "pass" of docker-credential-pass. */
+  /** For example, "pass" for docker-credential-pass. */
   readonly name: string;
   readonly action: "get" | "store" | "erase";
   readonly input: string;
   readonly env: Environment;
-  /** It may ask a person to unlock something. */
+  /** Should allow time for the helper to prompt for a passphrase. */
   readonly timeoutMs: number;
 }
 
@@ -19,21 +18,24 @@ const OUTPUT_BYTES_MAX = 1_048_576;
 const NAME = /^[\w.-]+$/;
 const DOING = { get: "getting", store: "storing", erase: "erasing" } as const;
 
-/** What it wrote; undefined when it has nothing for that. Throws FailedPrecondition in Docker's words. */
+/**
+ * Returns the helper's output, or undefined if it has no such credentials. Throws FailedPrecondition with Docker's
+ * message.
+ */
 export async function callHelper(call: HelperCall, signal: AbortSignal): Promise<string | undefined> {
   const program = `docker-credential-${call.name}`;
   const fail = (why: string, out = ""): SwarmError =>
     new SwarmError("FailedPrecondition", `error ${DOING[call.action]} credentials - err: ${why}, out: \`${out}\``);
-  if (!NAME.test(call.name)) throw fail(`${JSON.stringify(call.name)} is no name of a credential helper`);
+  if (!NAME.test(call.name)) throw fail(`invalid credential helper name ${JSON.stringify(call.name)}`);
   const { output, why } = await run(program, call, signal);
   const said = output.trim();
   if (why === "") return output;
   if (call.action !== "store" && said === "credentials not found in native keychain") return undefined;
-  // One that has answered and then fails has said the password.
+  // A helper can print the password and then fail, so such output is left out of the error.
   throw fail(why, /"Secret"/i.test(said) ? "" : said);
 }
 
-/** `why` is empty when all went well. */
+/** `why` is empty on success. */
 function run(
   program: string,
   { action, env, input, timeoutMs }: HelperCall,
@@ -52,11 +54,11 @@ function run(
       else resolve({ output: Buffer.concat(pieces).toString("utf8"), why });
     };
     const interrupt = (): void => end("interrupted");
-    const timer = setTimeout(() => end(`no answer within ${timeoutMs / 1_000} s`), timeoutMs);
+    const timer = setTimeout(() => end(`timed out after ${timeoutMs / 1_000} s`), timeoutMs);
     signal.addEventListener("abort", interrupt, { once: true });
     child.stdout.on("data", (piece: Buffer) => {
       length += piece.length;
-      if (length > OUTPUT_BYTES_MAX) end(`more than ${OUTPUT_BYTES_MAX} bytes`);
+      if (length > OUTPUT_BYTES_MAX) end(`output is larger than ${OUTPUT_BYTES_MAX} bytes`);
       else pieces.push(piece);
     });
     child.on("error", (error: NodeJS.ErrnoException) =>
@@ -65,7 +67,7 @@ function run(
     child.on("close", (code, killedBy) =>
       end(code === 0 ? "" : code === null ? `signal: ${killedBy}` : `exit status ${code}`),
     );
-    // One that does not read is told nothing.
+    // A helper may exit without reading its input.
     child.stdin.on("error", () => undefined);
     child.stdin.end(input);
   });

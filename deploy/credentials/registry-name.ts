@@ -1,11 +1,14 @@
-// What registries are called: by images ("docker.io", "registry.example:5000"), by people and old files (as URLs), and by Docker's
-// configuration, where its own registry has the name of a service that is long gone.
+// Converts between registry names: hosts in image references ("docker.io", "registry.example:5000"), URLs from users
+// and old files, and keys in Docker's configuration, where Docker Hub has a legacy URL.
 
 const HUB = "docker.io";
 const HUB_KEY = "https://index.docker.io/v1/";
 const HUB_HOSTS: ReadonlySet<string> = new Set(["", HUB, "index.docker.io", "registry-1.docker.io"]);
 
-/** host[:port], as images name it, of "https://registry.example:5000/v2/", "registry.example:5000" or nothing, which is Docker's. */
+/**
+ * Returns the host[:port] of "https://registry.example:5000/v2/" or "registry.example:5000". An empty address means
+ * Docker Hub.
+ */
 export function registryOf(address: string): string {
   const host = address
     .trim()
@@ -15,7 +18,7 @@ export function registryOf(address: string): string {
   return HUB_HOSTS.has(host) ? HUB : host;
 }
 
-/** What Docker's configuration and its helpers call the registry of that host. */
+/** Returns the registry's key in Docker's configuration and credential helpers. */
 export function keyOf(registry: string): string {
   return registry === HUB ? HUB_KEY : registry;
 }

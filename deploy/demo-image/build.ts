@@ -1,6 +1,6 @@
-// Builds the image of the demo as a docker-archive, the same bytes every time: Debian's static busybox below, our own small
-// HTTP server above. Two images that differ only in VERSION, so that an update shows. Needs no network and no daemon. The bundle
-// holds what it makes; nothing that runs on a user's machine builds it.
+// Builds the demo images as a reproducible docker-archive, without a network or daemon. The layers are Debian's static
+// BusyBox and a small HTTP server. The two tags differ only in VERSION, which makes an update visible. This runs at
+// bundle time only.
 
 import { execFileSync } from "node:child_process";
 import { createHash } from "node:crypto";
@@ -13,24 +13,24 @@ import { debianTerms, printTerms } from "./debian-terms.ts";
 import { type TarMember, writeTar } from "./tar-writer.ts";
 
 export interface DemoImageOptions {
-  /** Folder the archive is written to; made where it is missing. */
+  /** The output directory, created if missing. */
   readonly outDir: string;
-  /** A statically linked busybox. Absent: Debian's busybox-static. */
+  /** A statically linked BusyBox. Defaults to Debian's busybox-static. */
   readonly busyboxPath?: string;
-  /** The static HTTP server. Absent: the one built in native/. */
+  /** The static HTTP server. Defaults to the one built in native/. */
   readonly httpdPath?: string;
 }
 
 const NAME = "tsswarm/demo";
 const VERSIONS = ["1", "2"];
 const BUILT_HTTPD = fileURLToPath(new URL("../../native/build/httpd", import.meta.url));
-/** 2026-01-01T00:00:00Z: every time in the image, so that the same parts give the same bytes. */
+/** 2026-01-01T00:00:00Z. Every timestamp in the image is fixed, so that the build is reproducible. */
 const BUILT_AT_S = 1_767_225_600;
 
-/** Writes `<outDir>/demo-image.tar` with tsswarm/demo:1 and tsswarm/demo:2 and answers its path. */
+/** Writes tsswarm/demo:1 and tsswarm/demo:2 to `<outDir>/demo-image.tar` and returns that path. */
 export function buildDemoImage(options: DemoImageOptions): Promise<string> {
   return Promise.try(() => {
-    const busybox = program(options.busyboxPath ?? "/bin/busybox", "install Debian's package busybox-static");
+    const busybox = program(options.busyboxPath ?? "/bin/busybox", "install the Debian package busybox-static");
     const httpd = program(options.httpdPath ?? BUILT_HTTPD, "run npm run setup, which builds it");
     const layers = [baseLayer(busybox), writeTar([file("httpd", readFileSync(httpd), 0o755)])];
     mkdirSync(options.outDir, { recursive: true });
@@ -45,7 +45,7 @@ function program(path: string, fix: string): string {
   return path;
 }
 
-/** What every layer of a small Linux needs: busybox under all its names, users, a few folders. */
+/** A minimal root file system: BusyBox with its applet links, accounts and a few directories. */
 function baseLayer(busybox: string): Buffer {
   const applets = execFileSync(busybox, ["--list"], { encoding: "utf8" })
     .split("\n")
@@ -78,7 +78,7 @@ function file(path: string, content: string | Uint8Array, mode = 0o644): TarMemb
   return { path, data: Buffer.from(content as string), mode, mtimeS: BUILT_AT_S };
 }
 
-/** `docker save`'s form: configurations, layers, and the manifest that names them. */
+/** The `docker save` format: layers, image configurations and a manifest. */
 function archive(layers: readonly Buffer[]): Buffer {
   const digests = layers.map((layer) => hex(layer));
   const images = VERSIONS.map((version) => {

@@ -1,5 +1,5 @@
-// The terms of what our static programs and the demo's image hold of Debian's packages, with where its source is. Each is read on the
-// machine that builds: its packages are what goes in.
+// License texts and source locations of the Debian packages in the static binaries and the demo image. They are read on
+// the build host, because its packages are the ones included.
 
 import { execFileSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
@@ -10,23 +10,26 @@ export interface Terms {
   readonly texts: readonly string[];
 }
 
-/** With the licenses that their own notes only refer to. */
+/** `licenses` lists the texts that a package's copyright file only refers to. */
 const PACKAGES = [
   {
     name: "busybox-static",
-    about: "BusyBox is in the image of the demo (tsswarm/demo), as Debian ships it.",
+    about: "The demo image (tsswarm/demo) contains BusyBox as shipped by Debian.",
     licenses: ["GPL-2"],
   },
   {
     name: "libc6-dev",
     about:
-      "Parts of the GNU C Library are in the programs in dist/build and in BusyBox and the server of the demo's image. The sources of ours, from which they can be linked with another one, are tsswarm's own.",
+      "The binaries in dist/build, and BusyBox and the HTTP server in the demo image, contain parts of the GNU C Library. tsswarm's binaries can be relinked with another version of it from tsswarm's source code.",
     licenses: ["LGPL-2.1"],
   },
 ] as const;
 const DEBIAN = "/etc/debian_version";
 
-/** None on a machine that is no Debian: what is built there is for that machine. Throws NotFound where a text is missing. */
+/**
+ * Returns nothing on other distributions, whose builds are for local use only. Throws NotFound if a license text is
+ * missing.
+ */
 export function debianTerms(): readonly Terms[] {
   return existsSync(DEBIAN) ? PACKAGES.map(termsOf) : [];
 }
@@ -37,20 +40,20 @@ function termsOf({ name, about, licenses }: (typeof PACKAGES)[number]): Terms {
   if (missing !== undefined)
     throw new SwarmError(
       "NotFound",
-      `${missing} is missing, which must go with the programs: install Debian's package ${name} with its documents`,
+      `license file ${missing} is missing and must ship with the binaries: install the Debian package ${name} with its documentation`,
     );
   const format = "${source:Package} ${source:Version}";
   const [source = "", version = ""] = execFileSync("dpkg-query", ["-W", `-f=${format}`, name], {
     encoding: "utf8",
   }).split(" ");
-  const where = `Its source is Debian's source package ${source}, version ${version}: "apt-get source ${source}=${version}", or https://snapshot.debian.org/package/${source}/${version}/`;
+  const where = `The source code is in the Debian source package ${source}, version ${version}: "apt-get source ${source}=${version}", or https://snapshot.debian.org/package/${source}/${version}/`;
   return {
-    name: `${name} of Debian`,
+    name: `${name} (Debian)`,
     texts: [`${about}\n${where}`, ...paths.map((path) => readFileSync(path, "utf8").trim())],
   };
 }
 
-/** One text for people. */
+/** Formats the licenses as one plain-text document. */
 export function printTerms(all: readonly Terms[]): string {
   const rule = "=".repeat(80);
   return all.map(({ name, texts }) => `${rule}\n${name}\n${rule}\n\n${texts.join("\n\n")}\n`).join("\n");

@@ -1,8 +1,8 @@
-// Where the archive of the demo's images is: it comes with the programs, so that a first service needs no registry.
+// Locates the demo image archive. It ships with tsswarm, so that a first service needs no registry.
 
 import { fileURLToPath } from "node:url";
 
-/** The archive that the bundle holds, from the sources (deploy/demo-image) and from the bundle (dist) alike. */
+/** The archive in dist/, whether this code runs from source or from the bundle. */
 export const DEMO_IMAGE: string = fileURLToPath(
   new URL(import.meta.url.endsWith(".ts") ? "../../dist/demo-image.tar" : "demo-image.tar", import.meta.url),
 );

@@ -1,5 +1,5 @@
-// `npm run demo`: a three-node cluster on this machine, a service with three replicas that answers, and nothing left behind.
-// It runs the same commands a person would type, and prints them.
+// `npm run demo`: starts a three-node cluster on this host, runs a service with three replicas, and cleans up. It
+// prints each command as a user would type it.
 
 import { spawn } from "node:child_process";
 import { fileURLToPath } from "node:url";
@@ -9,7 +9,7 @@ const BIN = fileURLToPath(new URL("../bin", import.meta.url));
 const LAB = "demo";
 const PORT = 8080;
 
-/** Runs a command, shows it and what it prints, and answers with its output. Throws when it fails. */
+/** Runs a command, echoes it and its output, and returns the output. Throws if it fails. */
 async function show(words: readonly string[]): Promise<string> {
   console.log(`\n$ ${words.join(" ")}`);
   const [program = "", ...args] = words;
@@ -24,7 +24,8 @@ async function show(words: readonly string[]): Promise<string> {
     child.on("error", reject);
     child.on("close", resolve);
   });
-  if (code !== 0) throw new Error(`"${words.join(" ")}" ended with exit status ${code ?? "of a signal"}`);
+  if (code !== 0)
+    throw new Error(`"${words.join(" ")}" ${code === null ? "was killed by a signal" : `exited with status ${code}`}`);
   return output;
 }
 
@@ -41,13 +42,13 @@ async function demonstrate(): Promise<void> {
   if (!services.includes("3/3")) throw new Error("the service does not show 3/3 replicas");
   await onM1("tsswarm", "service", "ps", "web");
   const answers = new Set<string>();
-  // The published port answers on every node, and leads to each task in turn.
+  // Every node accepts connections on the published port and routes them to each task in turn.
   for (let call = 0; call < 3; call += 1) {
     const answer = await onM1("curl", "--silent", "--max-time", "10", `http://10.77.0.12:${PORT}/`);
     answers.add(/task:? *(\S+)/i.exec(answer)?.[1] ?? answer);
   }
   if (answers.size !== 3)
-    throw new Error(`three replicas should answer, but ${answers.size} did: ${[...answers].join(", ")}`);
+    throw new Error(`expected responses from 3 replicas, got ${answers.size}: ${[...answers].join(", ")}`);
   await onM1("tsswarm", "exec", "web.1", "wget", "-qO-", "http://web/");
   await onM1("tsswarm", "service", "update", "--detach", "--image", "tsswarm/demo:2", "web");
   await onM1("tsswarm", "service", "rm", "web");
@@ -65,5 +66,7 @@ if (failure !== undefined) {
   console.error(`\nThe demo failed: ${errorText(failure)}`);
   process.exitCode = 1;
 } else {
-  console.log("\nThree nodes ran a service with three replicas, each of them answered, and nothing is left behind.");
+  console.log(
+    "\nThe demo ran a service on three nodes, got a response from all three replicas, and removed the cluster.",
+  );
 }

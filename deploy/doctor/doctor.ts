@@ -1,5 +1,5 @@
-// `tsswarm doctor`: can this machine run containers? Every check really tries, leaves nothing behind, and says how to get what
-// is missing.
+// `tsswarm doctor`: checks that this host can run containers. Each check exercises the feature, cleans up after itself,
+// and says how to fix a failure.
 
 import { accessSync, constants, existsSync, statfsSync } from "node:fs";
 import { dirname } from "node:path";
@@ -10,13 +10,13 @@ import { printBytes } from "../../proto/base/units.ts";
 import { type Context, print } from "../cli/context.ts";
 
 const FREE_BYTES_MIN = 1_073_741_824;
-/** As `tsswarm node ls` warns. */
+/** The same threshold as the warning in `tsswarm node ls`. */
 const NEARLY_FULL_PERCENT = 90;
 
 export function addDoctor(command: Command, context: Context): void {
   command
-    .option("--state-dir <folder>", "State folder of the daemon", "/var/lib/tsswarm")
-    .option("--format <format>", "'json' prints the checks as JSON")
+    .option("--state-dir <dir>", "State directory of the daemon", "/var/lib/tsswarm")
+    .option("--format <format>", "Set to 'json' to print the checks as JSON")
     .action(async (options: { stateDir: string; format?: string }) => {
       const checks = [...(await checkKernel(context.signal)), checkStateDir(options.stateDir)];
       if (options.format === "json") print(context, JSON.stringify(checks));
@@ -35,9 +35,9 @@ function verdict({ ok, optional }: KernelCheck): string {
   return optional ? "without" : "MISSING";
 }
 
-/** The folder, or where it will be made, can be written and has room. */
+/** Checks that the directory, or its nearest existing parent, is writable and has free space. */
 function checkStateDir(stateDir: string): KernelCheck {
-  const name = "state folder";
+  const name = "state directory";
   let folder = stateDir;
   while (!existsSync(folder)) folder = dirname(folder);
   try {
@@ -45,11 +45,11 @@ function checkStateDir(stateDir: string): KernelCheck {
     const { bavail, bfree, blocks, bsize } = statfsSync(folder);
     const free = bavail * bsize;
     const percent = Math.floor((100 * (blocks - bfree)) / Math.max(1, blocks - bfree + bavail));
-    const warning = percent < NEARLY_FULL_PERCENT ? "" : `, its disk is ${percent}% full: see "tsswarm system df"`;
+    const warning = percent < NEARLY_FULL_PERCENT ? "" : `, the disk is ${percent}% full: see "tsswarm system df"`;
     const room = `${printBytes(free)} free in ${folder}${warning}`;
     if (free >= FREE_BYTES_MIN) return { name, ok: true, detail: room };
     return { name, ok: false, detail: `only ${room}; images and logs need at least ${printBytes(FREE_BYTES_MIN)}` };
   } catch (error) {
-    return { name, ok: false, detail: `${folder} cannot be written: ${errorText(error)}` };
+    return { name, ok: false, detail: `cannot write to ${folder}: ${errorText(error)}` };
   }
 }

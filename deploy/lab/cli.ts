@@ -1,5 +1,5 @@
-// `tsswarm lab`: a whole cluster on this machine, each node a network namespace with its own daemon, to try things and to
-// break them.
+// `tsswarm lab`: runs a cluster on this host for experiments and fault injection. Each node is a network namespace with
+// its own daemon.
 
 import { spawn } from "node:child_process";
 import { createReadStream } from "node:fs";
@@ -31,7 +31,7 @@ interface UpOptions extends Named {
 export function addLab(command: Command, context: Context): void {
   const { signal } = context;
   const named = (verb: Command): Command => verb.option("--name <name>", "Name of the lab", "lab");
-  /** A verb on one node. */
+  /** Adds a subcommand that acts on one node. */
   const onNode = (name: string, description: string, act: (lab: Lab, node: string) => Promise<void>): void => {
     named(command.command(name).description(description).argument("<node>")).action(
       async (node: string, options: Named) => {
@@ -41,16 +41,16 @@ export function addLab(command: Command, context: Context): void {
     );
   };
 
-  named(command.command("up").description("Make a cluster of nodes on this machine"))
+  named(command.command("up").description("Create a cluster on this host"))
     .option("--managers <number>", "Number of managers", "1")
     .option("--workers <number>", "Number of workers", "2")
     .option(
       "--dispatcher-heartbeat <duration>",
-      "Heartbeat period of the nodes; down after three are missed (default 5s)",
+      "Heartbeat period; a node is down after three missed heartbeats (default 5s)",
     )
     .option(
       "--node-generic-resource <resource>",
-      "What the nodes declare beside their machine ([NODE:]gpu=4, [NODE:]gpu=UUID1)",
+      "Generic resource that nodes advertise ([NODE:]gpu=4, [NODE:]gpu=UUID1)",
       collect,
     )
     .option("--metrics", "Serve metrics on port 9323 of every node")
@@ -103,7 +103,9 @@ export function addLab(command: Command, context: Context): void {
     });
 
   named(
-    command.command("exec").description("Run a command on a node (in its network, with tsswarm talking to its daemon)"),
+    command
+      .command("exec")
+      .description("Run a command in a node's network namespace, with tsswarm connected to its daemon"),
   )
     .argument("<node>")
     .argument("<command...>")
@@ -113,28 +115,32 @@ export function addLab(command: Command, context: Context): void {
       await execOn(context, { lab, node: nodeOf(lab, node).name, words: command });
     });
 
-  onNode("kill", "Kill a node's daemon (-9) and nothing else", killDaemon);
-  onNode("power-off", "End daemon, shims and containers of a node at once", powerOff);
-  onNode("start", "Start a node's daemon again", async (lab, name) => {
+  onNode("kill", "Kill a node's daemon with SIGKILL, leaving its containers running", killDaemon);
+  onNode("power-off", "Simulate a power failure: kill a node's daemon, shims and containers", powerOff);
+  onNode("start", "Start a node's stopped daemon", async (lab, name) => {
     await forgetPidIfDead(lab, name);
     await startDaemon(lab, nodeOf(lab, name));
     await untilUp(lab, nodeOf(lab, name), signal);
   });
-  onNode("heal", "Mend a node's cable", (lab, node) => healNode(lab, node, signal));
+  onNode("heal", "Reconnect a node to the network", (lab, node) => healNode(lab, node, signal));
   onNode("logs", "Show the log of a node's daemon", async (lab, node) => {
     await pipeline(createReadStream(placesOf(lab.name, node).log), context.stdout, { end: false, signal });
   });
 
-  named(command.command("cut").description("Cut a node's cable: nothing passes, and nobody is told"))
+  named(command.command("cut").description("Disconnect a node by silently dropping its packets"))
     .argument("<node>")
-    .addOption(new Option("--direction <direction>", "What is lost").choices(["in", "out", "both"]).default("both"))
+    .addOption(
+      new Option("--direction <direction>", "Direction of the traffic to drop")
+        .choices(["in", "out", "both"])
+        .default("both"),
+    )
     .action(async (node: string, options: Named & { direction: Direction }) => {
       const lab = await readLab(options.name);
       await cutNode(lab, { node: nodeOf(lab, node).name, direction: options.direction }, signal);
     });
 
-  named(command.command("down").description("Take a lab down; nothing of it is left"))
-    .option("--all", "Take all labs down")
+  named(command.command("down").description("Remove a lab and all its data"))
+    .option("--all", "Remove all labs")
     .action(async (options: Named & { all?: boolean }) => {
       const labs = options.all === true ? await listLabs() : [await readLab(options.name)];
       for (const lab of labs) {
@@ -152,11 +158,11 @@ function mustBeRoot(): void {
   if (process.getuid?.() !== 0)
     throw new SwarmError(
       "PermissionDenied",
-      "a lab needs root (it makes namespaces, cgroups and containers): run it again with sudo",
+      "a lab needs root to create namespaces, cgroups and containers: run the command with sudo",
     );
 }
 
-/** Runs the command with this terminal, in this working directory, and ends with its exit status. */
+/** Runs a command in the current terminal and working directory, and exits with its status. */
 async function execOn(
   context: Context,
   request: { readonly lab: Lab; readonly node: string; readonly words: readonly string[] },
@@ -173,7 +179,7 @@ async function execOn(
   });
   const code = await new Promise<number>((resolve, reject) => {
     child.on("error", reject);
-    // A signal from the terminal reaches the child by itself; its end is the answer.
+    // The terminal sends signals to the child directly, so they need no forwarding.
     child.on("close", (exitCode, exitSignal) => resolve(exitCode ?? (exitSignal === null ? 1 : 128)));
   });
   context.exit(code);

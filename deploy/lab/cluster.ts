@@ -1,4 +1,4 @@
-// Makes one cluster of a lab's daemons, as a person would: init on the first, join on the others, the demo's image loaded on all.
+// Forms a cluster from a lab's daemons: runs init on the first node, joins the others, and loads the demo image.
 
 import { createReadStream, existsSync, readFileSync } from "node:fs";
 import { SwarmError, errorText, isSwarmError } from "../../proto/base/errors.ts";
@@ -18,7 +18,7 @@ const POLL_MS = 25;
 const JOIN_WITHIN_MS = 60_000;
 const CHUNK_BYTES = 262_144;
 
-/** Calls `body` with a client of the node's daemon. */
+/** Calls `body` with a client for the node's daemon. */
 export async function withNode<T>(
   lab: Lab,
   node: LabNode,
@@ -32,7 +32,7 @@ export async function withNode<T>(
   }
 }
 
-/** Settles when the daemon answers. Throws DeadlineExceeded naming its log when it does not. */
+/** Waits until the daemon responds. Throws DeadlineExceeded with the last line of its log. */
 export async function untilUp(lab: Lab, node: LabNode, signal: AbortSignal): Promise<void> {
   const deadline = systemClock.monotonicMs() + UP_WITHIN_MS;
   for (;;) {
@@ -44,7 +44,7 @@ export async function untilUp(lab: Lab, node: LabNode, signal: AbortSignal): Pro
       if (systemClock.monotonicMs() > deadline) {
         throw new SwarmError(
           "DeadlineExceeded",
-          `the daemon of ${node.name} did not come up: ${errorText(error)}; its log ends: ${lastLine(placesOf(lab.name, node.name).log)}`,
+          `timed out waiting for the daemon on ${node.name} to start: ${errorText(error)}; last log line: ${lastLine(placesOf(lab.name, node.name).log)}`,
           { cause: error },
         );
       }
@@ -54,7 +54,7 @@ export async function untilUp(lab: Lab, node: LabNode, signal: AbortSignal): Pro
 }
 
 function lastLine(path: string): string {
-  return existsSync(path) ? (readFileSync(path, "utf8").trimEnd().split("\n").at(-1) ?? "") : "(there is none)";
+  return existsSync(path) ? (readFileSync(path, "utf8").trimEnd().split("\n").at(-1) ?? "") : "(no log)";
 }
 
 export async function loadImage(lab: Lab, node: LabNode, file: string, signal: AbortSignal): Promise<void> {
@@ -63,7 +63,10 @@ export async function loadImage(lab: Lab, node: LabNode, file: string, signal: A
   });
 }
 
-/** The first manager makes the cluster, the others join it; settles when every node is ready and every manager counts. */
+/**
+ * Initializes the cluster on the first manager and joins the others. Waits until every node is ready and every manager
+ * is a voter.
+ */
 export async function formCluster(lab: Lab, signal: AbortSignal): Promise<void> {
   const [first, ...others] = lab.nodes;
   if (first === undefined) return;
@@ -83,7 +86,7 @@ export async function formCluster(lab: Lab, signal: AbortSignal): Promise<void> 
     ),
   );
   const managers = others.filter((node) => node.role === "manager");
-  // One after another: each counts before the next one comes, so that a quorum is never waited for that is not there yet.
+  // Managers join one at a time, so that the quorum never depends on one that has not caught up.
   for (const [index, node] of managers.entries()) {
     await joinLab(lab, node, { addr, token: await managerToken(lab, first, signal), signal });
     await untilNodes(lab, first, { signal, what: "managers", wanted: index + 2, count: isReachableManager });
@@ -122,7 +125,7 @@ async function managerToken(lab: Lab, manager: LabNode, signal: AbortSignal): Pr
   });
 }
 
-/** A manager that counts for the quorum and answers. */
+/** True for a reachable voter. */
 function isReachableManager({ managerStatus }: Node): boolean {
   return (
     managerStatus !== undefined &&
@@ -130,7 +133,7 @@ function isReachableManager({ managerStatus }: Node): boolean {
   );
 }
 
-/** Settles when as many nodes as wanted are what is counted. Throws DeadlineExceeded. */
+/** Waits until exactly `wanted` nodes satisfy `count`. Throws DeadlineExceeded. */
 async function untilNodes(
   lab: Lab,
   manager: LabNode,
@@ -152,7 +155,7 @@ async function untilNodes(
       if (systemClock.monotonicMs() > deadline)
         throw new SwarmError(
           "DeadlineExceeded",
-          `the lab has ${reached} ${what}, not ${wanted}; see 'tsswarm lab logs NODE'`,
+          `timed out waiting for ${wanted} ${what}, the lab has ${reached}; see 'tsswarm lab logs NODE'`,
         );
       await systemClock.sleep(POLL_MS, signal);
     }

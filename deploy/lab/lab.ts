@@ -1,5 +1,5 @@
-// What a lab is: a name, its nodes, and where each keeps its things. One JSON file per lab is the record of it, written
-// before anything is made, so that `lab down` finds all of it even when `lab up` was killed half way.
+// Defines a lab: its name, its nodes and their paths. The lab's JSON file is written before anything is created, so
+// that `lab down` can clean up even if `lab up` was killed.
 
 import { existsSync } from "node:fs";
 import { mkdir, readFile, readdir } from "node:fs/promises";
@@ -9,37 +9,36 @@ import { SwarmError } from "../../proto/base/errors.ts";
 import { parseNodeResources } from "../../proto/model/generic-resource.ts";
 
 export interface LabNode {
-  /** m1 ... for managers, w1 ... for workers. */
+  /** m1, m2, ... for managers and w1, w2, ... for workers. */
   readonly name: string;
   readonly role: "manager" | "worker";
-  /** IPv4 on the lab's network. */
+  /** IPv4 address on the lab's network. */
   readonly address: string;
 }
 
 export interface Lab {
   readonly name: string;
   readonly nodes: readonly LabNode[];
-  /** Unix time. */
   readonly createdAtMs: number;
-  /** Of the cluster's nodes; a node counts as down after three silent ones. Absent: the cluster's default. */
+  /** A node is down after three missed heartbeats. Defaults to the cluster's default. */
   readonly heartbeatPeriodMs?: number;
-  /** What daemons declare beside their machine, by node: "gpu=4". Absent: nothing. */
+  /** Generic resources such as "gpu=4", by node name. */
   readonly genericResources?: Readonly<Record<string, readonly string[]>>;
-  /** Every daemon serves metrics. */
+  /** If set, every daemon serves metrics. */
   readonly metrics?: true;
 }
 
-/** Where all nodes are. A registry there needs no certificate. */
+/** The subnet of all nodes. Registries in it need no TLS certificate. */
 export const LAB_NETWORK = "10.77.0.0/24";
 
 const STATE_ROOT = "/var/lib/tsswarm-lab";
 const RUN_ROOT = "/run/tsswarm-lab";
 const NAME = /^[a-z][a-z0-9-]{0,15}$/;
 export const NODES_MAX = 100;
-/** More would only make every write wait for more disks. */
+/** More managers would only slow down writes. */
 export const MANAGERS_MAX = 9;
 
-/** Where one node of a lab keeps its things. Names are short: interface names have at most 15 letters. */
+/** A node's paths and kernel object names. Names are short, because interface names are limited to 15 characters. */
 export interface NodePlaces {
   readonly stateDir: string;
   readonly runDir: string;
@@ -80,7 +79,7 @@ export function placesOf(lab: string, node: string): NodePlaces {
   };
 }
 
-/** A new lab's plan. Throws InvalidArgument for a bad name or count. */
+/** Describes a new lab without creating it. Throws InvalidArgument for a bad name or count. */
 export function planLab(options: {
   readonly name: string;
   readonly managers: number;
@@ -95,17 +94,14 @@ export function planLab(options: {
   if (!NAME.test(name)) {
     throw new SwarmError(
       "InvalidArgument",
-      `invalid lab name "${name}": it must be 1 to 16 lower-case letters, digits and dashes, and begin with a letter`,
+      `invalid lab name "${name}": must be 1 to 16 lowercase letters, digits or dashes, starting with a letter`,
     );
   }
   if (managers < 1) throw new SwarmError("InvalidArgument", "a lab needs at least one manager");
   if (managers > MANAGERS_MAX)
-    throw new SwarmError("InvalidArgument", `a lab has at most ${MANAGERS_MAX} managers; ${managers} were asked for`);
+    throw new SwarmError("InvalidArgument", `a lab can have at most ${MANAGERS_MAX} managers, got ${managers}`);
   if (managers + workers > NODES_MAX)
-    throw new SwarmError(
-      "InvalidArgument",
-      `a lab has at most ${NODES_MAX} nodes; ${managers + workers} were asked for`,
-    );
+    throw new SwarmError("InvalidArgument", `a lab can have at most ${NODES_MAX} nodes, got ${managers + workers}`);
   const nodes = [
     ...Array.from({ length: managers }, (_, index) => ({ name: `m${index + 1}`, role: "manager" as const })),
     ...Array.from({ length: workers }, (_, index) => ({ name: `w${index + 1}`, role: "worker" as const })),
@@ -129,7 +125,7 @@ function declaredBy(
     if (resource === undefined || (node !== undefined && !nodes.some(({ name }) => name === node)))
       throw new SwarmError(
         "InvalidArgument",
-        `invalid --node-generic-resource "${text}": it must be [NODE:]KIND=VALUE, and the nodes are ${nodes.map(({ name }) => name).join(", ")}`,
+        `invalid --node-generic-resource "${text}": expected [NODE:]KIND=VALUE, where NODE is one of ${nodes.map(({ name }) => name).join(", ")}`,
       );
     parseNodeResources([resource]);
     return { node, resource };
@@ -148,11 +144,14 @@ export async function saveLab(lab: Lab): Promise<void> {
   await writeAtomic(file, `${JSON.stringify(lab, null, 2)}\n`, { sync: false, mode: 0o666 });
 }
 
-/** Throws NotFound when there is no such lab. */
+/** Throws NotFound if the lab does not exist. */
 export async function readLab(name: string): Promise<Lab> {
   const file = join(labDir(name), "lab.json");
   if (!existsSync(file)) {
-    throw new SwarmError("NotFound", `no lab "${name}"; make one with 'tsswarm lab up', or see 'tsswarm lab ls'`);
+    throw new SwarmError(
+      "NotFound",
+      `lab "${name}" not found; create it with 'tsswarm lab up', or see 'tsswarm lab ls'`,
+    );
   }
   return JSON.parse(await readFile(file, "utf8")) as Lab;
 }
@@ -163,13 +162,13 @@ export async function listLabs(): Promise<readonly Lab[]> {
   return Promise.all(names.map(readLab));
 }
 
-/** Throws NotFound naming the nodes there are. */
+/** Throws NotFound with a list of the lab's nodes. */
 export function nodeOf(lab: Lab, name: string): LabNode {
   const node = lab.nodes.find((each) => each.name === name);
   if (node === undefined) {
     throw new SwarmError(
       "NotFound",
-      `lab "${lab.name}" has no node "${name}"; it has ${lab.nodes.map((each) => each.name).join(", ")}`,
+      `lab "${lab.name}" has no node "${name}"; its nodes are ${lab.nodes.map((each) => each.name).join(", ")}`,
     );
   }
   return node;

@@ -1,5 +1,5 @@
-// The lab's wires: a namespace that holds a bridge, and for each node a namespace with one end of a cable in it. Made and
-// removed with iproute2; cut with a drop rule on the bridge, so that a cut is silence and not a link that goes down.
+// The lab's network: a namespace with a bridge, connected by a veth pair to each node's namespace. A partition is a
+// drop rule on the bridge, so that nodes see packet loss and their links stay up.
 
 import { existsSync } from "node:fs";
 import { type Lab, type LabNode, placesOf, switchNamespace } from "./lab.ts";
@@ -44,7 +44,7 @@ export async function plugNode(lab: Lab, node: LabNode, signal: AbortSignal): Pr
   await ip("-n", netns, "route", "add", "default", "via", GATEWAY);
 }
 
-/** Takes the namespaces away, and with them every interface. What is gone already is no error. */
+/** Deletes the namespaces, which also deletes their interfaces. Missing namespaces are ignored. */
 export async function removeWires(lab: Lab, signal: AbortSignal): Promise<void> {
   const namespaces = [...lab.nodes.map((node) => placesOf(lab.name, node.name).netns), switchNamespace(lab.name)];
   for (const namespace of namespaces) {
@@ -52,7 +52,7 @@ export async function removeWires(lab: Lab, signal: AbortSignal): Promise<void> 
   }
 }
 
-/** Drops what the node sends ("out"), what is sent to it ("in"), or both. Cutting again replaces the cut. */
+/** Drops traffic from the node ("out"), to it ("in"), or both. Replaces any earlier cut of that node. */
 export async function cutNode(
   lab: Lab,
   options: { readonly node: string; readonly direction: Direction },
@@ -64,7 +64,7 @@ export async function cutNode(
     ...(direction === "in" ? [] : [`iifname "${node}" drop`]),
     ...(direction === "out" ? [] : [`oifname "${node}" drop`]),
   ];
-  // The bridge itself is an end of the wire too: its own traffic passes input and output, not forward.
+  // Traffic to and from the bridge's own address passes the input and output hooks instead of forward.
   const chains = ["forward", "input", "output"].map(
     (hook) =>
       `chain ${hook} {\ntype filter hook ${hook} priority 0\n${rules.filter((rule) => fits(rule, hook)).join("\n")}\n}`,

@@ -1,4 +1,5 @@
-// The daemons of a lab as processes: started in their node's namespaces, found again, killed as a crash or a power cut would.
+// Starts a lab's daemons in their namespaces, finds their processes, and kills them to simulate a crash or power
+// failure.
 
 import { spawn } from "node:child_process";
 import { closeSync, existsSync, openSync, readFileSync, readdirSync, readlinkSync, statSync } from "node:fs";
@@ -14,16 +15,16 @@ const WAIT_STEP_MS = 20;
 const GONE_WITHIN_MS = 10_000;
 const UNMOUNT_MS_MAX = 10_000;
 
-/** Folder of the launchers, from the sources (deploy/lab) and from the bundle (dist) alike. */
+/** The directory of the launcher scripts, whether this code runs from source or from the bundle. */
 export const BIN_DIR: string = fileURLToPath(
   new URL(import.meta.url.endsWith(".ts") ? "../bin" : "../deploy/bin", import.meta.url),
 );
 
-/** Starts the node's daemon. It outlives this process; its output goes to its log file. */
+/** Starts the node's daemon detached, with its output in the node's log file. */
 export async function startDaemon(lab: Lab, node: LabNode): Promise<void> {
   const places = placesOf(lab.name, node.name);
   if (daemonPid(lab, node.name) !== undefined)
-    throw new SwarmError("FailedPrecondition", `the daemon of ${node.name} is running already`);
+    throw new SwarmError("FailedPrecondition", `the daemon on ${node.name} is already running`);
   await mkdir(places.stateDir, { recursive: true, mode: 0o700 });
   await mkdir(places.runDir, { recursive: true, mode: 0o700 });
   const log = openSync(places.log, "a");
@@ -39,7 +40,7 @@ export async function startDaemon(lab: Lab, node: LabNode): Promise<void> {
       ...(lab.metrics === true ? ["--metrics-addr", "0.0.0.0"] : []),
       ...(lab.genericResources?.[node.name] ?? []).flatMap((text) => ["--node-generic-resource", text]),
     ];
-    // Every program of the chain replaces itself by the next, so that the pid stays the daemon's.
+    // Each command in the chain execs the next, so the child's PID is the daemon's.
     const named = ["unshare", "--uts", "--", "sh", "-c", 'hostname "$0" && exec "$@"', node.name, ...daemon];
     const child = spawn("nsenter", [`--net=/run/netns/${places.netns}`, "--", ...named], {
       detached: true,
@@ -48,31 +49,31 @@ export async function startDaemon(lab: Lab, node: LabNode): Promise<void> {
     });
     child.unref();
     if (child.pid === undefined)
-      throw new SwarmError("Internal", `cannot start the daemon of ${node.name}: nsenter did not start`);
+      throw new SwarmError("Internal", `cannot start the daemon on ${node.name}: failed to run nsenter`);
     await writeFile(places.pidFile, `${child.pid}\n`);
   } finally {
     closeSync(log);
   }
 }
 
-/** Pid of the node's daemon, where it runs. */
+/** Returns the PID of the node's daemon, if it is running. */
 export function daemonPid(lab: Lab, node: string): number | undefined {
   const { pidFile, stateDir } = placesOf(lab.name, node);
   if (!existsSync(pidFile)) return undefined;
   const pid = Number(readFileSync(pidFile, "utf8"));
-  // A pid may have been given to somebody else: the state folder stands in the command line of ours.
+  // The PID may have been reused. The daemon has its state directory in its command line.
   return commandLine(pid).includes(stateDir) ? pid : undefined;
 }
 
-/** kill -9 of the daemon alone. Throws FailedPrecondition when it does not run. */
+/** Sends SIGKILL to the daemon only. Throws FailedPrecondition if it is not running. */
 export async function killDaemon(lab: Lab, node: string): Promise<void> {
   const pid = daemonPid(lab, node);
-  if (pid === undefined) throw new SwarmError("FailedPrecondition", `the daemon of ${node} is not running`);
+  if (pid === undefined) throw new SwarmError("FailedPrecondition", `the daemon on ${node} is not running`);
   process.kill(pid, "SIGKILL");
   await untilGone(() => [pid].filter(isRunning), node);
 }
 
-/** Daemon, shims and containers at once, as when the power goes. */
+/** Kills the daemon, shims and containers, as a power failure would. */
 export async function powerOff(lab: Lab, node: string): Promise<void> {
   const { netns, cgroupParent, runDir, stateDir } = placesOf(lab.name, node);
   const inode = namespaceInode(`/run/netns/${netns}`);
@@ -83,7 +84,7 @@ export async function powerOff(lab: Lab, node: string): Promise<void> {
       killed.add(pid);
     }
     const own = [...killed].filter(isRunning);
-    // Containers have namespaces of their own: their control groups know them.
+    // Containers have their own network namespaces, so they are found by cgroup.
     const group = openCgroups().find(cgroupParent);
     group?.kill();
     return [...own, ...(group?.procs() ?? []).filter((pid) => isRunning(pid))];
@@ -93,7 +94,10 @@ export async function powerOff(lab: Lab, node: string): Promise<void> {
   await letGoMounts(join(stateDir, "volumes"));
 }
 
-/** Lets go of the network namespaces that a daemon has pinned below its folder: they would outlive its machine's power. */
+/**
+ * Releases the network namespaces that the daemon pinned under a directory, which would otherwise survive the power
+ * failure.
+ */
 async function letGoPins(folder: string): Promise<void> {
   const pins = mountPoints(folder, " - nsfs ");
   if (pins.length === 0) return;
@@ -105,13 +109,16 @@ async function letGoPins(folder: string): Promise<void> {
   }
 }
 
-/** A machine without power has nothing mounted, and what its volumes were mounted from is not the lab's to remove. */
+/**
+ * Unmounts everything under a directory, as a power failure would. This also keeps `lab down` from deleting the data
+ * behind mounted volumes.
+ */
 async function letGoMounts(folder: string): Promise<void> {
   const tool = new VolumeTool({ clock: systemClock });
   for (const path of mountPoints(folder, "")) await tool.unmount(path, AbortSignal.timeout(UNMOUNT_MS_MAX));
 }
 
-/** Below a folder; `mark` stands in their lines of the mount table. */
+/** Returns the mount points under a directory whose mountinfo line contains `mark`. */
 function mountPoints(folder: string, mark: string): readonly string[] {
   return readFileSync("/proc/self/mountinfo", "utf8")
     .split("\n")
@@ -120,7 +127,7 @@ function mountPoints(folder: string, mark: string): readonly string[] {
     .filter((path) => path.startsWith(`${folder}/`));
 }
 
-/** Removes the cgroups of the whole lab. */
+/** Removes all of a lab's cgroups. */
 export async function removeCgroups(parent: string, signal: AbortSignal): Promise<void> {
   await openCgroups().removeTree(parent, signal);
 }
@@ -144,7 +151,7 @@ async function untilGone(left: () => readonly number[], node: string): Promise<v
     if (Date.now() > deadline)
       throw new SwarmError(
         "DeadlineExceeded",
-        `processes ${pids.join(", ")} of ${node} did not end within ${GONE_WITHIN_MS / 1000} s of being killed`,
+        `processes ${pids.join(", ")} on ${node} did not exit within ${GONE_WITHIN_MS / 1000} s of SIGKILL`,
       );
     await new Promise((resolve) => setTimeout(resolve, WAIT_STEP_MS));
     pids = left();
@@ -159,7 +166,7 @@ function readProc(path: string): string {
   try {
     return readFileSync(path, "utf8");
   } catch (error) {
-    // The process ended between listing and reading.
+    // The process exited after it was listed.
     if (["ENOENT", "ESRCH"].includes((error as NodeJS.ErrnoException).code ?? "")) return "";
     throw new SwarmError("Internal", `cannot read ${path}: ${errorText(error)}`, { cause: error });
   }
@@ -167,7 +174,7 @@ function readProc(path: string): string {
 
 function namespaceInode(path: string): string | undefined {
   if (!existsSync(path)) return undefined;
-  // nsfs files are told apart by their inode, which /proc shows as net:[inode].
+  // A namespace is identified by its inode, which /proc shows as net:[inode].
   return String(statSync(path).ino);
 }
 
@@ -189,8 +196,8 @@ function linkOf(path: string): string {
 }
 
 /**
- * A process that is dead and waits for its parent is none: nothing is left to kill. One whose first thread is dead may still have
- * others that wait for the disk, and with them its files and locks.
+ * Zombies do not count as running. All threads are checked, because after the main thread exits, others may still be
+ * blocked on disk I/O and hold the process's files and locks.
  */
 function isRunning(pid: number): boolean {
   return threadsOf(pid).some((thread) => /^State:\s+[^ZX\s]/m.test(readProc(`/proc/${pid}/task/${thread}/status`)));

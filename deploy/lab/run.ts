@@ -1,11 +1,11 @@
-// Runs a program to its end. A failure is a sentence with what the program said.
+// Runs a command to completion, and includes its standard error in any failure.
 
 import { spawn } from "node:child_process";
 import { SwarmError } from "../../proto/base/errors.ts";
 
 const OUTPUT_MAX = 1_048_576;
 
-/** Standard output of the program. Throws Internal when it fails, FailedPrecondition when it is not installed. */
+/** Returns standard output. Throws Internal if the command fails, and FailedPrecondition if it is not installed. */
 export function run(
   program: string,
   args: readonly string[],
@@ -23,7 +23,7 @@ export function run(
         reject(
           new SwarmError(
             "FailedPrecondition",
-            `the program ${program} is missing; the lab needs Debian's packages iproute2, nftables and util-linux`,
+            `command ${program} not found; a lab needs the Debian packages iproute2, nftables and util-linux`,
           ),
         );
       else reject(error);

@@ -1,4 +1,5 @@
-// `lab up` and `lab down`. Up undoes itself when it fails; down removes everything it can and then says what it could not.
+// `lab up` and `lab down`. A failed `up` cleans up after itself. `down` removes all it can and then reports any
+// failures.
 
 import { existsSync } from "node:fs";
 import { rm, rmdir } from "node:fs/promises";
@@ -14,7 +15,7 @@ export async function labUp(lab: Lab, signal: AbortSignal): Promise<void> {
   if (existsSync(labDir(lab.name)))
     throw new SwarmError(
       "AlreadyExists",
-      `lab "${lab.name}" exists; take it down with 'tsswarm lab down --name ${lab.name}' or choose another --name`,
+      `lab "${lab.name}" already exists; remove it with 'tsswarm lab down --name ${lab.name}' or choose another --name`,
     );
   try {
     await startNodes(lab, signal);
@@ -26,7 +27,7 @@ export async function labUp(lab: Lab, signal: AbortSignal): Promise<void> {
   }
 }
 
-/** Machines with their daemons, in no cluster and without images. */
+/** Creates the nodes and starts their daemons, without forming a cluster or loading images. */
 export async function startNodes(lab: Lab, signal: AbortSignal): Promise<void> {
   await saveLab(lab);
   await makeSwitch(lab, signal);
@@ -39,7 +40,7 @@ export async function startNodes(lab: Lab, signal: AbortSignal): Promise<void> {
   );
 }
 
-/** Processes, namespaces, cgroups, files: in the order in which each lets go of the next. */
+/** Removes processes, namespaces, cgroups and files, in that order, because earlier ones keep later ones in use. */
 export async function labDown(lab: Lab, signal: AbortSignal): Promise<void> {
   const failures: string[] = [];
   const attempt = async (what: () => Promise<void>): Promise<void> => {
@@ -59,7 +60,7 @@ export async function labDown(lab: Lab, signal: AbortSignal): Promise<void> {
   if (failures.length > 0)
     throw new SwarmError(
       "Internal",
-      `lab "${lab.name}" could not be removed whole: ${failures.join("; ")}. Run 'tsswarm lab down --name ${lab.name}' again.`,
+      `failed to remove lab "${lab.name}" completely: ${failures.join("; ")}. Run 'tsswarm lab down --name ${lab.name}' again.`,
     );
 }
 

@@ -1,4 +1,4 @@
-// The tree of a Debian package: the files where Debian has them, and what dpkg is to know and to do.
+// Builds the directory tree of the Debian package: the installed files, the control file and the maintainer scripts.
 
 import { lstatSync, readFileSync, readdirSync } from "node:fs";
 import { join } from "node:path";
@@ -18,7 +18,7 @@ const PLACES = {
   },
 };
 
-/** Makes the tree that dpkg-deb packs; answers the package's file name. */
+/** Writes the tree for dpkg-deb and returns the package's file name. */
 export function layDebian(root: string): { readonly name: string } {
   layTree(root, PLACES);
   const programs = join(root, PLACES.programs);
@@ -32,7 +32,7 @@ export function layDebian(root: string): { readonly name: string } {
   return { name: `tsswarm_${VERSION}_${architecture}.deb` };
 }
 
-/** What the pinned Node is linked with, and the tools that the daemon and doctor call. */
+/** The dependencies are the pinned Node's libraries and the tools that the daemon and `doctor` run. */
 function control(architecture: string, installedKib: number): string {
   return `Package: tsswarm
 Version: ${VERSION}
@@ -43,10 +43,10 @@ Depends: libc6 (>= 2.28), libgcc-s1, libstdc++6 (>= 5.2), init-system-helpers (>
 Recommends: iproute2, kmod, nftables
 Section: admin
 Priority: optional
-Description: manager for clusters of containers
- Runs containers on a cluster of machines, with the words, flags and tables of
- Docker Swarm and no Docker below. One daemon a machine keeps the cluster's
- state, decides what runs where, and runs it.
+Description: container cluster manager
+ Runs containers on a cluster of hosts, with the commands, flags and output of
+ Docker Swarm but without Docker. A single daemon on each host stores the
+ cluster state, schedules tasks and runs containers.
 `;
 }
 

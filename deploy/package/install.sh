@@ -1,6 +1,6 @@
 #!/bin/sh
-# Installs tsswarm on this machine, or brings an installed one to this version; with --remove, takes it away. Needs no network. What the
-# daemon keeps (/var/lib/tsswarm) is left alone, and containers run on.
+# Installs or upgrades tsswarm on this host, or uninstalls it with --remove. It needs no network, does not touch /var/lib/tsswarm,
+# and leaves containers running.
 
 set -eu
 umask 022
@@ -18,7 +18,7 @@ has_systemd() {
   [ -d /run/systemd/system ]
 }
 
-# Ends where this machine cannot run tsswarm, or has it from elsewhere.
+# Exits if this host cannot run tsswarm, or has it installed by another method.
 check_machine() {
   case $(uname -m) in
     x86_64) machine=x64 ;;
@@ -26,24 +26,24 @@ check_machine() {
     *) machine=$(uname -m) ;;
   esac
   node=$files$programs/node_modules/node-linux-$machine/bin/node
-  [ -e "$node" ] || fail "this archive is for other machines than this one ($(uname -m)); get the one for linux-$machine"
-  "$node" --version > /dev/null || fail "the Node.js of this archive does not run here; it needs glibc 2.28 and libstdc++"
+  [ -e "$node" ] || fail "this archive is for another architecture, and this host is $(uname -m); get the one for linux-$machine"
+  "$node" --version > /dev/null || fail "the Node.js in this archive failed to run; it needs glibc 2.28 and libstdc++"
   if [ "$(dpkg-query -W -f='${db:Status-Status}' tsswarm 2> /dev/null)" = installed ]; then
     fail "tsswarm is installed as a Debian package; upgrade it with apt-get or dpkg, or remove it first"
   fi
   if grep -q '^ExecStart=/opt/tsswarm/' "$clone_unit" 2> /dev/null; then
-    fail "$clone_unit starts the tsswarm in /opt/tsswarm instead of this one; remove that file and run this again"
+    fail "$clone_unit starts the installation in /opt/tsswarm instead of this one; remove that file and run this again"
   fi
 }
 
 check_kernel() {
   checks=$(NODE_DISABLE_COMPILE_CACHE=1 "$files$programs/deploy/bin/tsswarm" doctor) && return
   echo "$checks" | grep '^MISSING' >&2 || true
-  # Containers run here already: what is missing now, room perhaps, is no reason to keep an old version.
-  [ -d "$programs" ] || fail "this machine cannot run containers before that is mended; nothing was installed"
+  # A failed check, such as low disk space, does not block an upgrade, because the host already runs containers.
+  [ -d "$programs" ] || fail "this host cannot run containers until these problems are fixed; nothing was installed"
 }
 
-# The programs change places in an instant; a daemon that runs meanwhile finds whole ones.
+# Swaps the directory by renaming, so that a running daemon never sees a partial installation.
 install_files() {
   rm -rf "$programs.new" "$programs.old"
   mkdir -p "${programs%/*}"
@@ -62,7 +62,7 @@ install_files() {
 
 install_all() {
   files=$(cd "$(dirname "$0")" && pwd)/files
-  [ -d "$files" ] || fail "the files to install are not beside it; run it where the archive was unpacked, or with --remove"
+  [ -d "$files" ] || fail "$files not found; run install.sh from the unpacked archive, or use --remove"
   check_machine
   check_kernel
   is_new=true
@@ -74,7 +74,7 @@ install_all() {
   install_files
   echo "$(tsswarm_version) is installed in $programs."
   if ! has_systemd; then
-    echo "No systemd runs here: start the daemon yourself, as root (tsswarmd)."
+    echo "systemd is not running. To start the daemon, run tsswarmd as root."
   else
     systemctl daemon-reload
     $is_new && systemctl --quiet enable tsswarmd
@@ -86,14 +86,14 @@ tsswarm_version() {
   "$programs/deploy/bin/tsswarm" --version
 }
 
-# One that an administrator has stopped stays so; one that has just failed is about to start again.
+# A daemon that the administrator stopped stays stopped. One that systemd is about to restart counts as running.
 start_daemon() {
   if ! $is_new && ! $was_on; then
-    echo "The daemon was not running, and has not been started: systemctl start tsswarmd"
+    echo "The daemon was not running and was left stopped. To start it: systemctl start tsswarmd"
     return
   fi
-  systemctl restart tsswarmd || fail "the daemon does not start; it says why: journalctl -u tsswarmd"
-  echo "The daemon runs. $([ -d "$state/node" ] && echo "Containers ran on." || echo "Next: tsswarm swarm init, or tsswarm swarm join")"
+  systemctl restart tsswarmd || fail "the daemon failed to start; see journalctl -u tsswarmd"
+  echo "The daemon is running. $([ -d "$state/node" ] && echo "Containers were not restarted." || echo "Next: tsswarm swarm init, or tsswarm swarm join")"
 }
 
 remove_all() {
@@ -107,18 +107,18 @@ remove_all() {
   while read -r file; do rm -f "$file"; done < "$programs/installed-files"
   rm -rf "$programs"
   ! has_systemd || systemctl daemon-reload
-  echo "tsswarm is removed."
-  [ ! -d "$state" ] || echo "Its images, volumes and part in a cluster stay in $state. To delete them: rm -rf --one-file-system $state"
+  echo "tsswarm was removed."
+  [ ! -d "$state" ] || echo "Images, volumes and cluster state remain in $state. To delete them: rm -rf --one-file-system $state"
 }
 
 case ${1-} in
   "" | --remove) ;;
   --help | -h)
     echo "Usage: install.sh [--remove]"
-    echo "Installs tsswarm in /usr/local and starts its daemon, or upgrades it; --remove takes it away and leaves $state."
+    echo "Installs or upgrades tsswarm in /usr/local and starts the daemon. --remove uninstalls it and keeps $state."
     exit 0
     ;;
-  *) fail "it takes no argument but --remove, not \"$1\"" ;;
+  *) fail "unknown argument \"$1\"; the only option is --remove" ;;
 esac
-[ "$(id -u)" = 0 ] || fail "this needs root; run it again with sudo"
+[ "$(id -u)" = 0 ] || fail "root is required; run it again with sudo"
 if [ "${1-}" = --remove ]; then remove_all; else install_all; fi

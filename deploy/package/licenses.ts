@@ -1,5 +1,5 @@
-// The terms of what others have written and we ship: the npm packages in the bundle, koffi, Node, and what our static programs and the
-// demo's image hold of Debian's. What has no terms to show is an error.
+// Collects the licenses of shipped third-party code: bundled npm packages, koffi, Node, and the Debian packages in the
+// static binaries and the demo image. A package without a license is an error.
 
 import { existsSync, readFileSync, readdirSync } from "node:fs";
 import { basename, join } from "node:path";
@@ -8,10 +8,10 @@ import { type Terms, debianTerms, printTerms } from "../demo-image/debian-terms.
 
 const TERMS_FILE = /^(licen[cs]e|notice|copying|copyright)/i;
 
-/** Beside the programs, in a package of npm too. */
+/** This file ships next to the binaries, also in the npm package. */
 export const TERMS_NAME = "THIRD-PARTY-LICENSES";
 
-/** Of what is in the bundle in that folder. */
+/** Returns the licenses of everything in the bundle at `dist`. */
 export function licensesOfBundle(dist: string): string {
   const all = [
     ...bundledPackages(dist).map(({ folder, files }) => termsOfFolder(folder, files)),
@@ -19,21 +19,21 @@ export function licensesOfBundle(dist: string): string {
     ...debianTerms(),
   ];
   const unique = [...new Map(all.map((terms) => [terms.name, terms])).values()];
-  return `tsswarm comes under the Apache License 2.0 (LICENSE). It holds software of others, under these terms:\n\n${printTerms(unique)}`;
+  return `tsswarm is licensed under the Apache License 2.0 (see LICENSE). It includes third-party software under the following licenses:\n\n${printTerms(unique)}`;
 }
 
-/** Of a package that ships as it is: Node, for machines without npm. */
+/** Returns the license of a package that ships unbundled, such as Node in the archive and the Debian package. */
 export function licensesOfPackage(folder: string): string {
   return printTerms([termsOfFolder(folder, [])]);
 }
 
 interface BundledPackage {
   readonly folder: string;
-  /** Of its files, those in the bundle. */
+  /** The package's files that are in the bundle. */
   readonly files: readonly string[];
 }
 
-/** The bundle's source maps know where each line is from. */
+/** Finds the bundled packages from the source maps. */
 function bundledPackages(dist: string): readonly BundledPackage[] {
   const maps = readdirSync(dist).filter((name) => name.endsWith(".map"));
   const sources = maps.flatMap(
@@ -43,20 +43,20 @@ function bundledPackages(dist: string): readonly BundledPackage[] {
     [...new Set(sources)].map((source) => join(dist, source)).sort(),
     (file) => /^.*\/node_modules\/(@[^/]+\/)?[^/@.][^/]*(?=\/)/.exec(file)?.[0],
   );
-  // Ours; what is left has a package.
+  // Drops tsswarm's own files, which belong to no package.
   files.delete(undefined);
   if (files.size === 0)
-    throw new SwarmError("FailedPrecondition", `the bundle in ${dist} has no source maps, which say what is in it`);
+    throw new SwarmError("FailedPrecondition", `cannot list the bundled packages: ${dist} has no source maps`);
   return [...files].map(([folder = "", own]) => ({ folder, files: own }));
 }
 
-/** Packages that ship as they are: "koffi", "@koromix/koffi-linux-x64". */
+/** Lists the packages that ship unbundled, such as "koffi" and "@koromix/koffi-linux-x64". */
 function shippedFolders(folder: string): readonly string[] {
   const names = readdirSync(folder).sort();
   return names.flatMap((name) => (name.startsWith("@") ? shippedFolders(join(folder, name)) : [join(folder, name)]));
 }
 
-/** What its license files say or, where it has none, the notices at the head of its files. */
+/** Reads a package's license files or, if it has none, the copyright headers of its source files. */
 function termsOfFolder(folder: string, files: readonly string[]): Terms {
   const about = JSON.parse(readFileSync(join(folder, "package.json"), "utf8")) as Readonly<Record<string, string>>;
   const own = readdirSync(folder).filter((name) => TERMS_FILE.test(name));
@@ -65,7 +65,7 @@ function termsOfFolder(folder: string, files: readonly string[]): Terms {
   const license = about["license"] ?? "";
   const shown = [...texts, ...notices].filter((text) => text !== "");
   if (shown.length === 0 && license === "")
-    throw new SwarmError("FailedPrecondition", `${folder} says nothing of its license, so it cannot be shipped`);
+    throw new SwarmError("FailedPrecondition", `cannot ship ${folder}: it has no license information`);
   return { name: `${about["name"] ?? basename(folder)} ${about["version"] ?? ""} (${license})`, texts: shown };
 }
 

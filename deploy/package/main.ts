@@ -1,5 +1,5 @@
-// `npm run package`: what machines without npm install, an archive with install.sh and a Debian package. The same sources give the same
-// bytes, whoever makes them and when.
+// `npm run package`: builds a tar archive with install.sh and a Debian package, for hosts without npm. Both builds are
+// reproducible.
 
 import { execFileSync } from "node:child_process";
 import { copyFileSync, mkdirSync, mkdtempSync, rmSync } from "node:fs";
@@ -11,7 +11,7 @@ import { VERSION } from "../version.ts";
 import { layDebian } from "./debian.ts";
 import { ROOT, layTree } from "./tree.ts";
 
-/** Where the archive's files go: folders that a distribution leaves to whoever runs the machine. */
+/** The archive installs under /usr/local, which distributions leave to the administrator. */
 const LOCAL = {
   programs: "/usr/local/lib/tsswarm",
   commands: "/usr/local/bin",
@@ -23,7 +23,7 @@ const LOCAL = {
   },
 };
 
-/** Seconds since 1970: of the commit, or as whoever packs the sources says. */
+/** Returns SOURCE_DATE_EPOCH or the last commit's time, in Unix seconds. */
 function timeOfSources(): string {
   const given = process.env["SOURCE_DATE_EPOCH"];
   if (given !== undefined) return given;
@@ -32,7 +32,7 @@ function timeOfSources(): string {
   } catch (error) {
     throw new SwarmError(
       "FailedPrecondition",
-      `git cannot say when these sources were committed (${errorText(error)}); say it with SOURCE_DATE_EPOCH, in seconds since 1970`,
+      `cannot get the commit time from git (${errorText(error)}); set SOURCE_DATE_EPOCH to a Unix time in seconds`,
       { cause: error },
     );
   }
@@ -42,7 +42,7 @@ function run(program: string, args: readonly string[], env: NodeJS.ProcessEnv = 
   execFileSync(program, args, { stdio: ["ignore", "ignore", "inherit"], env: { ...process.env, ...env } });
 }
 
-/** Answers its path. */
+/** Returns the archive's path. */
 function makeArchive(folder: string, { out, time }: { readonly out: string; readonly time: string }): string {
   const name = `tsswarm-${VERSION}-linux-${process.arch}`;
   layTree(join(folder, name, "files"), LOCAL);
@@ -64,7 +64,7 @@ function makeDebianPackage(folder: string, { out, time }: { readonly out: string
 const { values } = parseArgs({ options: { out: { type: "string", default: ROOT } } });
 const out = resolve(values.out);
 const folder = mkdtempSync(join(tmpdir(), "tsswarm-package-"));
-// Modes are what the files say, not what the shell of whoever packs them takes away.
+// File modes must not depend on the caller's umask.
 process.umask(0o022);
 try {
   mkdirSync(out, { recursive: true });

@@ -1,5 +1,5 @@
-// The files of a package as they lie on a machine: the programs as npm ships them, with their Node, the unit of the daemon and what shells
-// read. Kinds of packages differ in where these are.
+// Writes the files that every package format installs: the contents of the npm package, Node, the systemd units and
+// shell completions. Only their paths differ between formats.
 
 import { cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join, relative } from "node:path";
@@ -8,23 +8,23 @@ import { SHELLS } from "../cli/completion/scripts.ts";
 import { TERMS_NAME, licensesOfPackage } from "./licenses.ts";
 
 export const ROOT: string = fileURLToPath(new URL("../..", import.meta.url));
-/** The npm package that holds Node. */
+/** The npm package that contains Node. */
 const NODE = `node-linux-${process.arch}`;
-/** Where the unit in the sources expects the programs. */
+/** The installation directory in deploy/tsswarmd.service. */
 const UNIT_PROGRAMS = "/opt/tsswarm";
-/** For those who look for a mistake in the sources; and the terms, which have Node's with them here. */
+/** Source maps are only for debugging. The licenses file is rewritten below to include Node's. */
 const NOT_SHIPPED = new RegExp(`\\.map$|/${TERMS_NAME}$`);
 
-/** Folders of the machine. */
+/** Absolute paths on the target host. */
 export interface Places {
   readonly programs: string;
   readonly commands: string;
   readonly units: string;
-  /** Files of completions, by shell. */
+  /** Completion files, by shell. */
   readonly completions: Readonly<Record<string, string>>;
 }
 
-/** Lays the files below `root`, which stands for the machine's "/". */
+/** Writes the files under `root`, which represents the target's "/". */
 export function layTree(root: string, places: Places): void {
   const programs = join(root, places.programs);
   const { files } = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8")) as {

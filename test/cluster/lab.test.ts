@@ -47,7 +47,7 @@ test("lab up makes the cluster, says how to use it, and is refused a second time
   assert.match(shown, /is up: m1 \(10\.77\.0\.11\), w1 \(10\.77\.0\.12\), w2 \(10\.77\.0\.13\)\./);
   const again = await lab("up");
   assert.equal(again.code, 1);
-  assert.match(again.stderr, /exists; take it down/);
+  assert.match(again.stderr, /already exists; remove it/);
   const tooMany = await runProgram([`${BIN_DIR}/tsswarm`, "lab", "up", "--name", HALF, "--managers", "10"]);
   assert.equal(tooMany.code, 1);
   assert.match(tooMany.stderr, /--managers: it must be a whole number from 1 to 9/);
@@ -77,7 +77,7 @@ test("lab exec keeps working directory, output, exit status and the node's netwo
   assert.match(images, /tsswarm\/demo +1 /);
   const unknown = await lab("exec", "w9", "--", "true");
   assert.equal(unknown.code, 1);
-  assert.match(unknown.stderr, /has no node "w9"; it has m1, w1, w2/);
+  assert.match(unknown.stderr, /has no node "w9"; its nodes are m1, w1, w2/);
 });
 
 test("lab kill, cut and logs act on one node", async () => {
@@ -89,7 +89,7 @@ test("lab kill, cut and logs act on one node", async () => {
   await succeed("kill", "w1");
   const twice = await lab("kill", "w1");
   assert.equal(twice.code, 1);
-  assert.match(twice.stderr, /daemon of w1 is not running/);
+  assert.match(twice.stderr, /daemon on w1 is not running/);
   assert.match(await succeed("exec", "m1", "--", "curl", "-s", "http://10.77.0.12:8080/"), /^hostname: /);
   await succeed("cut", "w2");
   const deaf = await lab("exec", "m1", "--", "curl", "-s", "--max-time", "1", "http://10.77.0.13:8080/");
@@ -112,7 +112,7 @@ test("lab down leaves nothing of running containers, dead daemons and cut cables
   assert.deepEqual(tracesOf(NAME), []);
   const again = await lab("down");
   assert.equal(again.code, 1);
-  assert.match(again.stderr, /no lab/);
+  assert.match(again.stderr, /lab "[^"]+" not found/);
 });
 
 test("a lab up that is killed half way is taken down without a trace", async () => {

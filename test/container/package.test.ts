@@ -84,9 +84,9 @@ test("install.sh refuses a machine that cannot run containers, by what is missin
 
 test("install.sh refuses other machines, other users and other words with a sentence", async () => {
   const refusals = {
-    "rm -r files/usr/local/lib/tsswarm/node_modules; ./install.sh": /this archive is for other machines/,
-    "setpriv --reuid 65534 --clear-groups sh ./install.sh": /this needs root; run it again with sudo/,
-    "./install.sh --now": /no argument but --remove, not "--now"/,
+    "rm -r files/usr/local/lib/tsswarm/node_modules; ./install.sh": /this archive is for another architecture/,
+    "setpriv --reuid 65534 --clear-groups sh ./install.sh": /root is required; run it again with sudo/,
+    "./install.sh --now": /unknown argument "--now"; the only option is --remove/,
     "mkdir -p /usr/local/lib/tsswarm; cp install.sh /usr/local/lib/tsswarm; /usr/local/lib/tsswarm/install.sh":
       /run it where the archive was unpacked/,
   };

@@ -38,7 +38,7 @@ test("install.sh brings the programs and their service to the machines that peop
   await both(async (machine) => {
     assert.match(await machine.must("uname -r"), /^6\.1\..*-cloud-amd64/);
     assert.doesNotMatch(await machine.must("cat /proc/self/mountinfo"), / - cgroup /);
-    assert.match(await install(machine), /The daemon runs. Next: /);
+    assert.match(await install(machine), /The daemon is running. Next: /);
     const said = await machine.run("tsswarm doctor");
     assert.equal(said.code, 0, said.stdout);
     assert.match(said.stdout, /^ok +cgroups +v2$/m);
@@ -217,7 +217,7 @@ test("containers outlive a daemon that is killed, stopped, upgraded and installe
     await machine.must("systemctl kill --kill-who=main -s KILL tsswarmd");
     await machine.until("systemctl show -P MainPID tsswarmd", (now) => now !== pid && now?.trim() !== "0");
     if (machine === first) {
-      assert.match(await first.must(INSTALL), /Containers ran on/);
+      assert.match(await first.must(INSTALL), /Containers were not restarted/);
       return;
     }
     const refused = await second.run(REMOVE);

@@ -75,23 +75,23 @@ test("logins are read as editors, old versions and other systems left them", asy
   assert.deepEqual(await get("Old.Example"), login(capital), "names of hosts are the same in capitals");
   assert.equal(await get("empty.example"), undefined);
   assert.equal(await get("other.example"), undefined);
-  await assert.rejects(get("bad.example"), /"auth" of bad\.example is no base64 of USER:PASSWORD/);
+  await assert.rejects(get("bad.example"), /invalid "auth" for bad\.example: expected USER:PASSWORD in base64/);
   assert.equal(await loginFor("docker.io", home()), undefined);
-  await assert.rejects(loginFor("docker.io", home("{")), /config\.json cannot be read/);
-  await assert.rejects(loginFor("docker.io", home({ auths: [] })), /"auths" of Docker's config\.json is not/);
+  await assert.rejects(loginFor("docker.io", home("{")), /cannot read \S+config\.json/);
+  await assert.rejects(loginFor("docker.io", home({ auths: [] })), /"auths" in Docker's config\.json is not/);
 });
 
 test("what cannot be read is told without its words", async () => {
   const secret = auth("me", "secret");
   const isQuiet = (error: Error): boolean =>
-    /cannot be read/.test(error.message) && !inspect(error).includes(secret.slice(0, 6));
+    /cannot read /.test(error.message) && !inspect(error).includes(secret.slice(0, 6));
   // People put what belongs under "auth" there alone.
   await assert.rejects(loginFor("reg.example", home(undefined, { DOCKER_AUTH_CONFIG: secret })), isQuiet);
   await assert.rejects(loginFor("reg.example", home(secret)), isQuiet);
   const lines = home('{\n"auths": {}\n"x": 1 }');
   await assert.rejects(
     loginFor("reg.example", lines),
-    /config\.json cannot be read: it is no valid JSON \(line 3 column 1\)/,
+    /cannot read \S+config\.json: invalid JSON \(line 3 column 1\)/,
   );
 });
 
@@ -144,7 +144,7 @@ test("a link to what is not there yet, a missing folder and a damaged file", asy
   await keepLogin(login({ registry: "docker.io", identityToken: "t" }), fresh);
   assert.deepEqual(await loginFor("docker.io", fresh), login({ registry: "docker.io", identityToken: "t" }));
   const damaged = home("{ no");
-  await assert.rejects(keepLogin(login({ registry: "docker.io" }), damaged), /cannot be read/);
+  await assert.rejects(keepLogin(login({ registry: "docker.io" }), damaged), /cannot read /);
   assert.equal(readFileSync(damaged.file, "utf8"), "{ no");
 });
 
@@ -180,15 +180,15 @@ test("a helper that is missing, refuses, hangs or does not end is told of", asyn
     /exec: "docker-credential-missing": executable file not found in \$PATH, out: ``/,
   );
   await assert.rejects(from("refuses"), /error getting credentials - err: exit status 3, out: `locked`/);
-  await assert.rejects(from("hangs"), /no answer within 0\.5 s/);
-  await assert.rejects(from("floods"), /more than 1048576 bytes|no answer/);
+  await assert.rejects(from("hangs"), /timed out after 0\.5 s/);
+  await assert.rejects(from("floods"), /larger than 1048576 bytes|timed out/);
   await assert.rejects(
     from("garbles"),
     (error: Error) => /is no JSON/.test(error.message) && !/hidden/.test(error.message),
   );
   await assert.rejects(
     from("lingers"),
-    (error: Error) => /no answer within/.test(error.message) && !/hidden/.test(error.message),
+    (error: Error) => /timed out after/.test(error.message) && !/hidden/.test(error.message),
   );
-  await assert.rejects(from("../x"), /no name of a credential helper/);
+  await assert.rejects(from("../x"), /invalid credential helper name/);
 });

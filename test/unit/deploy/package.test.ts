@@ -92,7 +92,7 @@ test("installed, the programs run under the Node that comes with them, linked by
   symlinkSync("/bin/false", join(old, "node"));
   const env = { PATH: `${old}:/usr/bin:/bin` };
   const version = (program: string): string => run(installed(".bin", program), ["--version"], env);
-  assert.throws(() => version("tsswarm"), /there is no Node 24 here.*--omit=optional/);
+  assert.throws(() => version("tsswarm"), /Node 24 not found.*--omit=optional/);
   symlinkSync(join(ROOT, "node_modules", NODE), installed(NODE));
   assert.ok(!existsSync(installed(".bin/node")));
   for (const program of ["tsswarm", "tsswarmd"]) assert.equal(version(program), `${program} version ${VERSION}\n`);
@@ -107,8 +107,8 @@ test("programs of another kind of machine, or none, are refused with what to do"
   writeFileSync(join(other, "uname"), `#!/bin/sh\necho ${machine}\n`, { mode: 0o755 });
   assert.throws(
     () => run(installed(".bin/tsswarm"), ["--version"], { PATH: `${other}:/usr/bin:/bin` }),
-    new RegExp(`another kind of machine than this one \\(${machine}\\)`),
+    new RegExp(`another architecture; build it on a host with this one \\(${machine}\\)`),
   );
   rmSync(installed("tsswarm/dist"), { recursive: true });
-  assert.throws(() => run(installed(".bin/tsswarm"), ["--version"]), /were not built.*--ignore-scripts=false/);
+  assert.throws(() => run(installed(".bin/tsswarm"), ["--version"]), /was not built.*--ignore-scripts=false/);
 });
