@@ -29,6 +29,7 @@ const BUILD = ["gcc", "make", "libc6-dev", "busybox-static"];
 /** A lab needs more than the daemon: it links nodes with iproute2 and partitions them with nft. */
 const RUN = [...BUILD, "curl", "iproute2", "nftables", "util-linux"];
 const TEST = [...RUN, "redis-tools", "git", "xz-utils"];
+const POSTGRES_LIBRARIES = ["libpq5", "libicu72", "libxml2", "libreadline8"];
 /** The Debian packages of each profile. `check` stops after the generated code, which is all that static checks need. */
 const PACKAGES = {
   check: [],
@@ -36,10 +37,10 @@ const PACKAGES = {
   unit: [...BUILD, "git", "xz-utils"],
   run: RUN,
   test: TEST,
-  cluster: [...TEST, "python3-docker"],
+  cluster: [...TEST, "python3-docker", ...POSTGRES_LIBRARIES],
   network: [...RUN, "wrk"],
   images: RUN,
-  stateful: [...RUN, "git", "libpq5", "libicu72", "libxml2", "libreadline8"],
+  stateful: [...RUN, "git", ...POSTGRES_LIBRARIES],
   vm: [...RUN, "qemu-system-x86", "mmdebstrap", "e2fsprogs"],
   bench: [...RUN, "crun", "etcd-server", "iperf3", "nginx-light", "wrk"],
 };
@@ -66,7 +67,7 @@ const UNPACKED = {
 
 /** The keys of UNPACKED that each profile needs. */
 const TOOLS = {
-  cluster: ["prometheus"],
+  cluster: ["prometheus", "postgresql"],
   network: ["image-peers"],
   images: ["registry-tools", "build-peers"],
   stateful: ["postgresql", "etcd", "rabbitmq"],

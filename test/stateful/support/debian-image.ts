@@ -12,7 +12,7 @@ const ELF_MAGIC = "\x7fELF";
 /** The folder into which set-up unpacks the packages of one program. */
 export function unpackedDir(name: "postgresql" | "prometheus" | "etcd" | "rabbitmq"): string {
   const dir = cachePath(name);
-  const profile = name === "prometheus" ? "all" : "stateful";
+  const profile = name === "prometheus" ? "cluster" : "stateful";
   assert.ok(existsSync(dir), `${name} is not unpacked: run "node deploy/setup.mjs ${profile}"`);
   return dir;
 }
