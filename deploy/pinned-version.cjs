@@ -1,5 +1,5 @@
-// Loaded into npm by set-up: npm leaves out optional packages, such as the native parts of oxlint, that do not run under the Node that it
-// runs under itself. All of them run under the one that the project pins.
+// Preloaded into npm by setup.mjs to report the pinned Node's version. Otherwise npm skips optional packages, such as oxlint's native
+// bindings, that do not support the older Node that npm itself may run on.
 
 const { optionalDependencies } = require("../package.json");
 

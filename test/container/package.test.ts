@@ -42,7 +42,7 @@ test("install.sh installs, does so again, and removes all but what the daemon ke
   assert.equal(code, 0, stderr);
   assert.match(
     stdout,
-    /is installed[^]*\ntsswarm version .*\ntsswarmd version .*\n[^]*is installed[^]*is removed[^]*not installed.*\ntsswarm\n$/,
+    /is installed[^]*\ntsswarm version .*\ntsswarmd version .*\n[^]*is installed[^]*was removed[^]*not installed.*\ntsswarm\n$/,
   );
 });
 
@@ -88,7 +88,7 @@ test("install.sh refuses other machines, other users and other words with a sent
     "setpriv --reuid 65534 --clear-groups sh ./install.sh": /root is required; run it again with sudo/,
     "./install.sh --now": /unknown argument "--now"; the only option is --remove/,
     "mkdir -p /usr/local/lib/tsswarm; cp install.sh /usr/local/lib/tsswarm; /usr/local/lib/tsswarm/install.sh":
-      /run it where the archive was unpacked/,
+      /run install\.sh from the unpacked archive/,
   };
   for (const [script, sentence] of Object.entries(refusals)) {
     const copy = 'cp -R "$PWD" /run/copy; cd /run/copy';

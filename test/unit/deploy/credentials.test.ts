@@ -89,10 +89,7 @@ test("what cannot be read is told without its words", async () => {
   await assert.rejects(loginFor("reg.example", home(undefined, { DOCKER_AUTH_CONFIG: secret })), isQuiet);
   await assert.rejects(loginFor("reg.example", home(secret)), isQuiet);
   const lines = home('{\n"auths": {}\n"x": 1 }');
-  await assert.rejects(
-    loginFor("reg.example", lines),
-    /cannot read \S+config\.json: invalid JSON \(line 3 column 1\)/,
-  );
+  await assert.rejects(loginFor("reg.example", lines), /cannot read \S+config\.json: invalid JSON \(line 3 column 1\)/);
 });
 
 test("the environment comes first, then one place alone", async () => {
@@ -184,7 +181,7 @@ test("a helper that is missing, refuses, hangs or does not end is told of", asyn
   await assert.rejects(from("floods"), /larger than 1048576 bytes|timed out/);
   await assert.rejects(
     from("garbles"),
-    (error: Error) => /is no JSON/.test(error.message) && !/hidden/.test(error.message),
+    (error: Error) => /did not return a JSON object/.test(error.message) && !/hidden/.test(error.message),
   );
   await assert.rejects(
     from("lingers"),

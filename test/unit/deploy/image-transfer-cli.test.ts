@@ -63,7 +63,7 @@ test("a configuration that cannot be read costs a warning, not the pull", async 
     env: { DOCKER_CONFIG: dir, DOCKER_AUTH_CONFIG: damaged },
   });
   assert.equal(out, "docker.io/library/web:1\n");
-  assert.match(err, /^WARNING: continuing without credentials for docker\.io: DOCKER_AUTH_CONFIG cannot be read/);
+  assert.match(err, /^WARNING: continuing without credentials for docker\.io: cannot read DOCKER_AUTH_CONFIG/);
 });
 
 test("who wants signatures to be checked is told that nobody does", async () => {
