@@ -1,6 +1,7 @@
 // Formats `--help` like Docker: usage, aliases, flags sorted by name, subcommands and examples. Pure.
 
 import type { Command, Option } from "commander";
+import { EXAMPLES } from "./examples.ts";
 import { namesOfVerb } from "./short-forms.ts";
 import { nameOf, pathOf, usageOf, visibleCommands, visibleOptions } from "./usage.ts";
 
@@ -9,6 +10,8 @@ const SLACK = 5;
 /** Descriptions are not wrapped if less room than this is left beside the flags. */
 const TEXT_WIDTH_MIN = 24;
 const NAME_WIDTH_MIN = 11;
+/** The top-level commands that are listed first, in this order. */
+const COMMON_COMMANDS = ["swarm", "node", "service", "stack", "why", "exec", "run", "ps", "build", "info", "lab"];
 
 /** Returns the stream's width, or 80 like Docker if it is not a terminal. */
 export function terminalWidth(stream: { readonly columns?: number }): number {
@@ -18,9 +21,10 @@ export function terminalWidth(stream: { readonly columns?: number }): number {
 /** `width` is the terminal's width in columns. */
 export function helpText(command: Command, width: number): string {
   const isProgram = command.parent === null;
+  const aliases = aliasesOf(command);
   const described = command.registeredArguments.filter(({ description }) => description !== "");
   const sections: readonly (readonly [title: string, lines: readonly string[]])[] = [
-    ["Aliases", aliasLines(command)],
+    ["Aliases", aliases.length === 0 ? [] : [`  ${aliases.join(", ")}`]],
     [
       "Arguments",
       rows(
@@ -31,6 +35,7 @@ export function helpText(command: Command, width: number): string {
     ...(isProgram ? [] : [["Options", optionLines(command, width)] as const]),
     ...commandSections(command),
     ...(isProgram ? [["Global Options", optionLines(command, width)] as const] : []),
+    ["Examples", exampleLines(command).map((line) => `  ${line}`.trimEnd())],
   ];
   const blocks = [
     `Usage:  ${usageOf(command)}`,
@@ -43,26 +48,43 @@ export function helpText(command: Command, width: number): string {
   return `${blocks.join("\n\n")}\n`;
 }
 
-function aliasLines(command: Command): readonly string[] {
+/** Returns all full names of a command, or none if it has only one. */
+export function aliasesOf(command: Command): readonly string[] {
   if (command.parent === null) return [];
   const [program = "", ...words] = pathOf(command).split(" ");
   const known = namesOfVerb(words.join(" "));
   const [parent, names] =
     known.length > 0 ? [program, known] : [pathOf(command.parent), [command.name(), ...command.aliases()]];
-  return names.length < 2 ? [] : [`  ${names.map((name) => `${parent} ${name}`).join(", ")}`];
+  return names.length < 2 ? [] : names.map((name) => `${parent} ${name}`);
 }
 
-/** Lists subcommands by group, with the same column width in all groups. */
+/** Returns a command's examples as shell lines, each below a comment. */
+export function exampleLines(command: Command): readonly string[] {
+  const paths = [pathOf(command), ...aliasesOf(command)].map((path) => path.split(" ").slice(1).join(" "));
+  const examples = paths.map((path) => EXAMPLES[path]).find((found) => found !== undefined) ?? [];
+  return examples.flatMap(([description, commandLine]) => ["", `# ${description}`, commandLine]).slice(1);
+}
+
+/** Returns the titled groups of a command's subcommands, in display order. */
+export function commandGroups(command: Command): readonly (readonly [title: string, commands: readonly Command[]])[] {
+  const all = visibleCommands(command);
+  const commonNames = command.parent === null ? COMMON_COMMANDS : [];
+  const common = commonNames.flatMap((name) => all.filter((each) => each.name() === name));
+  const others = Map.groupBy(
+    all.filter((each) => !common.includes(each)),
+    (each) => each.helpGroup() || "Commands",
+  );
+  const groups = [["Common Commands", common] as const, ...[...others].sort(([a], [b]) => (a > b ? -1 : 1))];
+  return groups.filter(([, commands]) => commands.length > 0);
+}
+
+/** All groups share one column width. */
 function commandSections(command: Command): readonly (readonly [string, readonly string[]])[] {
-  const sorted = visibleCommands(command);
-  const column = Math.max(NAME_WIDTH_MIN, ...sorted.map((each) => each.name().length));
-  const groups = Map.groupBy(sorted, (each) => each.helpGroup() || "Commands");
-  return [...groups]
-    .sort(([a], [b]) => (a > b ? -1 : 1))
-    .map(([group, commands]) => [
-      group,
-      commands.map((each) => `  ${each.name().padEnd(column)} ${each.description()}`),
-    ]);
+  const column = Math.max(NAME_WIDTH_MIN, ...visibleCommands(command).map((each) => each.name().length));
+  return commandGroups(command).map(([title, commands]) => [
+    title,
+    commands.map((each) => `  ${each.name().padEnd(column)} ${each.description()}`),
+  ]);
 }
 
 function optionLines(command: Command, width: number): readonly string[] {
@@ -73,13 +95,13 @@ function optionLines(command: Command, width: number): readonly string[] {
 }
 
 /** For example "  -p, --publish port". */
-function flagText(option: Option): string {
+export function flagText(option: Option): string {
   const [, type] = /[<[](.+?)[>\]]/.exec(option.flags) ?? [];
   const short = option.short === undefined || option.long === undefined ? "  " : `${option.short},`;
   return `  ${short.padEnd(4)}${nameOf(option)}${type === undefined ? "" : ` ${type}`}`;
 }
 
-function defaultText({ defaultValue }: Option): string {
+export function defaultText({ defaultValue }: Option): string {
   if (typeof defaultValue !== "string" || defaultValue === "") return "";
   return ` (default ${/^\d+$/.test(defaultValue) ? defaultValue : `"${defaultValue}"`})`;
 }

@@ -142,6 +142,13 @@ Options:
                   converge
   -q, --quiet     Suppress progress output
       --to uint   Revision to roll back to (default: the previous one)
+
+Examples:
+  # Undo the last update
+  tsswarm service rollback web
+
+  # Return to a revision from 'service history'
+  tsswarm service rollback --to 3 web
 `,
   );
   assert.match(help("service", "rm", "--help"), /\n\nAliases:\n {2}tsswarm service rm, tsswarm service remove\n/);

@@ -4,36 +4,11 @@ import assert from "node:assert/strict";
 import { existsSync, readFileSync } from "node:fs";
 import { dirname, join, normalize } from "node:path";
 import { test } from "node:test";
-import type { Command } from "commander";
-import { readCommandLine } from "../../../deploy/cli/command-line.ts";
-import type { Context } from "../../../deploy/cli/context.ts";
-import { NOUNS, createProgram } from "../../../deploy/cli/program.ts";
+import { loadProgram, usageErrorOf } from "../../support/cli-program.ts";
 import { anchorsOf, codeWordsOf, commandsOf, linksOf, readPages } from "../../support/documents.ts";
 import { ROOT, projectFiles } from "../../support/source-tree.ts";
 
 const pages = readPages();
-
-/** Loads every subcommand. The tests parse command lines but never run them. */
-async function loadProgram(): Promise<Command> {
-  const program = createProgram();
-  const context = { signal: new AbortController().signal } as Context;
-  for (const noun of NOUNS) {
-    const command = program.commands.find((each) => each.name() === noun.name);
-    assert.ok(command !== undefined, noun.name);
-    (await noun.load())(command, context);
-  }
-  return program;
-}
-
-/** Returns the error that `tsswarm` would print for these arguments, if any. */
-function usageErrorOf(program: Command, words: readonly string[]): string | undefined {
-  try {
-    readCommandLine(program, words);
-    return undefined;
-  } catch (error) {
-    return (error as Error).message.split("\n", 1)[0];
-  }
-}
 
 /** `tsswarm lab exec m1 -- tsswarm node ls` is two commands. */
 function withInner(words: readonly string[]): readonly (readonly string[])[] {

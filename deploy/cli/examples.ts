@@ -1,0 +1,112 @@
+// The "Examples" sections of `--help`, keyed by command path without the program name. Data only.
+
+export type Example = readonly [description: string, commandLine: string];
+
+/** A command's aliases share its examples. The key "" is `tsswarm` itself. */
+export const EXAMPLES: Readonly<Record<string, readonly Example[]>> = {
+  "": [
+    ["Create a cluster on this host", "tsswarm swarm init"],
+    ["Run a service", "tsswarm service create --name web --replicas 3 -p 8080:80 nginx"],
+    ["List the service's tasks", "tsswarm service ps web"],
+  ],
+  "swarm init": [
+    ["Create a cluster", "tsswarm swarm init"],
+    ["Choose the address that other nodes connect to", "tsswarm swarm init --advertise-addr 192.0.2.10"],
+  ],
+  "swarm join": [
+    [
+      "Join with a token from 'tsswarm swarm join-token' on a manager",
+      "tsswarm swarm join --token SWMTKN-1-... 192.0.2.10:2377",
+    ],
+  ],
+  "swarm join-token": [
+    ["Print the command that adds a worker", "tsswarm swarm join-token worker"],
+    ["Replace the manager token", "tsswarm swarm join-token --rotate manager"],
+  ],
+  "node ls": [
+    ["List all nodes", "tsswarm node ls"],
+    ["List only managers", "tsswarm node ls --filter role=manager"],
+  ],
+  "node drain": [
+    ["Preview a drain", "tsswarm node drain --plan w1"],
+    ["Drain a node and wait until its tasks run elsewhere", "tsswarm node drain --wait w1"],
+  ],
+  "node update": [
+    ["Add a label for placement constraints", "tsswarm node update --label-add zone=a w1"],
+    ["Return a drained node to service", "tsswarm node update --availability active w1"],
+  ],
+  "service create": [
+    [
+      "Run three replicas and publish port 80 as 8080",
+      "tsswarm service create --name web --replicas 3 -p 8080:80 nginx",
+    ],
+    ["Store data in a named volume", "tsswarm service create --name cache --mount source=data,target=/data redis"],
+    ["Run one task on every node", "tsswarm service create --name proxy --mode global nginx"],
+    ["Run a job every day", "tsswarm service create --name report --mode replicated-job --schedule @daily report:1"],
+  ],
+  "service update": [
+    ["Roll out a new image", "tsswarm service update --image app:2 web"],
+    ["Preview the update", "tsswarm service update --plan --image app:2 web"],
+    ["Update one task, and the rest after 'service promote'", "tsswarm service update --canary 1 --image app:2 web"],
+  ],
+  "service scale": [["Scale two services", "tsswarm service scale web=5 worker=2"]],
+  "service logs": [
+    ["Follow the logs of all tasks", "tsswarm service logs --follow web"],
+    ["Show one slot's logs from the last hour", "tsswarm service logs --since 1h web.2"],
+  ],
+  "service ps": [
+    ["List a service's tasks, including ended ones", "tsswarm service ps web"],
+    ["List only the tasks that should be running", "tsswarm service ps --filter desired-state=running web"],
+    ["List the tasks as they were two hours ago", "tsswarm service ps --at 2h web"],
+  ],
+  "service rollback": [
+    ["Undo the last update", "tsswarm service rollback web"],
+    ["Return to a revision from 'service history'", "tsswarm service rollback --to 3 web"],
+  ],
+  "stack deploy": [
+    ["Create or update a stack", "tsswarm stack deploy -c compose.yml shop"],
+    ["Preview the changes", "tsswarm stack deploy --plan -c compose.yml shop"],
+    ["Build the stack's images first", "tsswarm stack deploy --build -c compose.yml shop"],
+  ],
+  "secret create": [
+    ["Create a secret from a file", "tsswarm secret create tls-key server.key"],
+    ["Create a secret from STDIN", "openssl rand -hex 16 | tsswarm secret create db-password -"],
+  ],
+  "secret set": [["Rotate a secret and update its services", "tsswarm secret set tls-key new.key"]],
+  "config create": [["Create a config from a file", "tsswarm config create site nginx.conf"]],
+  "network create": [
+    ["Create an overlay network for services", "tsswarm network create backend"],
+    ["Let standalone containers attach too", "tsswarm network create --attachable backend"],
+    ["Create a network without external access", "tsswarm network create --internal --subnet 10.20.0.0/24 db"],
+  ],
+  "system backup": [
+    ["Write an encrypted backup", "tsswarm system backup -o swarm.backup --passphrase-file passphrase.txt"],
+  ],
+  "system restore": [
+    ["Restore an encrypted backup", "tsswarm system restore --passphrase-file passphrase.txt swarm.backup"],
+    ["Then remove the tasks that differ from it", "tsswarm system restore --apply"],
+  ],
+  "lab up": [
+    ["Start one manager and two workers on this host", "tsswarm lab up"],
+    ["Start a cluster that survives the loss of a manager", "tsswarm lab up --managers 3 --workers 2"],
+  ],
+  "lab exec": [["Run a command on a lab node", "tsswarm lab exec m1 -- tsswarm node ls"]],
+  build: [
+    ["Build an image from the current directory", "tsswarm build -t app:1 ."],
+    ["Build an image and push it to a registry", "tsswarm build --push -t registry.example/app:1 ."],
+  ],
+  events: [
+    ["Follow a service's events", "tsswarm events --filter service=web"],
+    ["Show the last hour's events and exit", "tsswarm events --since 1h --until now"],
+  ],
+  exec: [["Open a shell in a service's task, on any node", "tsswarm exec -it web.1 sh"]],
+  login: [["Log in, and let all nodes pull with these credentials", "tsswarm login --cluster registry.example"]],
+  run: [
+    ["Run a shell and remove the container afterwards", "tsswarm run --rm -it alpine sh"],
+    ["Run a server in the background", "tsswarm run -d --name web -p 8080:80 nginx"],
+  ],
+  why: [
+    ["Explain why a service's tasks are not running", "tsswarm why web"],
+    ["Explain one task", "tsswarm why web.2"],
+  ],
+};
