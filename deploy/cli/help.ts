@@ -60,7 +60,7 @@ export function aliasesOf(command: Command): readonly string[] {
 
 /** Returns a command's examples as shell lines, each below a comment. */
 export function exampleLines(command: Command): readonly string[] {
-  const paths = [pathOf(command), ...aliasesOf(command)].map((path) => path.split(" ").slice(1).join(" "));
+  const paths = [pathOf(command), ...aliasesOf(command)].map((path) => path.replace(/^tsswarm( |$)/, ""));
   const examples = paths.map((path) => EXAMPLES[path]).find((found) => found !== undefined) ?? [];
   return examples.flatMap(([description, commandLine]) => ["", `# ${description}`, commandLine]).slice(1);
 }

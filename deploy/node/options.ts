@@ -51,6 +51,10 @@ const RUN_DIR = "/run/tsswarm";
 
 /** Parses the arguments, without the program name. Throws CommanderError or InvalidArgument. */
 export function parseDaemonOptions(argv: readonly string[]): DaemonOptions {
+  return optionsOf(daemonCommand().parse(argv, { from: "user" }));
+}
+
+export function daemonCommand(): Command {
   const command = new Command("tsswarmd")
     .description("The tsswarm daemon: runs a node's containers and, on a manager, manages the cluster")
     .version(versionLine("tsswarmd"), "-v, --version", "Print version information and quit")
@@ -116,7 +120,10 @@ export function parseDaemonOptions(argv: readonly string[]): DaemonOptions {
         .default("info"),
     )
     .exitOverride();
-  addApiFlags(command).parse(argv, { from: "user" });
+  return addApiFlags(command);
+}
+
+function optionsOf(command: Command): DaemonOptions {
   const given = command.opts<{
     stateDir: string;
     runDir: string;
