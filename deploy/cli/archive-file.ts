@@ -50,15 +50,15 @@ async function writeArchive(output: Output, pieces: AsyncIterable<Uint8Array>): 
  * Returns true for a device or pipe, which is written in place. Throws InvalidArgument if the path cannot hold a file.
  */
 async function mustBeWritable({ doing, path }: Output): Promise<boolean> {
-  const folder = dirname(path);
-  const isFolder = await stat(folder).then(
+  const directory = dirname(path);
+  const isDirectory = await stat(directory).then(
     (found) => found.isDirectory(),
     () => false,
   );
-  if (!isFolder)
+  if (!isDirectory)
     throw new SwarmError(
       "InvalidArgument",
-      `failed to ${doing}: invalid output path: directory "${folder}" does not exist`,
+      `failed to ${doing}: invalid output path: directory "${directory}" does not exist`,
     );
   const found = await stat(path).catch(() => undefined);
   if (found?.isDirectory() === true)

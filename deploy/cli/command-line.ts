@@ -88,7 +88,7 @@ class FlagReader {
     const missing = this.#command.options.find(
       (option) => option.mandatory && !this.#values.some((word) => word.startsWith(`${nameOf(option)}=`)),
     );
-    if (missing !== undefined && !this.wantsHelp) throw this.#refused(`required flag "${nameOf(missing)}" not set`);
+    if (missing !== undefined && !this.wantsHelp) throw this.#usageError(`required flag "${nameOf(missing)}" not set`);
     return [...this.#values, ...[...this.#switches].flatMap(([option, isOn]) => this.#switchWord(option, isOn))];
   }
 
@@ -98,13 +98,13 @@ class FlagReader {
     const value = at < 0 ? undefined : word.slice(at + 1);
     const option = this.#command.options.find(({ long }) => long === name);
     if (option !== undefined && takesValue(option)) {
-      this.#take(option, value ?? this.next() ?? this.#missing(name));
+      this.#setValue(option, value ?? this.next() ?? this.#missing(name));
     } else if (option !== undefined) {
-      this.#turn(option, value);
+      this.#setSwitch(option, value);
     } else if (name === "--help") {
       this.wantsHelp = true;
     } else {
-      throw this.#refused(`unknown flag: ${name}`);
+      throw this.#usageError(`unknown flag: ${name}`);
     }
   }
 
@@ -115,29 +115,30 @@ class FlagReader {
       const option = this.#command.options.find(({ short }) => short === `-${letter}`);
       rest = rest.slice(1);
       const value = rest.startsWith("=") ? rest.slice(1) : undefined;
-      if (option === undefined && letter !== "h") throw this.#refused(`unknown shorthand flag: '${letter}' in ${word}`);
+      if (option === undefined && letter !== "h")
+        throw this.#usageError(`unknown shorthand flag: '${letter}' in ${word}`);
       if (option === undefined) {
         this.wantsHelp = true;
       } else if (takesValue(option)) {
         const own = value ?? (rest === "" ? this.next() : rest);
-        this.#take(option, own ?? this.#missing(`'${letter}' in ${word}`));
+        this.#setValue(option, own ?? this.#missing(`'${letter}' in ${word}`));
         return;
       } else {
-        this.#turn(option, value);
+        this.#setSwitch(option, value);
       }
       if (value !== undefined) return;
     }
   }
 
-  #take(option: Option, value: string): void {
+  #setValue(option: Option, value: string): void {
     this.#check(option, value);
     this.#values.push(`${nameOf(option)}=${value}`);
   }
 
-  #turn(option: Option, value: string | undefined): void {
+  #setSwitch(option: Option, value: string | undefined): void {
     const isOn = value === undefined || /^(1|t|true)$/i.test(value);
     if (!isOn && !/^(0|f|false)$/i.test(value))
-      throw this.#refused(`invalid argument "${value}" for "${shownName(option)}" flag: it must be true or false`);
+      throw this.#usageError(`invalid argument "${value}" for "${shownName(option)}" flag: it must be true or false`);
     if (isOn) this.#check(option, "");
     this.#switches.set(option, isOn);
   }
@@ -150,7 +151,7 @@ class FlagReader {
       // A hidden flag is an unsupported Docker flag, whose error already names it.
       const isWrongValue = error instanceof InvalidArgumentError || isSwarmError(error, "InvalidArgument");
       if (!isWrongValue || option.hidden) throw error;
-      throw this.#refused(
+      throw this.#usageError(
         `invalid argument "${value}" for "${shownName(option)}" flag: ${reasonOf(error.message, value)}`,
       );
     }
@@ -164,10 +165,10 @@ class FlagReader {
   }
 
   #missing(name: string): never {
-    throw this.#refused(`flag needs an argument: ${name}`);
+    throw this.#usageError(`flag needs an argument: ${name}`);
   }
 
-  #refused(reason: string): UsageError {
+  #usageError(reason: string): UsageError {
     return new UsageError(this.#command, reason, FLAG_EXIT);
   }
 }

@@ -8,8 +8,8 @@ import type { DaemonClient } from "./client/client.ts";
 
 export interface Context extends DaemonClient {
   readonly signal: AbortSignal;
-  /** Passes subsequent signals to `hear` instead of ending the command. */
-  takeSignals(hear: (name: string) => void): void;
+  /** Passes subsequent signals to `handler` instead of ending the command. */
+  takeSignals(handler: (name: string) => void): void;
   readonly stdin: Readable & { readonly isTTY?: boolean; setRawMode?(raw: boolean): unknown };
   readonly stdout: Writable & { readonly isTTY?: boolean; readonly columns?: number; readonly rows?: number };
   readonly stderr: Context["stdout"];

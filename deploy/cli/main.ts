@@ -23,8 +23,8 @@ function openContext(
   const context: Context = {
     ...client,
     signal,
-    takeSignals: (hear) => {
-      for (const name of PASSED_ON) process.on(name, () => hear(name)).removeListener(name, stop);
+    takeSignals: (handler) => {
+      for (const name of PASSED_ON) process.on(name, () => handler(name)).removeListener(name, stop);
     },
     // Opening stdin takes milliseconds, and few commands read it.
     get stdin() {

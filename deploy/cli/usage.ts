@@ -20,9 +20,9 @@ export function pathOf(command: Command): string {
 }
 
 export function usageOf(command: Command): string {
-  const isNoun = command.commands.length > 0;
+  const isGroup = command.commands.length > 0;
   const flags = visibleOptions(command).length > 0 ? ["[OPTIONS]"] : [];
-  return [pathOf(command), ...flags, ...(isNoun ? ["COMMAND"] : command.registeredArguments.map(wordsOf))].join(" ");
+  return [pathOf(command), ...flags, ...(isGroup ? ["COMMAND"] : command.registeredArguments.map(wordsOf))].join(" ");
 }
 
 /** Sorted by name. */

@@ -67,7 +67,8 @@ async function follow(
   signal: AbortSignal,
 ): Promise<Built> {
   const watch = async (): Promise<void> => {
-    for await (const news of client.stream(CONTROL.status, { name: request.ref }, { signal })) await display.show(news);
+    for await (const update of client.stream(CONTROL.status, { name: request.ref }, { signal }))
+      await display.show(update);
   };
   // If the progress stream fails, the build fails too and reports the error.
   const watched = watch().catch(() => undefined);

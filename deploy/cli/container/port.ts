@@ -9,18 +9,18 @@ export function addPort(command: Command, context: Context): void {
   command
     .argument("<container>")
     .argument("[PRIVATE_PORT[/PROTO]]")
-    .action(async (ref: string, asked: string | undefined) => {
+    .action(async (ref: string, requested: string | undefined) => {
       const { NetworkSettings } = await (await context.containers()).inspect(ref);
       const lines = Object.entries(NetworkSettings.Ports ?? {})
-        .filter(([port]) => asked === undefined || port === asked || port === `${asked}/tcp`)
+        .filter(([port]) => requested === undefined || port === requested || port === `${requested}/tcp`)
         .sort(([a], [b]) => Number.parseInt(a, 10) - Number.parseInt(b, 10))
         .flatMap(([port, bindings]) =>
           (bindings ?? []).map(
-            ({ HostIp, HostPort }) => `${asked === undefined ? `${port} -> ` : ""}${host(HostIp)}:${HostPort}`,
+            ({ HostIp, HostPort }) => `${requested === undefined ? `${port} -> ` : ""}${host(HostIp)}:${HostPort}`,
           ),
         );
-      if (asked !== undefined && lines.length === 0)
-        throw new SwarmError("NotFound", `no public port '${asked}' published for ${ref}`);
+      if (requested !== undefined && lines.length === 0)
+        throw new SwarmError("NotFound", `no public port '${requested}' published for ${ref}`);
       for (const line of lines) print(context, line);
     });
 }

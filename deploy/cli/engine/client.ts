@@ -66,18 +66,18 @@ export class EngineClient {
 
   /** Resolves when the headers have arrived. */
   async stream(route: Route, call: Call = {}): Promise<AsyncIterable<Buffer>> {
-    return this.#piecesOf(await this.#answerTo(this.#request(route, call, {})));
+    return this.#piecesOf(await this.#responseTo(this.#request(route, call, {})));
   }
 
   async header(route: Route, call: Call & { readonly name: string }): Promise<string> {
-    const answer = await this.#answerTo(this.#request(route, call, {}));
-    return String(answer.resume().headers[call.name] ?? "");
+    const response = await this.#responseTo(this.#request(route, call, {}));
+    return String(response.resume().headers[call.name] ?? "");
   }
 
   /** Upgrades the connection and returns the raw socket. */
   async hijack(route: Route, call: Call, headers: Readonly<Record<string, string>> = {}): Promise<Socket> {
     const sent = this.#request(route, call, { Connection: "Upgrade", Upgrade: "tcp", ...headers });
-    const { socket } = await this.#answerTo(sent);
+    const { socket } = await this.#responseTo(sent);
     this.#signal.addEventListener("abort", () => socket.destroy(), { once: true });
     return socket;
   }
@@ -108,31 +108,31 @@ export class EngineClient {
     return sent;
   }
 
-  async #answerTo(sent: ClientRequest): Promise<IncomingMessage> {
-    const answer = await new Promise<IncomingMessage>((resolve, reject) => {
+  async #responseTo(sent: ClientRequest): Promise<IncomingMessage> {
+    const response = await new Promise<IncomingMessage>((resolve, reject) => {
       sent.on("response", resolve);
       sent.on("upgrade", (upgraded: IncomingMessage, socket: Socket, head: Buffer) => {
         socket.unshift(head);
         resolve(upgraded);
       });
-      sent.on("error", (error) => reject(this.#worded(error)));
+      sent.on("error", (error) => reject(this.#clientError(error)));
     });
-    const status = answer.statusCode ?? 0;
-    if (status < 400) return answer;
-    const said = await text(this.#piecesOf(answer));
-    const message = said.startsWith("{") ? (JSON.parse(said) as { message: string }).message : answer.statusMessage;
+    const status = response.statusCode ?? 0;
+    if (status < 400) return response;
+    const body = await text(this.#piecesOf(response));
+    const message = body.startsWith("{") ? (JSON.parse(body) as { message: string }).message : response.statusMessage;
     throw daemonError(CODES[status] ?? "FailedPrecondition", message ?? "");
   }
 
-  async *#piecesOf(answer: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
+  async *#piecesOf(response: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
     try {
-      yield* answer;
+      yield* response;
     } catch (error) {
-      throw this.#worded(error);
+      throw this.#clientError(error);
     }
   }
 
-  #worded(error: unknown): Error {
+  #clientError(error: unknown): Error {
     if (this.#signal.aborted) return this.#signal.reason as Error;
     if (isSwarmError(error)) return error;
     if ((error as NodeJS.ErrnoException).syscall === "connect") return cannotConnect(this.#socketPath, error);

@@ -23,32 +23,32 @@ interface Asked {
   readonly flags: StatsFlags;
 }
 
-export async function showStats(context: Context, asked: Asked): Promise<void> {
-  const { flags, kind, refs } = asked;
+export async function showStats(context: Context, query: Asked): Promise<void> {
+  const { flags, kind, refs } = query;
   const range = rangeOf(flags, context.now());
   const request =
     kind === "service"
       ? { range, withServices: true, serviceRefs: refs }
       : { range, nodeRefs: await Promise.all(refs.map((ref) => nodeRef(context, ref))) };
-  if (range !== undefined) return showPast(context, await gather(context, request), asked);
+  if (range !== undefined) return showPast(context, await gather(context, request), query);
   const clear = flags.stream && context.stdout.isTTY === true ? CLEAR_SCREEN : "";
-  let told: readonly string[] = [];
+  let reported: readonly string[] = [];
   for await (const found of live(context, request)) {
-    await writeAll(context.stdout, clear + tableOf(found, asked, context.now()));
+    await writeAll(context.stdout, clear + tableOf(found, query, context.now()));
     for (const warning of found.warnings)
-      if (clear !== "" || !told.includes(warning)) warn(context, `warning: ${warning}`);
-    told = found.warnings;
+      if (clear !== "" || !reported.includes(warning)) warn(context, `warning: ${warning}`);
+    reported = found.warnings;
     if (!flags.stream) return;
   }
 }
 
-async function showPast(context: Context, found: Gathered, asked: Asked): Promise<void> {
+async function showPast(context: Context, found: Gathered, query: Asked): Promise<void> {
   for (const warning of found.warnings) warn(context, `warning: ${warning}`);
   const reach = Number.isFinite(found.oldestMs)
     ? `Stats are available from ${printMoment(found.oldestMs)}.`
     : "Nodes record stats at the end of each minute.";
   if (found.nodes.length === 0) throw new SwarmError("NotFound", `No stats were recorded for that time. ${reach}`);
-  const isNamed = asked.kind === "service" && asked.refs.length > 0;
+  const isNamed = query.kind === "service" && query.refs.length > 0;
   const services = found.services.filter(({ usage }) => !isNamed || usage.name !== OTHERS);
   if (services.length < found.services.length)
     warn(
@@ -57,7 +57,7 @@ async function showPast(context: Context, found: Gathered, asked: Asked): Promis
     );
   if (found.unknown.length > 0)
     throw new SwarmError("NotFound", `no such service, now or at that time: ${found.unknown.join(", ")}`);
-  await writeAll(context.stdout, tableOf({ ...found, services }, asked));
+  await writeAll(context.stdout, tableOf({ ...found, services }, query));
   warn(context, reach);
 }
 

@@ -24,14 +24,14 @@ interface Place extends Wanted {
 export function wantedIn(root: string, patterns: readonly string[], ignore: Ignore): Wanted {
   const top: Place = { isWhole: patterns.length === 0, inside: new Map(), path: "", parent: undefined };
   const statOf = (path: string): ReturnType<typeof lstatSync> => lstatSync(join(root, path), { throwIfNoEntry: false });
-  const isFolder = ({ path }: Place): boolean => statOf(path)?.isDirectory() === true;
+  const isDirectory = ({ path }: Place): boolean => statOf(path)?.isDirectory() === true;
 
   /** Records each step and returns the resolved entry, which is never a symlink. */
   const enter = (from: Place, name: string, links = { left: LINKS_MAX }): Place | undefined => {
     if (name === "" || name === ".") return from;
     if (name === "..") return from.parent ?? top;
     const path = join(from.path, name);
-    const stat = ignore.skipsFolder(path) || !isFolder(from) ? undefined : statOf(path);
+    const stat = ignore.skipsFolder(path) || !isDirectory(from) ? undefined : statOf(path);
     if (stat === undefined) return undefined;
     const place = from.inside.get(name) ?? { isWhole: false, inside: new Map<string, Place>(), path, parent: from };
     from.inside.set(name, place);
@@ -44,7 +44,7 @@ export function wantedIn(root: string, patterns: readonly string[], ignore: Igno
   };
   const namesIn = (place: Place, pattern: string): readonly string[] => {
     if (!hasWildcards(pattern)) return [pattern, pattern.replaceAll(/\\(.)/gs, "$1")];
-    return isFolder(place) ? [pattern, ...readdirSync(join(root, place.path)).filter(compilePattern(pattern))] : [];
+    return isDirectory(place) ? [pattern, ...readdirSync(join(root, place.path)).filter(compilePattern(pattern))] : [];
   };
 
   for (const pattern of patterns) {

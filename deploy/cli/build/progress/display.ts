@@ -24,10 +24,11 @@ export function progressMode(
   if (quiet && progress !== "auto" && progress !== "quiet")
     throw invalid(`progress=${progress} and quiet cannot be used together`);
   if (quiet) return "quiet";
-  const asked = progress === "auto" ? (env["BUILDKIT_PROGRESS"] ?? "") : progress;
-  if (asked === "" || asked === "auto") return stderr.isTTY === true && env["TERM"] !== "dumb" ? "tty" : "plain";
-  const mode = MODES.find((each) => each === asked);
-  if (mode === undefined) throw invalid(`invalid progress mode ${asked}: must be one of auto, ${MODES.join(", ")}`);
+  const requested = progress === "auto" ? (env["BUILDKIT_PROGRESS"] ?? "") : progress;
+  if (requested === "" || requested === "auto")
+    return stderr.isTTY === true && env["TERM"] !== "dumb" ? "tty" : "plain";
+  const mode = MODES.find((each) => each === requested);
+  if (mode === undefined) throw invalid(`invalid progress mode ${requested}: must be one of auto, ${MODES.join(", ")}`);
   return mode;
 }
 
@@ -66,13 +67,13 @@ export class Display {
     let text = "";
     for (const step of [...ids].flatMap((id) => this.#steps.get(id) ?? [])) {
       const isOwn = ({ vertex }: { readonly vertex: string }): boolean => vertex === step.vertex.digest;
-      const news = {
+      const update = {
         statuses: statuses.filter(isOwn),
         lines: logs.filter(isOwn).flatMap((log) => step.addLog(log)),
         warnings: warnings.filter(isOwn).map((warning) => warning.text),
       };
-      for (const status of news.statuses) step.statuses.set(status.id, status);
-      text += this.#plain?.textOf(step, news, this.#context.now()) ?? "";
+      for (const status of update.statuses) step.statuses.set(status.id, status);
+      text += this.#plain?.textOf(step, update, this.#context.now()) ?? "";
     }
     if (text !== "") await writeAll(this.#context.stderr, text);
   }

@@ -15,27 +15,27 @@ export interface News {
 }
 
 export class PlainProgress {
-  readonly #toldAtMs = new Map<Step, number>();
+  readonly #printedAtMs = new Map<Step, number>();
   readonly #ended = new Set<Step>();
   #open: Step | undefined;
 
   /** Returns the text to print for a step's update. */
-  textOf(step: Step, news: News, nowMs: number): string {
-    const toldAtMs = this.#toldAtMs.get(step);
-    const isDue = nowMs - (toldAtMs ?? nowMs) >= STATUS_EVERY_MS;
+  textOf(step: Step, update: News, nowMs: number): string {
+    const printedAtMs = this.#printedAtMs.get(step);
+    const isDue = nowMs - (printedAtMs ?? nowMs) >= STATUS_EVERY_MS;
     const ends = step.state !== "RUNNING" && !this.#ended.has(step);
     const lines = [
-      ...news.statuses
+      ...update.statuses
         .filter(({ completed }) => isDue || completed !== undefined)
         .map((status) => plainLine(statusLine(status, nowMs))),
-      ...[...news.lines, ...(ends ? step.openLines : [])].map(({ stamp, text }) => `${stamp} ${text}`),
-      ...news.warnings.map((text) => `WARN: ${plainLine(text)}`),
+      ...[...update.lines, ...(ends ? step.openLines : [])].map(({ stamp, text }) => `${stamp} ${text}`),
+      ...update.warnings.map((text) => `WARN: ${plainLine(text)}`),
       ...(ends ? [endLine(step, nowMs)] : []),
     ];
-    if (lines.length === 0 && toldAtMs !== undefined) return "";
+    if (lines.length === 0 && printedAtMs !== undefined) return "";
     const before = this.#open;
     if (before !== step) lines.unshift(plainLine(step.vertex.name));
-    this.#toldAtMs.set(step, nowMs);
+    this.#printedAtMs.set(step, nowMs);
     if (ends) this.#ended.add(step);
     this.#open = this.#ended.has(step) ? undefined : step;
     const pause = before === undefined || before === step ? "" : `#${before.number} ...\n\n`;

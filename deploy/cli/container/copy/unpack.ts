@@ -29,20 +29,20 @@ export async function unpack(archive: AsyncIterable<Uint8Array>, destination: De
 class Files implements TarSink {
   readonly #destination: Destination;
   readonly #top: string;
-  readonly #folders = new Set<string>();
+  readonly #directories = new Set<string>();
   /** Created directories. Their modes and times are set last, after their contents are written. */
-  readonly #made: (readonly [Buffer, TarEntry])[] = [];
+  readonly #created: (readonly [Buffer, TarEntry])[] = [];
   /** A file is renamed into place once complete, so an interrupted copy leaves the old file intact. */
   #open: { readonly fd: number; readonly draft: Buffer; readonly file: Buffer; readonly entry: TarEntry } | undefined;
 
   constructor(destination: Destination) {
     this.#destination = destination;
     this.#top = byteString(destination.path);
-    if (!destination.hasTop) this.#folders.add(this.#top);
+    if (!destination.hasTop) this.#directories.add(this.#top);
   }
 
   entry(entry: TarEntry): void {
-    const path = this.#placeOf(entry.path);
+    const path = this.#pathOf(entry.path);
     const file = bytes(path);
     const old = fs.lstatSync(file, { throwIfNoEntry: false });
     if (old !== undefined && old.isDirectory() !== (entry.kind === "directory")) {
@@ -50,20 +50,20 @@ class Files implements TarSink {
       throw new SwarmError("FailedPrecondition", `cannot overwrite ${is} "${file.toString()}" with ${comes}`);
     }
     if (entry.kind === "directory") {
-      this.#folders.add(path);
+      this.#directories.add(path);
       if (old !== undefined) return;
       fs.mkdirSync(file, 0o700);
-      this.#made.push([file, entry]);
+      this.#created.push([file, entry]);
     } else if (entry.kind === "file") {
       const draft = bytes(`${dirname(path)}/.tsswarm-${crypto.randomUUID()}`);
       this.#open = { fd: fs.openSync(draft, "wx", 0o600), draft, file, entry };
     } else if (entry.kind === "hardlink") {
       if (old !== undefined) fs.unlinkSync(file);
-      fs.linkSync(bytes(this.#placeOf(entry.linkPath)), file);
+      fs.linkSync(bytes(this.#pathOf(entry.linkPath)), file);
     } else if (entry.kind === "symlink") {
       if (old !== undefined) fs.unlinkSync(file);
       fs.symlinkSync(bytes(entry.linkPath), file);
-      this.#describe(file, entry);
+      this.#applyMetadata(file, entry);
     }
   }
 
@@ -76,7 +76,7 @@ class Files implements TarSink {
     if (this.#open === undefined) return;
     const { draft, entry, fd, file } = this.#open;
     if (entry.sparse) fs.ftruncateSync(fd, entry.sizeBytes);
-    this.#describe(draft, entry);
+    this.#applyMetadata(draft, entry);
     fs.renameSync(draft, file);
     fs.closeSync(fd);
     this.#open = undefined;
@@ -87,19 +87,19 @@ class Files implements TarSink {
       fs.closeSync(this.#open.fd);
       fs.unlinkSync(this.#open.draft);
     }
-    for (const [folder, entry] of this.#made.toReversed()) this.#describe(folder, entry);
+    for (const [directory, entry] of this.#created.toReversed()) this.#applyMetadata(directory, entry);
   }
 
-  #placeOf(name: string): string {
+  #pathOf(name: string): string {
     const steps = name.split("/").filter((step) => step !== "" && step !== ".");
     const path = [this.#top, ...steps.slice(this.#destination.hasTop ? 1 : 0)].join("/");
-    const isInside = path === this.#top || this.#folders.has(path.slice(0, path.lastIndexOf("/")));
+    const isInside = path === this.#top || this.#directories.has(path.slice(0, path.lastIndexOf("/")));
     if (isInside && !steps.includes("..")) return path;
     throw new SwarmError("InvalidArgument", `"${bytes(name).toString()}" is outside the copied directory`);
   }
 
   /** Setuid and setgid bits are dropped unless the owner is preserved. */
-  #describe(file: Buffer, { gid, kind, mode, mtimeNs, uid }: TarEntry): void {
+  #applyMetadata(file: Buffer, { gid, kind, mode, mtimeNs, uid }: TarEntry): void {
     const { keepsOwners } = this.#destination;
     if (keepsOwners) fs.lchownSync(file, uid, gid);
     if (kind !== "symlink") fs.chmodSync(file, keepsOwners ? mode : mode & 0o1777);

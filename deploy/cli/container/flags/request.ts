@@ -123,8 +123,8 @@ function labelFile(path: string): readonly string[] {
 
 function healthOf(flags: CreateFlags): object | undefined {
   const check = fieldsOf(HEALTH_FLAGS, flags);
-  const isSaid = Object.keys(check).length > 0;
-  if (flags.healthcheck !== false) return isSaid ? check : undefined;
-  if (isSaid) throw invalid("--no-healthcheck conflicts with --health-* options");
+  const isSet = Object.keys(check).length > 0;
+  if (flags.healthcheck !== false) return isSet ? check : undefined;
+  if (isSet) throw invalid("--no-healthcheck conflicts with --health-* options");
   return { Test: ["NONE"] };
 }
