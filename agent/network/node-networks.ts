@@ -70,7 +70,7 @@ export class NodeNetworks {
   readonly #parts: Parts;
   #uplink: Uplink | undefined;
   /** Reports `programPorts` to the leader. */
-  #tellPorts: (() => Promise<void>) | undefined;
+  #reportPorts: (() => Promise<void>) | undefined;
   #leader: GuestLink | undefined;
   #listener: ClusterListener | undefined;
   #nodeId: string | undefined;
@@ -103,8 +103,8 @@ export class NodeNetworks {
     const stop = watchRules({
       worker: bridge.worker,
       clock,
-      mend: async () => {
-        await bridge.mend();
+      repair: async () => {
+        await bridge.repair();
         await this.#repair(stopping.signal);
       },
     });
@@ -140,10 +140,10 @@ export class NodeNetworks {
   }
 
   /** Sets the links to the leader. They are undefined while no manager is connected. */
-  connect(uplink: Uplink | undefined, tellPorts?: () => Promise<void>, leader?: GuestLink): void {
+  connect(uplink: Uplink | undefined, reportPorts?: () => Promise<void>, leader?: GuestLink): void {
     this.#uplink = uplink;
     this.#leader = leader;
-    this.#tellPorts = tellPorts;
+    this.#reportPorts = reportPorts;
   }
 
   /** Returns the published ports that host processes have bound, such as "22/tcp". */
@@ -198,14 +198,14 @@ export class NodeNetworks {
     const { containerId, network, pid } = wires;
     if (!(await this.#enter(wires, signal))) return;
     if (this.#isBridged(network)) await this.#options.bridge.attach(containerId, pid, signal);
-    await this.#wire(wires, signal);
+    await this.#attachNetworks(wires, signal);
   }
 
   /** Adopts a container from a previous daemon. The default bridge restores its own state. */
   async resume(wires: ContainerWires, signal: AbortSignal): Promise<void> {
     if (!(await this.#enter(wires, signal))) return;
     this.#note(wires.containerId, wires.network);
-    await this.#wire(wires, signal);
+    await this.#attachNetworks(wires, signal);
   }
 
   /**
@@ -286,7 +286,7 @@ export class NodeNetworks {
   }
 
   /** Returns the IDs of this node's standalone container attachments in the leader's table. */
-  guestIds(): ReadonlySet<string> {
+  standaloneIds(): ReadonlySet<string> {
     const here = this.#table.endpoints
       .values()
       .filter(({ nodeId, serviceId }) => serviceId === "" && nodeId === this.#nodeId);
@@ -294,15 +294,15 @@ export class NodeNetworks {
   }
 
   /** Attaches a standalone container to exactly these networks. */
-  async wireGuest(wiring: Wiring, signal: AbortSignal): Promise<void> {
+  async attachStandalone(wiring: Wiring, signal: AbortSignal): Promise<void> {
     const ids = wiring.attachments.map(({ network }) => network.id);
     if (ids.length > 0) await this.#untilKnown(ids, signal);
     await this.detach(wiring.containerId, signal);
-    if (ids.length > 0) await this.resumeGuest(wiring, signal);
+    if (ids.length > 0) await this.resumeStandalone(wiring, signal);
   }
 
   /** Does not wait for the table. Components that are created later attach the container then. */
-  resumeGuest(wiring: Wiring, signal: AbortSignal): Promise<void> {
+  resumeStandalone(wiring: Wiring, signal: AbortSignal): Promise<void> {
     return this.#turn.run(() => this.#parts.attach(wiring, signal), signal);
   }
 
@@ -362,15 +362,15 @@ export class NodeNetworks {
    */
   #isBridged(request: NetworkRequest): boolean {
     const known = this.#known(request);
-    const hasOwnWay = known.some((network) => isMacvlan(network) && !network.internal);
-    return !isEnclosed(known) && (!hasOwnWay || request.ports.some(isHostPort));
+    const hasOwnGateway = known.some((network) => isMacvlan(network) && !network.internal);
+    return !isEnclosed(known) && (!hasOwnGateway || request.ports.some(isHostPort));
   }
 
   #known({ networks }: NetworkRequest): readonly NetworkEntry[] {
     return networks.flatMap(({ networkId }) => this.#table.networks.get(networkId) ?? []);
   }
 
-  async #wire({ containerId, network, pid }: ContainerWires, signal: AbortSignal): Promise<void> {
+  async #attachNetworks({ containerId, network, pid }: ContainerWires, signal: AbortSignal): Promise<void> {
     const { dnsServers, networks, taskId } = network;
     if (networks.length === 0) return;
     const ids = networks.map(({ networkId }) => networkId);
@@ -444,7 +444,7 @@ export class NodeNetworks {
           what,
         });
     }
-    if (this.programPorts().join() !== before) await this.#tellPorts?.();
+    if (this.programPorts().join() !== before) await this.#reportPorts?.();
   }
 }
 

@@ -28,7 +28,7 @@ export interface Wiring {
   /** Upstream DNS servers. If empty, the host's are used. */
   readonly dnsServers: readonly string[];
   /** Set for a standalone container, whose DNS server is run by the local networks. */
-  readonly isGuest?: true;
+  readonly isStandalone?: true;
 }
 
 export interface WiredNetwork {

@@ -17,11 +17,11 @@ export interface RulesWatchOptions {
   /** Tables that exist now. Defaults to those of the bridge and the mesh, once they have been seen. */
   readonly tables?: readonly TableName[];
   /** Restores the tables. */
-  readonly mend: () => Promise<void>;
+  readonly repair: () => Promise<void>;
 }
 
 /** Polls every second until the returned function is called. Errors are left for the next full check. */
-export function watchRules({ clock, mend, tables, worker }: RulesWatchOptions): () => void {
+export function watchRules({ clock, repair, tables, worker }: RulesWatchOptions): () => void {
   let there = new Set(tables);
   let cancel = (): void => undefined;
   let ended = false;
@@ -30,7 +30,7 @@ export function watchRules({ clock, mend, tables, worker }: RulesWatchOptions): 
     for (const table of tables ?? WATCHED) if (await isThere(worker, table)) found.add(table);
     const isGone = [...there].some((table) => !found.has(table));
     there = found;
-    if (isGone && !ended) await mend();
+    if (isGone && !ended) await repair();
   };
   const again = (): void => {
     cancel = clock.after(LOOK_MS, () => {

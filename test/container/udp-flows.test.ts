@@ -65,7 +65,7 @@ function tests(): void {
         await send({ protocol: "udp", host, port: 5_003, localPort, withinMs: 50 }),
         /^(lost|ECONNREFUSED)$/,
       );
-    await lab.network.mend();
+    await lab.network.repair();
     await allReach(5_003, id);
   });
 

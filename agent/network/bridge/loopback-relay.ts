@@ -41,7 +41,7 @@ export class LoopbackRelay {
   readonly #options: LoopbackRelayOptions;
   readonly #listeners: Map<string, Listener> = new Map();
   /** Ports whose listen failure was already logged. */
-  readonly #told: Set<string> = new Set();
+  readonly #logged: Set<string> = new Set();
   #wanted: ReadonlyMap<string, RelayedPort> = new Map();
   #following: Promise<void> = Promise.resolve();
 
@@ -69,7 +69,7 @@ export class LoopbackRelay {
       this.#listeners.delete(key);
       await listener.close();
     }
-    for (const key of this.#told) if (!wanted.has(key)) this.#told.delete(key);
+    for (const key of this.#logged) if (!wanted.has(key)) this.#logged.delete(key);
     for (const [key, port] of wanted) if (!this.#listeners.has(key)) await this.#open(key, port);
   }
 
@@ -79,11 +79,11 @@ export class LoopbackRelay {
       const ends = { here: HERE, port, there: () => PUBLISHED, targetPort: port };
       const listener = await (protocol === "udp" ? relayUdp(ends, clock) : relayTcp(ends));
       this.#listeners.set(key, listener);
-      this.#told.delete(key);
+      this.#logged.delete(key);
     } catch (error) {
       const code = (error as NodeJS.ErrnoException).code ?? "unknown";
-      if (this.#told.has(key)) return;
-      this.#told.add(key);
+      if (this.#logged.has(key)) return;
+      this.#logged.add(key);
       // A host without IPv6 has no clients on ::1 either.
       if (code === "EADDRNOTAVAIL" || code === "EAFNOSUPPORT") return;
       logger.warn("failed to relay a published port on [::1]; clients there will not reach the container", {

@@ -66,7 +66,7 @@ export class NodeNetwork {
   /** In CIDR notation. Undefined if the bridge has no IPv6. */
   #subnetV6: string | undefined;
   #lastOffset = 0;
-  #guests: BridgeGuests | undefined;
+  #standalone: BridgeGuests | undefined;
   /** Serializes start and stop. */
   readonly #turn: Slots = new Slots(1);
   #stopCheck: () => void = () => undefined;
@@ -89,8 +89,8 @@ export class NodeNetwork {
   }
 
   /** Shares the bridge with standalone containers. It then stays even when tasks no longer need it. */
-  host(guests: BridgeGuests): void {
-    this.#guests = guests;
+  host(standalone: BridgeGuests): void {
+    this.#standalone = standalone;
   }
 
   /**
@@ -229,7 +229,9 @@ export class NodeNetwork {
   stop(options: { readonly remove: boolean }, signal: AbortSignal): Promise<void> {
     return this.#turn.run(
       () =>
-        options.remove && this.#guests !== undefined ? this.#keepOnly(new Set(), signal) : this.#stop(options, signal),
+        options.remove && this.#standalone !== undefined
+          ? this.#keepOnly(new Set(), signal)
+          : this.#stop(options, signal),
       signal,
     );
   }
@@ -254,10 +256,10 @@ export class NodeNetwork {
    */
   async #chooseSubnet(saved: string | undefined, inUse: boolean): Promise<IpRange> {
     if (this.#options.subnet !== undefined) return parseSubnet(this.#options.subnet);
-    const [guest] = this.#guests?.addresses() ?? [];
-    const theirs = guest && CANDIDATES.map(parseSubnet).find((each) => overlaps(each, toIpRange(guest)));
+    const [inUseAddress] = this.#standalone?.addresses() ?? [];
+    const theirs = inUseAddress && CANDIDATES.map(parseSubnet).find((each) => overlaps(each, toIpRange(inUseAddress)));
     if (typeof theirs === "object") return theirs;
-    const others = (this.#guests?.subnets() ?? []).filter((each) => !each.includes(":")).map(parseSubnet);
+    const others = (this.#standalone?.subnets() ?? []).filter((each) => !each.includes(":")).map(parseSubnet);
     const routes = [...others, ...routesOf(await readFile("/proc/thread-self/net/route", "utf8"), this.#bridge)];
     const isFree = (text: string): boolean => !routes.some((route) => overlaps(route, parseSubnet(text)));
     if (saved !== undefined && (inUse || isFree(saved))) return parseSubnet(saved);
@@ -293,7 +295,7 @@ export class NodeNetwork {
   }
 
   /** Runs the periodic check now. */
-  mend(): Promise<void> {
+  repair(): Promise<void> {
     this.#checking = this.#checking.catch(() => undefined).then(() => this.#check());
     return this.#checking;
   }
@@ -318,7 +320,7 @@ export class NodeNetwork {
         what: changed.join(", "),
       });
       await this.#build(subnet);
-      await this.counters.mend();
+      await this.counters.repair();
     } else if ((await this.#kernel.firewall.pass()) > 0) {
       this.#options.logger.info("added host firewall rules to allow container traffic");
     }
@@ -369,7 +371,7 @@ export class NodeNetwork {
   }
 
   #nextAddress(subnet: IpRange): string {
-    const taken = new Set(this.#guests?.addresses());
+    const taken = new Set(this.#standalone?.addresses());
     for (const { address } of this.#reserved.values()) taken.add(address);
     const address = nextAddress(subnet, { last: this.#lastOffset, taken });
     this.#lastOffset = offsetOf(subnet, address);

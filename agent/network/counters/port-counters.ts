@@ -56,11 +56,11 @@ export class PortCounters {
     const ports = new Map(list.map((port) => [elementKey(port).toString("hex"), port.owner]));
     if (isDeepStrictEqual(this.#wanted.get(kind), ports)) return;
     this.#wanted.set(kind, ports);
-    await this.mend();
+    await this.repair();
   }
 
   /** Restores anything that was removed externally. */
-  mend(): Promise<void> {
+  repair(): Promise<void> {
     return this.#attempt(() => this.#write(), NEVER);
   }
 

@@ -34,7 +34,7 @@ export class Macvlans implements NetworkPart {
   readonly name = "macvlan";
   readonly #space: MeshSpace;
   readonly #left: LeftDevices;
-  readonly #wired: Map<string, Wiring> = new Map();
+  readonly #attached: Map<string, Wiring> = new Map();
 
   constructor({ worker }: MacvlansOptions) {
     this.#space = new MeshSpace({ worker, path: "" });
@@ -54,13 +54,13 @@ export class Macvlans implements NetworkPart {
       await this.#plug(attachment, wiring.pid);
       await this.#left.note(deviceOf(attachment)?.mac ?? "", wiring.pid);
     }
-    this.#wired.set(wiring.containerId, { ...wiring, attachments });
+    this.#attached.set(wiring.containerId, { ...wiring, attachments });
   }
 
   /** Deletes the container's interfaces even if something still holds its namespace. */
   async detach(containerId: string, signal: AbortSignal): Promise<void> {
-    const wiring = this.#wired.get(containerId);
-    this.#wired.delete(containerId);
+    const wiring = this.#attached.get(containerId);
+    this.#attached.delete(containerId);
     for (const attachment of wiring?.attachments ?? []) {
       signal.throwIfAborted();
       await this.#left.remove(deviceOf(attachment)?.mac ?? "");
@@ -74,20 +74,20 @@ export class Macvlans implements NetworkPart {
 
   async repair(_table: NetworkTable, signal: AbortSignal): Promise<readonly string[]> {
     const found: string[] = [];
-    for (const { pid, attachments } of this.#wired.values())
+    for (const { pid, attachments } of this.#attached.values())
       for (const attachment of attachments) {
         signal.throwIfAborted();
-        found.push(...(await this.#mend(attachment, pid)));
+        found.push(...(await this.#repairAttachment(attachment, pid)));
       }
     return found;
   }
 
   stop(_options: { readonly remove: boolean }, _signal: AbortSignal): Promise<void> {
-    this.#wired.clear();
+    this.#attached.clear();
     return Promise.resolve();
   }
 
-  async #mend(attachment: WiredNetwork, pid: number): Promise<readonly string[]> {
+  async #repairAttachment(attachment: WiredNetwork, pid: number): Promise<readonly string[]> {
     try {
       return await this.#plug(attachment, pid);
     } catch (error) {
@@ -112,12 +112,12 @@ export class Macvlans implements NetworkPart {
     const mtu = network.mtu > 0 ? Math.min(network.mtu, link.mtu) : link.mtu;
     const under = { kind: "device" as const, where: "host" as const, index: link.index, mtu, left: this.#left };
     const found = await plugDevice(this.#space, { network: network.name, device, under, pid });
-    if (!network.internal) await this.#lead(device, { network, pid });
+    if (!network.internal) await this.#addRoutes(device, { network, pid });
     return found;
   }
 
   /** Routes replies back through the network's gateway, which also becomes the default route if there is no other. */
-  async #lead(device: OverlayDevice, to: { readonly network: NetworkEntry; readonly pid: number }): Promise<void> {
+  async #addRoutes(device: OverlayDevice, to: { readonly network: NetworkEntry; readonly pid: number }): Promise<void> {
     const { network, pid } = to;
     const link = await deviceIn(this.#space, { pid, mac: device.mac });
     if (link === undefined) return;
@@ -131,16 +131,18 @@ export class Macvlans implements NetworkPart {
       const family = isV6 ? rtnetlink.AF.INET6 : rtnetlink.AF.INET;
       const everywhere = EVERYWHERE[isV6 ? "v6" : "v4"];
       const route = { to: everywhere, via, index, onlink: true };
-      const ways = [
+      const routes = [
         { to: subnet, index, table },
         { ...route, table },
       ];
-      await this.#space.route({ pid }, ways.map(rtnetlinkRouting.putRoute));
+      await this.#space.route({ pid }, routes.map(rtnetlinkRouting.putRoute));
       const rule = { family, priority: table, table, from: `${address}/${isV6 ? 128 : 32}` };
       await this.#space.ensure({ pid }, [rtnetlinkRouting.addRule(rule)]);
       const known = rtnetlinkRouting.routesOf(await this.#space.list({ pid }, rtnetlinkRouting.dumpRoutes(family)));
-      const isOut = known.some((each) => each.to === everywhere && each.table === rtnetlinkRouting.MAIN_TABLE);
-      if (!isOut) await this.#space.route({ pid }, [rtnetlinkRouting.putRoute(route)]);
+      const hasDefaultRoute = known.some(
+        (each) => each.to === everywhere && each.table === rtnetlinkRouting.MAIN_TABLE,
+      );
+      if (!hasDefaultRoute) await this.#space.route({ pid }, [rtnetlinkRouting.putRoute(route)]);
     }
   }
 }

@@ -29,7 +29,7 @@ export class Direct implements NetworkPart {
   readonly name = "direct";
   readonly #options: DirectOptions;
   readonly #kernel: DirectKernel;
-  readonly #wired: Map<string, Wiring> = new Map();
+  readonly #attached: Map<string, Wiring> = new Map();
   #table: NetworkTable | undefined;
   /** Whether the kernel may hold state for direct networks. */
   #isUsed = true;
@@ -65,7 +65,7 @@ export class Direct implements NetworkPart {
         "FailedPrecondition",
         `network ${attachments[0]?.network.name ?? ""} uses the direct datapath, which requires all nodes to be on the same subnet, but this node reaches ${beyond.slice(0, 8).join(", ")} only through a router; constrain the service to nodes on one subnet, or create the network without --opt tsswarm.datapath`,
       );
-    this.#wired.set(wiring.containerId, { ...wiring, attachments });
+    this.#attached.set(wiring.containerId, { ...wiring, attachments });
     await this.#follow(table);
     for (const attachment of attachments) {
       signal.throwIfAborted();
@@ -74,8 +74,8 @@ export class Direct implements NetworkPart {
   }
 
   async detach(containerId: string, signal: AbortSignal): Promise<void> {
-    const wiring = this.#wired.get(containerId);
-    if (!this.#wired.delete(containerId) || wiring === undefined) return;
+    const wiring = this.#attached.get(containerId);
+    if (!this.#attached.delete(containerId) || wiring === undefined) return;
     for (const attachment of wiring.attachments) {
       signal.throwIfAborted();
       // Another container may have the address by now.
@@ -93,24 +93,26 @@ export class Direct implements NetworkPart {
     const found = [...(await this.#follow(table))];
     const uplink = await this.#uplink();
     if (uplink === undefined) return found;
-    for (const { pid, attachments } of this.#wired.values())
+    for (const { pid, attachments } of this.#attached.values())
       for (const attachment of attachments) {
         signal.throwIfAborted();
-        found.push(...(await this.#mend(attachment, { pid, uplink })));
+        found.push(...(await this.#repairAttachment(attachment, { pid, uplink })));
       }
     return found;
   }
 
   async stop({ remove }: { readonly remove: boolean }, _signal: AbortSignal): Promise<void> {
     if (remove) await this.#kernel.remove();
-    this.#wired.clear();
+    this.#attached.clear();
   }
 
   /** Returns a description of each difference from the table. */
   async #follow(table: NetworkTable): Promise<readonly string[]> {
     this.#table = table;
     const { nodeId } = this.#options;
-    const wired = [...this.#wired.values()].flatMap(({ attachments }) => attachments.map(({ network }) => network.id));
+    const wired = [...this.#attached.values()].flatMap(({ attachments }) =>
+      attachments.map(({ network }) => network.id),
+    );
     const used = new Set([...wired, ...directsOf(table, nodeId)]);
     if (used.size === 0) {
       if (this.#isUsed) await this.#kernel.remove();
@@ -136,7 +138,7 @@ export class Direct implements NetworkPart {
     return this.#kernel.plug({ address: addressOf(attachment), subnet, mtu, pid });
   }
 
-  async #mend(
+  async #repairAttachment(
     attachment: WiredNetwork,
     to: { readonly pid: number; readonly uplink: Uplink },
   ): Promise<readonly string[]> {
@@ -153,7 +155,7 @@ export class Direct implements NetworkPart {
   }
 
   #addresses(): ReadonlySet<string> {
-    return new Set([...this.#wired.values()].flatMap(({ attachments }) => attachments.map(addressOf)));
+    return new Set([...this.#attached.values()].flatMap(({ attachments }) => attachments.map(addressOf)));
   }
 }
 

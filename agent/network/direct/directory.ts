@@ -90,7 +90,7 @@ export class Directory {
     }
     for (const [networkId, serviceIds] of touched) {
       const known = this.#networks.get(networkId);
-      if (known !== undefined) for (const id of serviceIds) this.#lead(known, id);
+      if (known !== undefined) for (const id of serviceIds) this.#updateBackends(known, id);
     }
     return changed;
   }
@@ -172,10 +172,10 @@ export class Directory {
       }
     if (texts.length === 0) known.virtualOf.delete(id);
     else known.virtualOf.set(id, texts);
-    this.#lead(known, id);
+    this.#updateBackends(known, id);
   }
 
-  #lead(known: Known, serviceId: string): void {
+  #updateBackends(known: Known, serviceId: string): void {
     const virtual = known.virtualOf.get(serviceId);
     if (virtual === undefined) return;
     const places = [...(known.places.get(serviceId)?.values() ?? [])];

@@ -69,7 +69,7 @@ export class Catalog {
     const first = { ...BRIDGE, spec: { ...BRIDGE.spec, options }, ipam: [complete(IpamConfig.create({ subnet }))] };
     for (const each of [first, HOST, NONE]) this.#networks.set(each.id, { ...each, createdAtMs: clock.now() });
     await firewall.write(this.custom());
-    await this.mend(signal);
+    await this.repair(signal);
   }
 
   list(): readonly MachineNetwork[] {
@@ -147,7 +147,7 @@ export class Catalog {
   }
 
   /** Recreates anything lost in a reboot or removed externally. */
-  mend(signal: AbortSignal): Promise<void> {
+  repair(signal: AbortSignal): Promise<void> {
     const { firewall, logger, members, veths } = this.#options;
     return this.#turn.run(async () => {
       const networks = this.custom();
@@ -162,7 +162,7 @@ export class Catalog {
           if (!isSwarmError(error)) throw error;
           logger.error("failed to create the bridge for a network", { network: network.name, error: errorText(error) });
         });
-      await veths.mend(await this.#bridges.links(), members.all());
+      await veths.repair(await this.#bridges.links(), members.all());
       await this.#bridges.passHostFirewall(networks);
     }, signal);
   }

@@ -38,19 +38,19 @@ export class ClusterPlaces {
     return this.#lock.run(member.id, () => this.#attach(member, signal));
   }
 
-  async giveBack(id: string, signal: AbortSignal): Promise<void> {
+  async release(id: string, signal: AbortSignal): Promise<void> {
     await this.#lock.run(id, () => Promise.resolve(this.#held.delete(id)));
-    await this.#tell(id, signal);
+    await this.#report(id, signal);
   }
 
   /** Reports to the leader wherever its table differs from the local attachments. */
   async compare(signal: AbortSignal): Promise<void> {
-    const listed = this.#node.guestIds();
+    const listed = this.#node.standaloneIds();
     for (const id of [...listed, ...this.#held.keys()])
-      if (listed.has(id) !== this.#held.has(id)) await this.#tell(id, signal);
+      if (listed.has(id) !== this.#held.has(id)) await this.#report(id, signal);
   }
 
-  #tell(id: string, signal: AbortSignal): Promise<void> {
+  #report(id: string, signal: AbortSignal): Promise<void> {
     return this.#lock.run(id, async () => {
       if (!this.#node.hasLeader()) return;
       const member = this.#held.get(id);

@@ -48,8 +48,8 @@ export class Firewall {
   async write(networks: readonly NetworkEntry[]): Promise<void> {
     this.#networks = networks;
     const tables = FAMILIES.flatMap((family) => machineTable(family, networks));
-    await this.#space.nft("host", [...tables, ...leadMessages("add", this.#leads())]);
-    await this.#counters.mend();
+    await this.#space.nft("host", [...tables, ...leadMessages("add", this.#mappings())]);
+    await this.#counters.repair();
     await this.#count();
     await this.#redirectFlows([...this.#published.values()].flatMap(containerPorts));
   }
@@ -77,7 +77,7 @@ export class Firewall {
       const rules = nftables.rulesOf(await this.#space.nftList("host", nftables.dumpRules(table)));
       if (!sameTexts(rules.map(ruleText), machineRules(family, this.#networks).map(ruleText))) return false;
       for (const map of MAPS) {
-        const wanted = this.#leads().filter((lead) => lead.family === family && lead.map === map);
+        const wanted = this.#mappings().filter((mapping) => mapping.family === family && mapping.map === map);
         const found = nftables.elementsOf(await this.#space.nftList("host", nftables.dumpElements({ ...table, map })));
         if (!sameTexts(found.map(elementText), wanted.map(elementText))) return false;
       }
@@ -94,7 +94,7 @@ export class Firewall {
     );
   }
 
-  #leads(): readonly Lead[] {
+  #mappings(): readonly Lead[] {
     return [...this.#published.values()].flatMap(({ addresses, ports }) => leadsOf(ports, addresses));
   }
 }

@@ -60,16 +60,16 @@ export class HostPorts {
   /** Reclaims the ports of a container that is already running. */
   async keep(containerId: string, ports: readonly BoundPort[]): Promise<void> {
     for (const port of ports) {
-      const refusal = await this.#hold(containerId, port);
-      if (refusal !== undefined)
-        this.#options.logger.warn("failed to rebind a published port", { reason: refusal.message });
+      const failure = await this.#hold(containerId, port);
+      if (failure !== undefined)
+        this.#options.logger.warn("failed to rebind a published port", { reason: failure.message });
     }
   }
 
   async release(containerId: string): Promise<void> {
     const held = this.#held.get(containerId) ?? [];
     this.#held.delete(containerId);
-    await Promise.all(held.map((letGo) => letGo()));
+    await Promise.all(held.map((release) => release()));
   }
 
   async #choose(containerId: string, asked: PublishedPort): Promise<BoundPort> {
@@ -86,9 +86,9 @@ export class HostPorts {
     for (let tried = 0; ; tried += 1) {
       const publishedPort = first + ((isAny ? this.#turn++ : tried) % (last - first + 1));
       const bound = { ...PublishedPort.create({ hostIp }), port: { ...port, publishedPort } };
-      const refusal = this.#clusterNeeds(bound) ?? (await this.#hold(containerId, bound));
-      if (refusal === undefined) return bound;
-      if (refusal.code !== "AlreadyExists" || first + tried === last) throw refusal;
+      const failure = this.#clusterNeeds(bound) ?? (await this.#hold(containerId, bound));
+      if (failure === undefined) return bound;
+      if (failure.code !== "AlreadyExists" || first + tried === last) throw failure;
     }
   }
 
@@ -107,9 +107,9 @@ export class HostPorts {
       new SwarmError("AlreadyExists", `${bindFailed(bound)}: port is already allocated (${to})`);
     if (owner !== undefined) return allocated(`used by container ${owner.slice(0, 12)}`);
     try {
-      const letGo = await this.#open(containerId, bound);
+      const release = await this.#open(containerId, bound);
       const held = this.#held.get(containerId) ?? [];
-      held.push(letGo);
+      held.push(release);
       this.#held.set(containerId, held);
       return undefined;
     } catch (error) {

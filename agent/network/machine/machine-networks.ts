@@ -186,8 +186,8 @@ export class MachineNetworks implements EngineNetworks {
     });
     await bridge.start(signal);
     await this.#catalog.start(signal);
-    const mend = (): Promise<void> => bridge.mend().then(() => this.#catalog.mend(signal));
-    const stop = watchRules({ worker: bridge.worker, clock, mend, tables: [TABLES.v4, MACHINE_TABLES.v4] });
+    const repair = (): Promise<void> => bridge.repair().then(() => this.#catalog.repair(signal));
+    const stop = watchRules({ worker: bridge.worker, clock, repair, tables: [TABLES.v4, MACHINE_TABLES.v4] });
     signal.addEventListener("abort", stop, { once: true });
   }
 
@@ -200,7 +200,7 @@ export class MachineNetworks implements EngineNetworks {
     await this.#cluster.compare(signal);
     if (this.#started === undefined) return;
     await this.#started;
-    await this.#catalog.mend(signal);
+    await this.#catalog.repair(signal);
     await this.#resolvers.repair();
   }
 

@@ -81,7 +81,7 @@ export class Places {
     const gone = leaving({ from, to });
     for (const member of to) members.put(member);
     for (const member of gone) members.drop(member);
-    await Promise.all(gone.filter(({ scope }) => scope === "swarm").map(({ id }) => cluster.giveBack(id, signal)));
+    await Promise.all(gone.filter(({ scope }) => scope === "swarm").map(({ id }) => cluster.release(id, signal)));
   }
 
   async #join(found: FoundPlace & { readonly isHidden: boolean }, asked: Asked, signal: AbortSignal): Promise<Member> {
@@ -93,7 +93,7 @@ export class Places {
       isAlias,
     );
     const device = place.driverOptions[INTERFACE_OPTION] ?? "";
-    const facts = {
+    const fields = {
       id,
       containerId,
       network,
@@ -106,11 +106,11 @@ export class Places {
     };
     let addresses = old?.addresses ?? [place.address, place.addressV6].filter((each) => each !== "");
     if (scope === "swarm" && old?.names.join() !== names.join())
-      addresses = await this.#options.cluster.take({ ...facts, addresses, mac: "" }, signal);
+      addresses = await this.#options.cluster.take({ ...fields, addresses, mac: "" }, signal);
     // Chosen and recorded in the same tick, so that no two containers get the same address.
     else if (old === undefined) addresses = this.#choose(found);
     const mac = addresses[0] === undefined ? "" : place.mac.toLowerCase() || macOf(bare(addresses[0]));
-    const member = { ...facts, addresses, mac: old?.mac ?? mac };
+    const member = { ...fields, addresses, mac: old?.mac ?? mac };
     this.#options.members.put(member);
     return member;
   }

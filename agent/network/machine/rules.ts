@@ -120,12 +120,12 @@ export function leadsOf(ports: readonly BoundPort[], addresses: readonly string[
   });
 }
 
-export function leadMessages(action: "add" | "delete", leads: readonly Lead[]): readonly Message[] {
+export function leadMessages(action: "add" | "delete", mappings: readonly Lead[]): readonly Message[] {
   const messages: Message[] = [];
   for (const family of ["v4", "v6"] as const)
     for (const map of MAPS) {
       const name = { ...MACHINE_TABLES[family], map };
-      const left = leads.filter((lead) => lead.family === family && lead.map === map);
+      const left = mappings.filter((mapping) => mapping.family === family && mapping.map === map);
       while (left.length > 0) {
         const part = left.splice(0, ELEMENTS_MAX);
         const keys = part.map(({ key }) => key);

@@ -51,25 +51,25 @@ export class Veths {
   }
 
   /** Sets the container's default routes for these attachments. */
-  async leadOut(members: readonly Member[], pid: number): Promise<void> {
+  async setDefaultRoutes(members: readonly Member[], pid: number): Promise<void> {
     const routes = waysOut(members).map(({ via }) => ({ to: via.includes(":") ? "::/0" : "0.0.0.0/0", via }));
     await this.#space.route({ pid }, routes.map(rtnetlinkRouting.putRoute));
   }
 
   /** Deletes orphaned veths and reconnects those that lost their bridge. */
-  async mend(links: readonly rtnetlink.Link[], members: readonly Member[]): Promise<void> {
+  async repair(links: readonly rtnetlink.Link[], members: readonly Member[]): Promise<void> {
     const owners = new Map(members.filter(isBridged).map((member) => [vethOf(member), member]));
     const indexes = new Map(links.map(({ index, name }) => [name, index]));
     const veths = links.filter(({ kind, name }) => kind === "veth" && name.startsWith(GUEST_VETH));
     // Send all requests in this tick, before another container can reuse one of the names.
-    const mended = veths.map(async (link) => {
+    const repairs = veths.map(async (link) => {
       const owner = owners.get(link.name);
       if (owner === undefined) return this.#space.drop("host", [rtnetlink.deleteLink(link.name)]);
       const master = indexes.get(bridgeOf(owner.network));
       if (master === undefined || (link.master === master && link.up)) return;
       return this.#space.drop("host", [rtnetlink.setMaster({ index: link.index, master }), ...portSettings(owner)]);
     });
-    await Promise.all(mended);
+    await Promise.all(repairs);
   }
 
   async #deviceName({ device }: Member, pid: number): Promise<string> {

@@ -46,8 +46,8 @@ export class Wires {
     for (const member of come.filter(isBridged)) await veths.plug(member, pid);
     for (const member of gone.filter(isBridged)) await veths.unplug(member);
     // Routes that the container set itself are kept as long as its default route is unchanged.
-    if (JSON.stringify(waysOut(had)) !== JSON.stringify(waysOut(members))) await veths.leadOut(members, pid);
-    if ([...gone, ...come].some(isShared)) await node.wireGuest(wiringOf(holding), signal);
+    if (JSON.stringify(waysOut(had)) !== JSON.stringify(waysOut(members))) await veths.setDefaultRoutes(members, pid);
+    if ([...gone, ...come].some(isShared)) await node.attachStandalone(wiringOf(holding), signal);
     await this.#serveNames(holding);
     await firewall.publish(id, publishedBy(holding));
   }
@@ -55,7 +55,7 @@ export class Wires {
   /** Restarts the features that need a running daemon. */
   async resume(holding: Holding, signal: AbortSignal): Promise<void> {
     await this.#serveNames(holding);
-    if (holding.members.some(isShared)) await this.#options.node.resumeGuest(wiringOf(holding), signal);
+    if (holding.members.some(isShared)) await this.#options.node.resumeStandalone(wiringOf(holding), signal);
   }
 
   /** Cleans up after a container has exited. */
@@ -104,6 +104,6 @@ function wiringOf({ dnsServers, id, members, pid }: Holding): Wiring {
     pid,
     attachments: members.filter(isShared),
     dnsServers,
-    isGuest: true,
+    isStandalone: true,
   };
 }

@@ -93,7 +93,7 @@ export class MeshKernel {
   }
 
   /** Returns a description of each repair. */
-  async mend(plan: MeshPlan): Promise<string[]> {
+  async repair(plan: MeshPlan): Promise<string[]> {
     const built = this.#built;
     if (built === undefined) {
       await this.#build(plan);
@@ -104,20 +104,20 @@ export class MeshKernel {
     if (found.length > 0) await this.#build(plan);
     const isLocal = (address: Pair): boolean => !this.#isElsewhere(plan, address);
     const known = new Set(plan.addresses.map(({ v4 }) => v4));
-    return [...found, ...(await this.#veths.mend({ mtu, isLocal, isKnown: ({ v4 }) => known.has(v4) }))];
+    return [...found, ...(await this.#veths.repair({ mtu, isLocal, isKnown: ({ v4 }) => known.has(v4) }))];
   }
 
   async plug(veth: MeshVeth & { readonly pid: number }): Promise<void> {
     const built = this.#built;
     if (built === undefined) throw new SwarmError("Unavailable", "the routing mesh is not ready on this node");
     await this.#veths.plug(veth, this.#mtuOf(built.plan));
-    await this.#tell(built.devices, this.#wanted(built.plan));
+    await this.#writeEntries(built.devices, this.#wanted(built.plan));
   }
 
   async unplug(name: string): Promise<void> {
     await this.#veths.unplug(name);
     const built = this.#built;
-    if (built !== undefined) await this.#tell(built.devices, this.#wanted(built.plan));
+    if (built !== undefined) await this.#writeEntries(built.devices, this.#wanted(built.plan));
   }
 
   /** Removes all kernel state of the mesh. */
@@ -155,7 +155,7 @@ export class MeshKernel {
     await this.#veths.adopt();
     await this.#space.nft("ingress", ingressMessages({ plan, devices }, this.#veths.all));
     this.#entries = await ofKernel(this.#space, devices.vxlan);
-    await this.#tell(devices, this.#wanted(plan));
+    await this.#writeEntries(devices, this.#wanted(plan));
     const { dataPath, bridge } = this.#options;
     await this.#space.nft("host", hostMessages({ plan, device: devices.host, dataPathPort: dataPath.port, bridge }));
     this.#built = { plan, devices };
@@ -165,10 +165,10 @@ export class MeshKernel {
   /** Adds routes before traffic goes to new tasks, and stops traffic to old tasks before removing their routes. */
   async #change(built: { readonly plan: MeshPlan; readonly devices: MeshDevices }, plan: MeshPlan): Promise<void> {
     const wanted = this.#wanted(plan);
-    await this.#tell(built.devices, new Map([...this.#entries, ...wanted]));
+    await this.#writeEntries(built.devices, new Map([...this.#entries, ...wanted]));
     const messages = [...setMessages(built.plan, plan), ...portMessages({ from: built.plan.ports, to: plan.ports })];
     await this.#space.nft("host", messages);
-    await this.#tell(built.devices, wanted);
+    await this.#writeEntries(built.devices, wanted);
     this.#built = { plan, devices: built.devices };
     await this.#forgetFlows({ from: built.plan, to: plan });
   }
@@ -207,7 +207,7 @@ export class MeshKernel {
     return plan.remotes.some((each) => each.serving && each.address.v4 === address.v4);
   }
 
-  async #tell(devices: MeshDevices, wanted: ReadonlyMap<string, MeshEntry>): Promise<void> {
+  async #writeEntries(devices: MeshDevices, wanted: ReadonlyMap<string, MeshEntry>): Promise<void> {
     const { gone, added } = entryChanges(this.#entries, wanted);
     const known = new Map(this.#entries);
     for (const entry of gone) known.delete(entryText(entry));

@@ -76,7 +76,7 @@ export class MeshVeths {
     const { name, pid, address } = veth;
     // Add the task to the sets before it has connectivity.
     await this.#space.nft("ingress", localMessages([veth]));
-    if (!(await this.#isWhole(name, pid))) {
+    if (!(await this.#hasBothEnds(name, pid))) {
       await this.#space.drop("ingress", [rtnetlink.deleteLink(name)]);
       await this.#space.drop({ pid }, [rtnetlink.deleteLink(MESH.taskDevice)]);
       const there = { name: MESH.taskDevice, mac: macOf(address.v4), pid };
@@ -89,7 +89,7 @@ export class MeshVeths {
     await this.#space.set({ pid }, address.v6 === undefined ? [] : [[`${device}/disable_ipv6`, "0"]]);
     await this.#space.route({ pid }, [rtnetlink.setUp(LOOPBACK_INDEX), rtnetlink.setUp(inside)]);
     await this.#space.ensure({ pid }, taskAddresses(address, inside));
-    await this.#keepOtherWays(pid, inside);
+    await this.#keepBridgeRoutes(pid, inside);
     await this.#space.route({ pid }, taskRoutes(address, inside));
     const outside = await this.#indexOf("ingress", name);
     await this.#space.route("ingress", [rtnetlink.setUp(outside), ...nodeEntries(address, outside)]);
@@ -114,7 +114,7 @@ export class MeshVeths {
    * address belongs to no task (`isKnown`). `isLocal` says whether an address should be routed to its veth. Returns a
    * description of each repair.
    */
-  async mend(options: {
+  async repair(options: {
     readonly mtu: number;
     readonly isLocal: (address: Pair) => boolean;
     readonly isKnown: (address: Pair) => boolean;
@@ -138,11 +138,11 @@ export class MeshVeths {
         continue;
       }
       const has = (to: string): boolean => routes.some((route) => route.to === to && route.index === link.index);
-      const isWhole =
+      const isIntact =
         link.up &&
         (!options.isLocal(address) ||
           (has(`${address.v4}/32`) && (address.v6 === undefined || has(`${address.v6}/128`))));
-      if (isWhole) continue;
+      if (isIntact) continue;
       found.push(`the route to ${address.v4}`);
       await this.#space.route("ingress", [rtnetlink.setUp(link.index), ...nodeEntries(address, link.index)]);
     }
@@ -154,7 +154,7 @@ export class MeshVeths {
   }
 
   /** Adds a routing table so that traffic that arrives on the default bridge is still answered through it. */
-  async #keepOtherWays(pid: number, inside: number): Promise<void> {
+  async #keepBridgeRoutes(pid: number, inside: number): Promise<void> {
     for (const [family, everywhere] of FAMILIES) {
       const routes = rtnetlinkRouting.routesOf(await this.#space.list({ pid }, rtnetlinkRouting.dumpRoutes(family)));
       const other = routes.find((route) => route.to === everywhere && route.table === MAIN && route.index !== inside);
@@ -178,7 +178,7 @@ export class MeshVeths {
   }
 
   /** Whether both ends of the veth exist. */
-  async #isWhole(name: string, pid: number): Promise<boolean> {
+  async #hasBothEnds(name: string, pid: number): Promise<boolean> {
     const outside = rtnetlink.linksOf(await this.#space.list("ingress", rtnetlink.dumpLinks()));
     if (!outside.some((link) => link.name === name)) return false;
     const inside = rtnetlink.linksOf(await this.#space.list({ pid }, rtnetlink.dumpLinks()));

@@ -73,7 +73,7 @@ export class Mesh implements NetworkPart {
   readonly #concern = new MeshConcern();
   /** Set while the last change has not been fully applied. */
   #isBehind = true;
-  #toldOfSctp = false;
+  #warnedOfSctp = false;
 
   constructor(options: MeshOptions) {
     const { worker, dataPath, dir, bridge = "tsswarm0" } = options;
@@ -138,12 +138,12 @@ export class Mesh implements NetworkPart {
     }
     const before = this.#programs;
     await this.#claimAgain();
-    const led = this.#led(plan);
-    if (!isDeepStrictEqual(before, this.#programs)) await this.#kernel.follow(led);
-    const found = await this.#kernel.mend(led);
-    if (found.length > 0) await this.#options.counters?.mend();
+    const routed = this.#withoutConflicts(plan);
+    if (!isDeepStrictEqual(before, this.#programs)) await this.#kernel.follow(routed);
+    const found = await this.#kernel.repair(routed);
+    if (found.length > 0) await this.#options.counters?.repair();
     if ((await this.#firewall.pass()) > 0) found.push("the accept rules in the host's firewall");
-    await this.#relay.serve(led.ports);
+    await this.#relay.serve(routed.ports);
     return found;
   }
 
@@ -176,7 +176,7 @@ export class Mesh implements NetworkPart {
   }
 
   /** Excludes the ports that host processes have bound. */
-  #led(plan: MeshPlan): MeshPlan {
+  #withoutConflicts(plan: MeshPlan): MeshPlan {
     return { ...plan, ports: withoutProgramPorts(plan.ports, this.#programs) };
   }
 
@@ -186,9 +186,9 @@ export class Mesh implements NetworkPart {
     const plan = { ...whole, ports: whole.ports.filter((port) => !own.has(portKey(port))) };
     const sctp = plan.ports.filter(({ protocol }) => protocol === "sctp");
     if (sctp.length === 0 || leadsSctp()) return plan;
-    if (!this.#toldOfSctp)
+    if (!this.#warnedOfSctp)
       this.#options.logger.warn(NO_SCTP, { ports: sctp.map(({ port }) => `${port}/sctp`).join(", ") });
-    this.#toldOfSctp = true;
+    this.#warnedOfSctp = true;
     return { ...plan, ports: plan.ports.filter(({ protocol }) => protocol !== "sctp") };
   }
 
@@ -209,10 +209,10 @@ export class Mesh implements NetworkPart {
     }
     const wasBuilt = this.#kernel.isBuilt;
     await this.#claim(plan.ports);
-    const led = this.#led(plan);
-    await this.#kernel.follow(led);
+    const routed = this.#withoutConflicts(plan);
+    await this.#kernel.follow(routed);
     if (!wasBuilt) await this.#firewall.pass();
-    await this.#relay.serve(led.ports);
+    await this.#relay.serve(routed.ports);
   }
 
   /**
@@ -226,14 +226,14 @@ export class Mesh implements NetworkPart {
       this.#taken.delete(key);
       await this.#claims.release(port, OWNER);
     }
-    for (const [key, wish] of wanted) {
+    for (const [key, requested] of wanted) {
       if (this.#claimed.has(key)) continue;
-      const { protocol, port } = wish;
+      const { protocol, port } = requested;
       const config = PortConfig.fromPartial({ publishedPort: port, protocol: PROTOCOLS[protocol] });
       this.#claimed.set(key, config);
       const reason = await this.#claims.keep(config, OWNER);
       if (reason === undefined) continue;
-      this.#taken.set(key, wish);
+      this.#taken.set(key, requested);
       this.#options.logger.warn(
         "published port is already in use by a process on this node, so its traffic is not routed to tasks",
         {

@@ -40,7 +40,7 @@ export class DnsServer {
       options.logger.warn("container DNS server failed", { error: errorText(error) });
     this.#udp.on("error", failed);
     this.#tcp.on("error", failed);
-    this.#udp.on("message", (query, from) => void this.#hear(query, from));
+    this.#udp.on("message", (query, from) => void this.#onMessage(query, from));
     this.#tcp.on("connection", (socket) => this.#accept(socket));
     this.#udp.bind({ fd: options.udpFd });
     this.#tcp.listen({ fd: options.tcpFd });
@@ -54,7 +54,7 @@ export class DnsServer {
     for (const socket of this.#connections) socket.destroy();
   }
 
-  async #hear(query: Buffer, from: { readonly port: number; readonly address: string }): Promise<void> {
+  async #onMessage(query: Buffer, from: { readonly port: number; readonly address: string }): Promise<void> {
     if (this.#underWay >= UNDER_WAY_MAX) return;
     this.#underWay += 1;
     const bytes = await this.#options.answer(query, { udp: true });

@@ -40,7 +40,7 @@ export class NamesPart implements NetworkPart {
 
   async attach(wiring: Wiring, table: NetworkTable, signal: AbortSignal): Promise<void> {
     this.#index.follow(table, NO_CHANGES);
-    if (wiring.isGuest === true || wiring.attachments.every(({ network }) => network.ingress)) return;
+    if (wiring.isStandalone === true || wiring.attachments.every(({ network }) => network.ingress)) return;
     await this.detach(wiring.containerId);
     signal.throwIfAborted();
     await this.#resolvers.serve(this.resolver(wiring));

@@ -86,7 +86,7 @@ export class Resolvers {
   async repair(): Promise<readonly string[]> {
     const found: string[] = [];
     for (const served of this.#checked.next()) {
-      if (await this.#mend(served)) found.push(`the DNS redirect rules of ${served.resolver.title}`);
+      if (await this.#repairRules(served)) found.push(`the DNS redirect rules of ${served.resolver.title}`);
     }
     return found;
   }
@@ -137,7 +137,7 @@ export class Resolvers {
   }
 
   /** Returns whether anything was repaired. */
-  async #mend(served: Served): Promise<boolean> {
+  async #repairRules(served: Served): Promise<boolean> {
     try {
       if (await this.#isRedirected(served)) return false;
       await this.#redirect(served);

@@ -40,8 +40,8 @@ export class Overlay implements NetworkPart {
   readonly #options: OverlayOptions;
   /** Keyed by network ID. */
   readonly #kernels: Map<string, OverlayKernel> = new Map();
-  readonly #wired: Map<string, Wiring> = new Map();
-  readonly #checked = new InTurn(this.#wired);
+  readonly #attached: Map<string, Wiring> = new Map();
+  readonly #checked = new InTurn(this.#attached);
   readonly #plans: OverlayPlans;
 
   constructor(options: OverlayOptions) {
@@ -61,7 +61,7 @@ export class Overlay implements NetworkPart {
   async attach(wiring: Wiring, table: NetworkTable, signal: AbortSignal): Promise<void> {
     const attachments = wiring.attachments.filter(({ network }) => isOverlay(network));
     if (attachments.length === 0) return;
-    this.#wired.set(wiring.containerId, { ...wiring, attachments });
+    this.#attached.set(wiring.containerId, { ...wiring, attachments });
     this.#plans.follow(table);
     for (const attachment of attachments) {
       signal.throwIfAborted();
@@ -73,8 +73,8 @@ export class Overlay implements NetworkPart {
 
   /** Deletes the container's interfaces, and any network that it was the last to use. */
   async detach(containerId: string, signal: AbortSignal): Promise<void> {
-    const wiring = this.#wired.get(containerId);
-    if (!this.#wired.delete(containerId) || wiring === undefined) return;
+    const wiring = this.#attached.get(containerId);
+    if (!this.#attached.delete(containerId) || wiring === undefined) return;
     const used = this.#used();
     for (const attachment of wiring.attachments) {
       signal.throwIfAborted();
@@ -101,7 +101,7 @@ export class Overlay implements NetworkPart {
     for (const { pid, attachments } of this.#checked.next())
       for (const attachment of attachments) {
         signal.throwIfAborted();
-        found.push(...(await this.#mend(attachment, pid)));
+        found.push(...(await this.#repairAttachment(attachment, pid)));
       }
     return found;
   }
@@ -109,7 +109,7 @@ export class Overlay implements NetworkPart {
   async stop({ remove }: { readonly remove: boolean }, _signal: AbortSignal): Promise<void> {
     if (remove) for (const id of [...this.#kernels.keys()]) await this.#remove(id);
     this.#kernels.clear();
-    this.#wired.clear();
+    this.#attached.clear();
   }
 
   /** Removes unused networks. A network with an attached container is kept even if it has left the table. */
@@ -134,7 +134,7 @@ export class Overlay implements NetworkPart {
     return kernel.plug(device, { pid, plan });
   }
 
-  async #mend(attachment: WiredNetwork, pid: number): Promise<readonly string[]> {
+  async #repairAttachment(attachment: WiredNetwork, pid: number): Promise<readonly string[]> {
     try {
       return await this.#plug(attachment, pid);
     } catch (error) {
@@ -145,7 +145,7 @@ export class Overlay implements NetworkPart {
 
   #used(): ReadonlySet<string> {
     return new Set(
-      [...this.#wired.values()].flatMap(({ attachments }) => attachments.map(({ network }) => network.id)),
+      [...this.#attached.values()].flatMap(({ attachments }) => attachments.map(({ network }) => network.id)),
     );
   }
 

@@ -43,7 +43,7 @@ export class ProbeSocket {
     this.#socket = createSocket(options.address.includes(":") ? "udp6" : "udp4");
     // Ignore ICMP errors. The probe's timeout reports the failure.
     this.#socket.on("error", () => undefined);
-    this.#socket.on("message", (content, from) => this.#hear(content, from));
+    this.#socket.on("message", (content, from) => this.#onMessage(content, from));
     this.#socket.bind({ fd: options.fd });
   }
 
@@ -78,7 +78,7 @@ export class ProbeSocket {
   }
 
   /** Replies are always small, because the other node tests the reverse path itself. */
-  #hear(content: Buffer, from: { readonly port: number; readonly address: string }): void {
+  #onMessage(content: Buffer, from: { readonly port: number; readonly address: string }): void {
     const { number, token } = this.#options;
     const packet = decodeProbe(content, token);
     if (packet === undefined) return;

@@ -43,7 +43,7 @@ export class VipClient {
   /** Serializes changes. */
   readonly #turn = new Slots(1);
   /** Set while changes already recorded in `#known` are being written to the kernel. */
-  #isTelling = false;
+  #isWriting = false;
   /** The container has sent to an unassigned address. Such a flow stays untranslated when a service gets the address. */
   #hasSentToUnassigned = false;
   #frame: VipFrame = { subnets: [], queue: undefined };
@@ -94,28 +94,28 @@ export class VipClient {
   }
 
   /** Returns whether anything was repaired. */
-  mend(): Promise<boolean> {
+  repair(): Promise<boolean> {
     return this.#turn.run(async () => ((await this.#isRight()) ? false : this.#write()), NEVER);
   }
 
   async #follow(): Promise<void> {
-    if (this.#stale.size + this.#met.size === 0 && !this.#isTelling) return;
-    await this.#turn.run(() => this.#tell(), NEVER);
+    if (this.#stale.size + this.#met.size === 0 && !this.#isWriting) return;
+    await this.#turn.run(() => this.#writeChanges(), NEVER);
   }
 
-  async #tell(): Promise<void> {
+  async #writeChanges(): Promise<void> {
     const changes = this.#changes();
     if (changes.length === 0) return;
-    this.#isTelling = true;
+    this.#isWriting = true;
     try {
       const messages = leadMessages(changes, this.#options.turn);
       // If something to be changed is missing from the kernel, recreate everything.
       if (messages.length > 0 && !(await this.#options.space.send(messages))) await this.#write();
       if (changes.some((change) => losesTasks(change) || this.#mayFollowFlows(change))) await this.#forget(changes);
       const gone = changes.filter(({ after, before }) => after?.kind === "gone" && before?.kind !== "gone");
-      if (gone.length > 0) await this.#breakOff(new Set(gone.map(({ address }) => address)));
+      if (gone.length > 0) await this.#abortConnections(new Set(gone.map(({ address }) => address)));
     } finally {
-      this.#isTelling = false;
+      this.#isWriting = false;
     }
   }
 
@@ -157,7 +157,7 @@ export class VipClient {
   async #write(): Promise<boolean> {
     const { space, turn } = this.#options;
     const isBare = await space.isBare();
-    const isTaken = await space.send(vipMessages(this.#frame, { leads: this.#leads(), turn, isBare }));
+    const isTaken = await space.send(vipMessages(this.#frame, { leads: this.#targets(), turn, isBare }));
     // Tasks may have changed while the rules were missing or no daemon ran.
     if (isTaken && this.#known.size > 0) await this.#forget([]);
     return isTaken;
@@ -166,7 +166,7 @@ export class VipClient {
   /** Whether the rules and their sets are correct. Also true if the container has exited. */
   async #isRight(): Promise<boolean> {
     const { space } = this.#options;
-    const leads = this.#leads();
+    const leads = this.#targets();
     if (!isSame(await space.rules(VIP_TABLE), new Set(vipTexts(this.#frame, leads)))) return space.hasEnded;
     for (const [set, keys] of vipKeys(leads)) {
       const known = new Set((await space.keys(set)).map((key) => key.toString("hex")));
@@ -175,7 +175,7 @@ export class VipClient {
     return true;
   }
 
-  #leads(): Leads {
+  #targets(): Leads {
     return new Map([...this.#known].flatMap(([address, each]) => (each.kind === "task" ? [] : [[address, each]])));
   }
 
@@ -197,10 +197,10 @@ export class VipClient {
    * Closes the TCP sockets connected to these addresses, if the kernel supports it. A socket that only reads would
    * never get a reset.
    */
-  async #breakOff(gone: ReadonlySet<string>): Promise<void> {
+  async #abortConnections(gone: ReadonlySet<string>): Promise<void> {
     const { space } = this.#options;
     const known = await space.connections(PROTOCOL_NUMBER.tcp);
-    for (const connection of deadConnections(known, gone)) await space.breakOff(connection);
+    for (const connection of deadConnections(known, gone)) await space.abortSocket(connection);
   }
 }
 

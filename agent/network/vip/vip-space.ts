@@ -72,7 +72,7 @@ export class VipSpace {
   }
 
   /** Aborts the connection's socket, if the kernel supports it. */
-  async breakOff({ original }: conntrack.Connection): Promise<void> {
+  async abortSocket({ original }: conntrack.Connection): Promise<void> {
     await this.#list(destroySocket(original), "sockets");
   }
 

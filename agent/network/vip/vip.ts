@@ -29,7 +29,7 @@ interface Led {
   readonly space: VipSpace;
   readonly client: VipClient;
   /** Stops listening for its queued packets. */
-  deafen: (() => void) | undefined;
+  stopListening: (() => void) | undefined;
 }
 
 /** How many hex digits of the container ID determine its round-robin offset. */
@@ -43,10 +43,10 @@ export class VirtualAddresses implements NetworkPart {
   readonly #options: VirtualAddressesOptions;
   readonly #directory: Directory;
   readonly #listener: PacketListener;
-  readonly #led = new Map<string, Led>();
+  readonly #containers = new Map<string, Led>();
   /** The containers that track each address. */
   readonly #knowing = new Map<string, Set<Led>>();
-  readonly #checked = new InTurn<string, Led>(this.#led);
+  readonly #checked = new InTurn<string, Led>(this.#containers);
   /**
    * The queue mechanisms that the kernel may support, best first. If there are none, every container gets rules for
    * every service.
@@ -75,17 +75,17 @@ export class VirtualAddresses implements NetworkPart {
     if (attachments.length === 0) return;
     await this.#follow(table, NO_CHANGES);
     const { containerId } = wiring;
-    const led = this.#led.get(containerId) ?? this.#make({ ...wiring, attachments });
-    const before = this.#led.has(containerId) ? [] : await metBefore(led.space);
-    this.#led.set(containerId, led);
-    await this.#begin(led, before);
+    const container = this.#containers.get(containerId) ?? this.#make({ ...wiring, attachments });
+    const before = this.#containers.has(containerId) ? [] : await metBefore(container.space);
+    this.#containers.set(containerId, container);
+    await this.#begin(container, before);
   }
 
   /** The rules are deleted with the container's namespace. */
   detach(containerId: string, signal: AbortSignal): Promise<void> {
     signal.throwIfAborted();
-    const led = this.#led.get(containerId);
-    if (led !== undefined) this.#leave(led);
+    const container = this.#containers.get(containerId);
+    if (container !== undefined) this.#leave(container);
     return Promise.resolve();
   }
 
@@ -96,22 +96,22 @@ export class VirtualAddresses implements NetworkPart {
 
   /** Resolves once the container's packets to these addresses are routed correctly. */
   async lead(containerId: string, addresses: readonly string[]): Promise<void> {
-    await this.#led.get(containerId)?.client.learn(addresses);
+    await this.#containers.get(containerId)?.client.learn(addresses);
   }
 
   async repair(_table: NetworkTable, signal: AbortSignal): Promise<readonly string[]> {
     const found: string[] = [];
     for (const { client, wiring } of this.#checked.next()) {
       signal.throwIfAborted();
-      if (await client.mend()) found.push(`the virtual IP rules of task ${wiring.taskId}`);
+      if (await client.repair()) found.push(`the virtual IP rules of task ${wiring.taskId}`);
     }
     return found;
   }
 
   async stop({ remove }: { readonly remove: boolean }, _signal: AbortSignal): Promise<void> {
-    for (const led of [...this.#led.values()]) {
-      this.#leave(led);
-      if (remove) await led.space.send([nftables.addTable(VIP_TABLE), nftables.deleteTable(VIP_TABLE)]);
+    for (const container of [...this.#containers.values()]) {
+      this.#leave(container);
+      if (remove) await container.space.send([nftables.addTable(VIP_TABLE), nftables.deleteTable(VIP_TABLE)]);
     }
   }
 
@@ -121,57 +121,59 @@ export class VirtualAddresses implements NetworkPart {
       space,
       turn: turnOf(wiring.containerId),
       meaningOf: (address) => this.#meaningFor(wiring.attachments, address),
-      onKnown: (address, knows) => this.#note(led, { address, knows }),
+      onKnown: (address, knows) => this.#note(container, { address, knows }),
     });
-    const led: Led = { wiring, space, client, deafen: undefined };
-    return led;
+    const container: Led = { wiring, space, client, stopListening: undefined };
+    return container;
   }
 
-  #leave(led: Led): void {
-    led.deafen?.();
-    this.#led.delete(led.wiring.containerId);
-    for (const address of led.client.addresses) this.#note(led, { address, knows: false });
+  #leave(container: Led): void {
+    container.stopListening?.();
+    this.#containers.delete(container.wiring.containerId);
+    for (const address of container.client.addresses) this.#note(container, { address, knows: false });
   }
 
-  #note(led: Led, { address, knows }: { readonly address: string; readonly knows: boolean }): void {
+  #note(container: Led, { address, knows }: { readonly address: string; readonly knows: boolean }): void {
     const knowing = this.#knowing.get(address) ?? new Set<Led>();
-    if (knows) this.#knowing.set(address, knowing.add(led));
-    else if (knowing.delete(led) && knowing.size === 0) this.#knowing.delete(address);
+    if (knows) this.#knowing.set(address, knowing.add(container));
+    else if (knowing.delete(container) && knowing.size === 0) this.#knowing.delete(address);
   }
 
   /** Installs the rules with the best queue mechanism that the kernel supports, which is detected once. */
-  async #begin(led: Led, before: readonly string[]): Promise<void> {
-    const { attachments, taskId } = led.wiring;
+  async #begin(container: Led, before: readonly string[]): Promise<void> {
+    const { attachments, taskId } = container.wiring;
     const subnets = attachments.flatMap(({ network }) => network.subnets);
-    if (this.#queues.length > 0 && !(await this.#listen(led))) this.#queues = [];
+    if (this.#queues.length > 0 && !(await this.#listen(container))) this.#queues = [];
     while (this.#queues.length > 0) {
       const [queue] = this.#queues;
-      const isTaken = await led.client.begin({ subnets, queue }, before);
-      if (led.space.hasEnded) return;
+      const isTaken = await container.client.begin({ subnets, queue }, before);
+      if (container.space.hasEnded) return;
       this.#queues = isTaken ? this.#queues.slice(0, 1) : this.#queues.slice(1);
       if (isTaken) return;
     }
     const all = attachments.flatMap(({ network }) => this.#directory.addressesOn(network.id));
-    if (await led.client.begin({ subnets, queue: undefined }, [...before, ...all])) return;
+    if (await container.client.begin({ subnets, queue: undefined }, [...before, ...all])) return;
     throw new SwarmError("Unavailable", `the kernel rejected the virtual IP rules of task ${taskId}`);
   }
 
   /** Returns whether the kernel supports packet queues. */
-  async #listen(led: Led): Promise<boolean> {
-    if (led.deafen !== undefined) return true;
-    const { pid } = led.wiring;
+  async #listen(container: Led): Promise<boolean> {
+    if (container.stopListening !== undefined) return true;
+    const { pid } = container.wiring;
     try {
-      led.deafen = await this.#listener.listen({ pid, queue: ASK_QUEUE }, (packet) => this.#hear(led, packet));
+      container.stopListening = await this.#listener.listen({ pid, queue: ASK_QUEUE }, (packet) =>
+        this.#onPacket(container, packet),
+      );
       return true;
     } catch (error) {
-      if (led.space.hasEnded) return true;
+      if (container.space.hasEnded) return true;
       if (isSwarmError(error) && NO_QUEUES.has(error.details["errno"] ?? "")) return false;
       throw error;
     }
   }
 
   /** Holds a packet to a service until its rules are installed. Other packets are only recorded. */
-  #hear({ client }: Led, { destination, isOwn, source }: QueuedPacket): Promise<void> | undefined {
+  #onPacket({ client }: Led, { destination, isOwn, source }: QueuedPacket): Promise<void> | undefined {
     if (!isOwn) {
       client.heard(source);
       return undefined;
@@ -182,16 +184,16 @@ export class VirtualAddresses implements NetworkPart {
   }
 
   async #follow(table: NetworkTable, changes: TableChanges): Promise<void> {
-    const told = new Map<Led, Set<string>>();
+    const changed = new Map<Led, Set<string>>();
     for (const [networkId, addresses] of this.#directory.follow(table, changes)) {
-      const everybody = this.#queues.length > 0 ? [] : [...this.#led.values()];
+      const everybody = this.#queues.length > 0 ? [] : [...this.#containers.values()];
       for (const address of addresses)
-        for (const led of new Set([...(this.#knowing.get(address) ?? []), ...everybody])) {
-          if (led.wiring.attachments.every(({ network }) => network.id !== networkId)) continue;
-          told.set(led, (told.get(led) ?? new Set()).add(address));
+        for (const container of new Set([...(this.#knowing.get(address) ?? []), ...everybody])) {
+          if (container.wiring.attachments.every(({ network }) => network.id !== networkId)) continue;
+          changed.set(container, (changed.get(container) ?? new Set()).add(address));
         }
     }
-    const done = await Promise.allSettled([...told].map(([{ client }, addresses]) => client.change(addresses)));
+    const done = await Promise.allSettled([...changed].map(([{ client }, addresses]) => client.change(addresses)));
     for (const each of done) if (each.status === "rejected") throw each.reason;
   }
 
