@@ -1,5 +1,5 @@
-// Compose files as a project. They are read by the rules of `docker stack`; what those refuse is read again by the rules of today's
-// Compose, whose error is the one that the user sees. It knows nothing of specs.
+// Loads Compose files as a project. It first applies the rules of `docker stack`. If those reject the files, it applies
+// the rules of current Compose, and reports only that error. It does not build specs.
 
 import { basename, dirname, resolve } from "node:path";
 import { SwarmError, isSwarmError } from "../../proto/base/errors.ts";
@@ -15,12 +15,12 @@ import { text } from "./schema/values.ts";
 import type { Model } from "./types.ts";
 
 export interface Request {
-  /** As they were typed; "-" is the standard input. */
+  /** As typed by the user. "-" is stdin. */
   readonly paths: readonly string[];
   readonly envFiles: readonly string[];
   readonly profiles: readonly string[];
   readonly interpolates: boolean;
-  /** Of the stack, where one is named. */
+  /** The stack's name, if one was given. */
   readonly name?: string | undefined;
   readonly cwd: string;
   readonly env: Variables;
@@ -34,7 +34,7 @@ export interface Project {
 
 const VALUES_MAX = 500_000;
 
-/** Throws SwarmError, which names the file and the line. */
+/** Throws SwarmError, naming the file and the line. */
 export function loadProject(request: Request): Project {
   if (request.paths.length === 0) throw refusal(undefined, "Specify a Compose file (with --compose-file)");
   const sources = new Sources(request.files, request.cwd);
@@ -69,7 +69,7 @@ function budget(): Reading["spend"] {
   return (at, values) => {
     left -= values;
     if (left >= 0) return;
-    const sentence = `with aliases, ranges, variables and includes written out, the files have more than ${VALUES_MAX} values`;
+    const sentence = `the files have more than ${VALUES_MAX} values after expanding aliases, ranges, variables and includes`;
     throw new SwarmError("ResourceExhausted", said(at, sentence));
   };
 }

@@ -1,5 +1,5 @@
-// What the user should know of a file that is taken all the same. Each thing is said once, with all its places.
-// It prints nothing.
+// Collects warnings about a file that is still accepted. Each message appears once, with all its locations. It prints
+// nothing.
 
 import { type Place, said } from "./place.ts";
 

@@ -1,13 +1,13 @@
-// Where something stands in a compose file, and how that is said in errors and notes. Mappings of the model remember the places of
-// their keys under a symbol, which copies and merges keep and printing does not see.
+// Source locations in Compose files, and their format in errors and warnings. A mapping of the model stores the
+// locations of its keys under a symbol, which survives copying and merging and is not printed.
 
 import { SwarmError, isSwarmError } from "../../proto/base/errors.ts";
 
 export interface Place {
-  /** As the user named it. */
+  /** The path as the user gave it. */
   readonly file: string;
   readonly line: number;
-  /** What the value does to that of an earlier file. */
+  /** How the value is merged with that of an earlier file. */
   readonly tag?: "!reset" | "!override";
 }
 
@@ -16,7 +16,7 @@ export const ORIGIN: unique symbol = Symbol("origin");
 export interface Origin {
   readonly at: Place;
   readonly keys: ReadonlyMap<string, Place>;
-  /** "fields": the format names the keys. "names": the user does. */
+  /** "fields" if the format defines the keys, "names" if the user chooses them. */
   readonly kind: "fields" | "names";
 }
 
@@ -26,7 +26,7 @@ export type Placed = {
 
 export type Named<T> = Readonly<Record<string, T>> & Placed;
 
-/** Of a key of a mapping; of the mapping itself where the key was not written. */
+/** The location of a key, or of the mapping itself if the key is absent. */
 export function placeOf(mapping: Placed, key = ""): Place | undefined {
   return mapping[ORIGIN]?.keys.get(key) ?? mapping[ORIGIN]?.at;
 }
@@ -39,7 +39,7 @@ export function refusal(at: Place | undefined, sentence: string): SwarmError {
   return new SwarmError("InvalidArgument", said(at, sentence));
 }
 
-/** Runs what knows no places, and puts the place and `what` before its refusal. */
+/** Runs `work`, and prefixes any SwarmError that it throws with the location and `what`. */
 export function within<T>(at: Place | undefined, what: string, work: () => T): T {
   try {
     return work();
@@ -49,12 +49,12 @@ export function within<T>(at: Place | undefined, what: string, work: () => T): T
   }
 }
 
-/** Looks a user's name up, which may be "constructor". */
+/** Looks up own properties only, because a user-chosen name may be "constructor". */
 export function own<T>(mapping: Readonly<Record<string, T>> | undefined, name: string): T | undefined {
   return mapping !== undefined && Object.hasOwn(mapping, name) ? mapping[name] : undefined;
 }
 
-/** The same names and places with other values; a name whose value becomes undefined goes. */
+/** Maps the values, keeping the names and locations. Entries that map to undefined are dropped. */
 export function mapNamed<T, U>(
   mapping: Named<T> | undefined,
   change: (value: T, name: string) => U | undefined,
@@ -70,7 +70,7 @@ export function isMapping(value: unknown): value is Named<unknown> {
   return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
-/** By code points, whatever the locale. */
+/** Compares by code point, regardless of the locale. */
 export function sortedBy<T>(items: readonly T[], key: (item: T) => string | number): readonly T[] {
   return items.toSorted((a, b) => Number(key(a) > key(b)) - Number(key(a) < key(b)));
 }

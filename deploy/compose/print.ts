@@ -1,5 +1,6 @@
-// A project as `docker stack config` prints it: long forms, names sorted, and nothing that is empty, zero or false unless that differs
-// from not being said. Files of today's Compose are printed with $ as $$, as Compose does, so that they can be read again.
+// Prints a project like `docker stack config`: long forms, sorted names, and no empty, zero or false values unless they
+// differ from an absent key. In the Compose dialect, $ is printed as $$ so that the output can be read again, as
+// Compose does.
 
 import { Scalar, stringify } from "yaml";
 import type { Project } from "./load.ts";
@@ -11,7 +12,7 @@ import type { Service } from "./types.ts";
 
 const TOP_KEYS = ["version", "name", "services", "networks", "volumes", "secrets", "configs"];
 
-/** Ends of the paths at which an empty value is printed. */
+/** Path suffixes at which empty values are printed too. */
 const ALWAYS = new RegExp(
   `(${[
     "^\\.services",
@@ -26,7 +27,7 @@ const ALWAYS = new RegExp(
 );
 const WITH_COMPOSE =
   /\.(command|entrypoint|required|content|scale|soft|hard|mem_swappiness|create_host_path|enable_ipv[46])$/;
-/** What a deploy heeds, and `docker stack config` leaves out. */
+/** Keys that affect a deploy, but that `docker stack config` omits. */
 const ONLY_WITH_COMPOSE = /\.(host_ip|bind\.(create_host_path|recursive|selinux)|volume\.labels|tmpfs\.mode)$/;
 const BUILD_ONLY_WITH_COMPOSE = /\.build\.(?!(context|dockerfile|args|labels|cache_from|extra_hosts|network|target)$)/;
 
@@ -44,7 +45,7 @@ export function printProject({ model, reading }: Project): string {
   });
 }
 
-/** Merging puts new keys at the end. */
+/** Restores the order of the keys, because merging appends new ones. */
 function inOrder(mapping: object, keys: readonly string[]): object {
   return { ...Object.fromEntries(keys.map((key) => [key, undefined])), ...mapping };
 }
@@ -69,7 +70,7 @@ function shown(value: unknown, path: string, reading: Reading): unknown {
   return kept;
 }
 
-/** In quotes where Docker's parser would take it for something else, and where blanks at its start could get lost. */
+/** Quotes a string that Docker's parser would read as another type, or whose leading whitespace could be lost. */
 function asText(text: string): string | Scalar {
   if (text === "" || (plainScalar(text).kind === "string" && !/^\s/.test(text))) return text;
   return Object.assign(new Scalar(text), { type: Scalar.QUOTE_DOUBLE });

@@ -1,5 +1,5 @@
-// What the reading of compose files is given: the files, the variables, and the dialect whose rules hold. Nothing under compose/ touches
-// the disk or the process but through this.
+// The context for reading Compose files: file access, variables and the dialect. All code under compose/ reaches the
+// disk and the process environment only through it.
 
 import { join, resolve } from "node:path";
 import type { Notes } from "./notes.ts";
@@ -7,14 +7,17 @@ import type { Place } from "./place.ts";
 
 export type Variables = Readonly<Record<string, string | undefined>>;
 
-/** Both throw SwarmError: NotFound for a file that is not there. */
+/** Both methods throw SwarmError, with NotFound for a missing file. */
 export interface Files {
-  /** With "\n" between lines. The path "-" is the standard input. */
+  /** Lines are separated by "\n". The path "-" is stdin. */
   text(path: string): string;
   bytes(path: string): Uint8Array;
 }
 
-/** "stack": the rules of `docker stack`, for what it takes. "compose": those of today's Compose, for the rest. */
+/**
+ * "stack" applies the rules of `docker stack` to files that it accepts. "compose" applies those of current Compose to
+ * the rest.
+ */
 export type Dialect = "stack" | "compose";
 
 export interface Reading {
@@ -22,20 +25,20 @@ export interface Reading {
   readonly files: Files;
   readonly env: Variables;
   readonly interpolates: boolean;
-  /** Where relative paths begin. */
+  /** The base directory for relative paths. */
   readonly folder: string;
-  /** What is surely not meant as it is read. */
+  /** Warnings about input that is certainly not read as intended. */
   readonly warnings: Notes;
-  /** What may not be meant as it is read. */
+  /** Warnings about input that may not be read as intended. */
   readonly doubts: Notes;
-  /** Counts values that are made, and throws when aliases, ranges or includes have made too many. */
+  /** Counts produced values, and throws if aliases, ranges or includes expand to too many. */
   spend(at: Place | undefined, values: number): void;
 }
 
-/** A text counts as one value for so many characters. */
+/** A string counts as one value per this many characters. */
 export const CHARACTERS_PER_VALUE = 64;
 
-/** Absolute paths stay as they are written; "~" is the user's home. */
+/** Absolute paths are unchanged, and "~" is the user's home directory. */
 export function absolutePath(path: string, { folder, env }: Reading): string {
   const home = env["HOME"];
   if (path.startsWith("~") && home !== undefined) return join(home, path.slice(1));

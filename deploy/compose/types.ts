@@ -1,10 +1,10 @@
-// The model: a compose file in its long forms, with its variables filled in. Merging, printing and the making of a stack work on it.
-// Keys are the file's. Durations are texts as Go prints them, sizes the number of bytes as a text. Keys that are only printed, or only read through
-// the field table, need not be listed.
+// The model: a Compose file in its long forms, after interpolation. Merging, printing and the stack conversion work on
+// it. Keys are spelled as in the file. Durations are strings in Go's format, and sizes are byte counts as strings. Keys
+// that are only printed, or only read through the field table, need not be listed.
 
 import type { Named, Placed } from "./place.ts";
 
-/** A mapping of the format: every key may be missing. */
+/** A mapping defined by the format, in which every key is optional. */
 export type Said<T> = { readonly [K in keyof T]?: T[K] | undefined } & Placed;
 
 type Texts = readonly string[];
@@ -36,10 +36,10 @@ export type Service = Said<
       provider: unknown;
       command: Texts | null;
       entrypoint: Texts | null;
-      /** A list to `docker stack`, a mapping to Compose. */
+      /** A list in the stack dialect, a mapping in the Compose dialect. */
       depends_on: Texts | Named<Dependency>;
       deploy: Deploy;
-      /** Null: a name without a value. */
+      /** Null is a name without a value. */
       environment: Named<string | null>;
       env_file: readonly EnvFile[];
       label_file: readonly EnvFile[];
@@ -95,7 +95,7 @@ export type Port = Said<{
   mode: string;
   host_ip: string;
   target: number;
-  /** A text is a range, any one port of which will do. */
+  /** A string is a range, meaning any one port in it. */
   published: number | string;
   protocol: string;
 }>;
@@ -130,7 +130,7 @@ type Amounts = Said<{
   generic_resources: readonly Said<{ discrete_resource_spec: Said<{ kind: string; value: number }> }>[];
 }>;
 
-/** What networks, volumes, secrets and configs have in common. */
+/** The keys that networks, volumes, secrets and configs share. */
 export type Resource = Said<{
   name: string;
   external: boolean;

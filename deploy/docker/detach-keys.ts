@@ -1,4 +1,4 @@
-// The keys by which a person leaves a container's terminal and lets it run: "ctrl-p,ctrl-q". Finds them in what is typed.
+// Detects the key sequence that detaches from a container and leaves it running, such as "ctrl-p,ctrl-q".
 
 import { SwarmError } from "../../proto/base/errors.ts";
 
@@ -6,10 +6,10 @@ const KEYS_MAX = 32;
 
 export class DetachKeys {
   readonly #keys: readonly number[];
-  /** Typed, and held back because the keys begin so. */
+  /** Input that is held back because it matches the start of the sequence. */
   readonly #held: number[] = [];
 
-  /** Empty: ctrl-p, ctrl-q. Throws InvalidArgument. */
+  /** An empty string means ctrl-p,ctrl-q. Throws InvalidArgument. */
   static of(text: string): DetachKeys {
     const names = (text === "" ? "ctrl-p,ctrl-q" : text).split(",");
     if (names.length > KEYS_MAX) throw new SwarmError("InvalidArgument", `invalid detach keys: more than ${KEYS_MAX}`);
@@ -20,7 +20,7 @@ export class DetachKeys {
     this.#keys = keys;
   }
 
-  /** `passed` is for the container. */
+  /** `passed` is the input to forward to the container. */
   take(typed: Uint8Array): { readonly passed: Uint8Array; readonly isDetached: boolean } {
     const held = this.#held;
     const passed: number[] = [];
@@ -39,6 +39,6 @@ function codeOf(name: string): number {
   if (name === "DEL") return 0x7f;
   throw new SwarmError(
     "InvalidArgument",
-    `invalid detach key "${name}": it must be one character, or ctrl- and one of a-z @ [ \\ ] ^ _`,
+    `invalid detach key "${name}": it must be one character, or ctrl- followed by one of a-z @ [ \\ ] ^ _`,
   );
 }

@@ -1,5 +1,5 @@
-// Reads the JSON that clients of Docker's API send, as Go does: keys in any letter case, unknown ones ignored, null like absent, and absent
-// as zero. A value of the wrong type is refused with its whole name (InvalidArgument). It knows no particular message.
+// Reads the JSON of Docker API requests as Go does: keys are case-insensitive, unknown keys are ignored, null is the
+// same as absent, and absent is the zero value. A value of the wrong type throws InvalidArgument with its full path.
 
 import { SwarmError } from "../../proto/base/errors.ts";
 
@@ -12,7 +12,7 @@ export interface Range {
 
 /** One JSON object. */
 export class Fields {
-  /** As it came. */
+  /** The object as received. */
   readonly json: JsonObject;
   readonly #path: string;
   readonly #values: ReadonlyMap<string, unknown>;
@@ -23,27 +23,27 @@ export class Fields {
     this.#values = new Map(Object.entries(json).map(([key, value]) => [key.toLowerCase(), value]));
   }
 
-  /** `path` names the value in messages; empty for a whole body. */
+  /** `path` names the value in error messages. It is empty for a request body. */
   static of(value: unknown, path = ""): Fields {
     return new Fields(asObject(value, path === "" ? "request body" : path), path);
   }
 
-  /** Whether it is there and not null: for what Go holds by a pointer. */
+  /** Whether the key is present and not null. Use it for fields that are pointers in Go. */
   has(key: string): boolean {
     return this.value(key) !== undefined;
   }
 
-  /** Unchecked; undefined for null. */
+  /** The unchecked value, with undefined for null. */
   value(key: string): unknown {
     return this.#values.get(key.toLowerCase()) ?? undefined;
   }
 
-  /** "HostConfig.Memory". */
+  /** The full path of a key, such as "HostConfig.Memory". */
   name(key: string): string {
     return this.#path === "" ? key : `${this.#path}.${key}`;
   }
 
-  /** To throw, for a value that has the right type and cannot be. */
+  /** The error for a value that has the right type but is invalid. */
   invalid(key: string, reason: string): SwarmError {
     return new SwarmError("InvalidArgument", `invalid ${this.name(key)}: ${reason}`);
   }
@@ -58,24 +58,26 @@ export class Fields {
     return value;
   }
 
-  /** With a fraction, if it has one. */
+  /** May be fractional. */
   number(key: string): number {
     const value = this.value(key) ?? 0;
     if (typeof value === "number" && Number.isFinite(value)) return value;
     throw wrongType(value, { name: this.name(key), wanted: "a number" });
   }
 
-  /** Within the range, which is at most what a number holds exactly. */
+  /** The range defaults to the safe integers. */
   integer(key: string, range: Range = {}): number {
     return asInteger(this.value(key), this.name(key), range);
   }
 
-  /** Docker's durations are nanoseconds. Rounded up, so that a short one does not become "not said". */
+  /**
+   * Docker's durations are in nanoseconds. Rounds up, so that a short duration does not become 0, which means unset.
+   */
   durationMs(key: string): number {
     return Math.ceil(this.integer(key, { min: 0, max: 2 ** 63 }) / 1_000_000);
   }
 
-  /** What one of a few words stands for. Give "" a meaning where it may be absent. */
+  /** Looks up the value in `meanings`. Add an entry for "" if the key is optional. */
   choice<T>(key: string, meanings: Readonly<Record<string, T>>): T {
     const word = this.string(key);
     if (Object.hasOwn(meanings, word)) return meanings[word] as T;
@@ -91,12 +93,12 @@ export class Fields {
     return this.#list(key, (value, name) => asInteger(value, name, range));
   }
 
-  /** Labels, options: the keys stay as they are. */
+  /** For labels and options. The keys keep their case. */
   stringMap(key: string): Record<string, string> {
     return Object.fromEntries(this.#entries(key, asString));
   }
 
-  /** An empty one where it is absent. */
+  /** Returns an empty object if the key is absent. */
   object(key: string): Fields {
     return Fields.of(this.value(key), this.name(key));
   }
@@ -137,13 +139,13 @@ function asString(given: unknown, name: string): string {
 function asInteger(value: unknown, name: string, range: Range): number {
   const { min = Number.MIN_SAFE_INTEGER, max = Number.MAX_SAFE_INTEGER } = range;
   if (value === undefined || value === null) return 0;
-  if (typeof value !== "number" || !Number.isInteger(value)) throw wrongType(value, { name, wanted: "a whole number" });
+  if (typeof value !== "number" || !Number.isInteger(value)) throw wrongType(value, { name, wanted: "an integer" });
   if (value < min) throw wrongType(value, { name, wanted: `at least ${min}` });
   if (value > max) throw wrongType(value, { name, wanted: `at most ${max}` });
   return value;
 }
 
-/** Texts are not repeated: they may be secret. */
+/** String values are left out of the message, because they may be secret. */
 function wrongType(value: unknown, { name, wanted }: { readonly name: string; readonly wanted: string }): SwarmError {
   const kind = typeof value === "string" ? "a string" : Array.isArray(value) ? "a list" : "an object";
   const found = typeof value === "number" || typeof value === "boolean" ? String(value) : kind;

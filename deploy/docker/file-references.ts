@@ -1,5 +1,5 @@
-// A container's Secrets and Configs in the JSON of Docker's Engine API, both ways. Docker knows no versions: a reference that comes
-// back keeps the one that the service has. Pure.
+// Converts a container's Secrets and Configs to and from Docker's JSON. Docker has no versions, so a reference that a
+// client sends back keeps the service's current version. Pure.
 
 import type { FileReference } from "../../proto/gen/specs.ts";
 import { FILE_MODE } from "../../proto/model/files.ts";
@@ -20,7 +20,7 @@ export function referencesJson(references: readonly FileReference[], word: Word)
 export function readReferences(container: Fields, word: Word): FileReference[] {
   return container.objects(`${word}s`).map((reference) => {
     if (reference.has("Runtime"))
-      throw reference.invalid("Runtime", "credential specs are for Windows containers, and all nodes run Linux");
+      throw reference.invalid("Runtime", "credential specs are only for Windows containers, and all nodes run Linux");
     const file = reference.object("File");
     return {
       id: reference.string(`${word}ID`),

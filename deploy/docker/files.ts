@@ -1,4 +1,4 @@
-// Secrets and configs in the JSON of Docker's Engine API, both ways. Pure.
+// Converts secrets and configs to and from Docker's JSON. Pure.
 
 import type { FileDetails } from "../../proto/gen/files.ts";
 import type { FileSpec } from "../../proto/gen/specs.ts";
@@ -7,7 +7,7 @@ import type { Fields } from "./fields.ts";
 import { metaFields } from "./objects.ts";
 import type { Json } from "./json.ts";
 
-export const NO_DRIVERS = "there are no secret drivers: the managers keep each secret's content themselves";
+export const NO_DRIVERS = "secret drivers are not supported; the managers store all secrets";
 
 export function fileJson({ data, file }: FileDetails): Json {
   const { id, meta, spec } = wholeFile(file);

@@ -13,12 +13,12 @@ const HEALTH: Readonly<Record<ContainerStatus_Health, string>> = {
   [ContainerStatus_Health.UNHEALTHY]: "unhealthy",
 };
 
-/** Empty without a check. */
+/** Empty if there is no health check. */
 export function healthName(health: ContainerStatus_Health): string {
   return HEALTH[health];
 }
 
-/** Undefined: the image's. */
+/** Undefined means that the image's health check applies. */
 export function healthcheckJson(config: HealthConfig | undefined): Json | undefined {
   if (config === undefined) return undefined;
   const ns = (ms: number | undefined): number | undefined => (ms === undefined ? undefined : ms * NS_PER_MS);

@@ -1,4 +1,4 @@
-// How far an image is on its way, as Docker shows it and as its Engine API says it. Pure.
+// Formats the progress of image transfers, for the terminal and for the Engine API, as Docker does. Pure.
 
 import { printDecimalBytes } from "../../proto/base/units.ts";
 import type { ImageProgress } from "../../proto/gen/local.ts";
@@ -7,7 +7,7 @@ import { type Json, compact } from "./json.ts";
 
 const BAR_LENGTH = 50;
 
-/** "[=>   ]  1.2MB/40MB"; empty for a step without figures. */
+/** For example "[=> ] 1.2MB/40MB". Empty for a step without byte counts. */
 export function progressText(
   { doneBytes, totalBytes }: ImageProgress,
   { withBar }: { readonly withBar: boolean },
@@ -16,7 +16,7 @@ export function progressText(
   return withBar && totalBytes > 0 ? `${barOf(doneBytes / totalBytes)} ${figures}` : figures;
 }
 
-/** The messages of one step of a pull, a push or an import. Programs read what was pushed from `aux`. */
+/** The messages for one step of a pull, push or import. Clients read the pushed digest from `aux`. */
 export function progressJson(step: ImageProgress): readonly (ProgressMessage & Readonly<Record<string, Json>>)[] {
   const { doneBytes, layer, status, totalBytes } = step;
   if (layer !== "") {

@@ -1,11 +1,11 @@
-// What Docker's filters and terms mean for pruning and searching images, for the command and the Engine API alike. Pure.
+// Interprets Docker's filters and search terms for image prune and search, for both the CLI and the Engine API. Pure.
 
 import type { Filter } from "../../proto/gen/control.ts";
 import type { FoundRepository, PruneImagesRequest } from "../../proto/gen/local.ts";
 import { type FilterTable, allOf, byBoolean, invalidFilter, takeBoolean, valuesOf } from "../../proto/model/filters.ts";
 import { checkPruneFilters, parseUntil } from "../../proto/model/prune-filters.ts";
 
-/** `dangling=false` prunes the images with a name too. Throws InvalidArgument. */
+/** `dangling=false` prunes tagged images too. Throws InvalidArgument. */
 export function pruneRequest(filters: readonly Filter[], nowMs: number): PruneImagesRequest {
   const { isOn: onlyDangling = true, others } = takeBoolean(filters, "dangling");
   checkPruneFilters(others, nowMs);
@@ -13,7 +13,7 @@ export function pruneRequest(filters: readonly Filter[], nowMs: number): PruneIm
   return {
     all: !onlyDangling,
     filters: others.filter(({ key }) => key !== "until"),
-    // 0 would be all of them.
+    // At least 1, because 0 means no time limit.
     untilMs: until.length === 0 ? 0 : Math.max(1, parseUntil(until, { key: "until", nowMs })),
   };
 }
@@ -21,12 +21,12 @@ export function pruneRequest(filters: readonly Filter[], nowMs: number): PruneIm
 export const SEARCH_FILTERS: FilterTable<FoundRepository> = {
   "is-official": byBoolean(({ isOfficial }) => isOfficial),
   stars: allOf((value) => {
-    if (!/^\d+$/.test(value)) throw invalidFilter(`stars=${value}`, "it must be a whole number");
+    if (!/^\d+$/.test(value)) throw invalidFilter(`stars=${value}`, "it must be a non-negative integer");
     return (found) => found.stars >= Number(value);
   }),
 };
 
-/** The registry that a search term begins with; empty: none. */
+/** The registry host at the start of a search term, or an empty string. */
 export function searchedHost(term: string): string {
   const [first = ""] = term.split("/", 1);
   return term.includes("/") && (/[.:]/.test(first) || first === "localhost") ? first : "";

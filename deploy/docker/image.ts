@@ -1,4 +1,4 @@
-// Images in the JSON shapes of Docker's Engine API, and the platforms that its clients ask for. Pure.
+// Images in the JSON shapes of Docker's Engine API, and the check of a requested platform. Pure.
 
 import { SwarmError } from "../../proto/base/errors.ts";
 import type { Image, ImageStep } from "../../proto/gen/local.ts";
@@ -16,7 +16,7 @@ interface Configuration {
   readonly history?: readonly ({ readonly comment?: Json } | null)[] | null;
 }
 
-/** Clients read these without asking whether they are there. */
+/** Clients read these fields without checking that they exist. */
 const UNSAID: JsonObject = {
   Cmd: null,
   Entrypoint: null,
@@ -28,7 +28,7 @@ const UNSAID: JsonObject = {
   WorkingDir: "",
 };
 
-/** Before 1.50 an image's configuration had the shape of a container's. */
+/** Before API 1.50, an image's configuration had the shape of a container's. */
 const UNSAID_OLD: JsonObject = {
   ...UNSAID,
   ...{ Hostname: "", Domainname: "", Image: "", Tty: false, OpenStdin: false, StdinOnce: false },
@@ -52,7 +52,7 @@ export function imageJson(image: Image): JsonObject {
   };
 }
 
-/** With all the fields that clients of that version of the API expect. */
+/** Includes all the fields that clients of this API version expect. */
 export function imageDetailsJson(image: Image, version: number): JsonObject {
   const { comment, config, docker_version: builder, history, variant } = configurationOf(image);
   return {
@@ -70,7 +70,7 @@ export function imageDetailsJson(image: Image, version: number): JsonObject {
   };
 }
 
-/** An entry of a list. */
+/** An item of the image list. */
 export function imageSummaryJson(image: Image, version: number): JsonObject {
   return {
     Containers: image.containers,
@@ -97,7 +97,7 @@ export function imageStepJson(step: ImageStep, { id, tags }: Image): Json {
   };
 }
 
-/** `platform`: "linux/arm/v7", "linux" or "arm64". Throws NotFound when the image is for another. */
+/** `platform` is "linux/arm/v7", "linux" or "arm64". Throws NotFound if the image is for another platform. */
 export function checkImagePlatform(
   image: Image,
   { platform, ref }: { readonly platform: string; readonly ref: string },
@@ -106,7 +106,10 @@ export function checkImagePlatform(
   const [os, architecture = image.architecture] =
     parts.length === 1 && parts[0] !== "linux" ? ["linux", ...parts] : parts;
   if (image.os !== os || architectureOf(architecture) !== architectureOf(image.architecture))
-    throw new SwarmError("NotFound", `${ref} is here for ${image.os}/${image.architecture}, not for ${platform}`);
+    throw new SwarmError(
+      "NotFound",
+      `the local image ${ref} is for ${image.os}/${image.architecture}, not for ${platform}`,
+    );
 }
 
 function configurationOf(image: Image): Configuration {

@@ -1,9 +1,9 @@
-// JSON values, and the conventions that Docker's Engine API has for them.
+// JSON value types, and the JSON conventions of Docker's Engine API.
 
 export type Json = string | number | boolean | null | readonly Json[] | { readonly [key: string]: Json };
 export type JsonEntries = Readonly<Record<string, Json | undefined>>;
 
-/** An object without the fields that are empty. */
+/** Omits the fields that are empty, zero or false. */
 export function compact(fields: JsonEntries): Readonly<Record<string, Json>> {
   const kept = Object.entries(fields).filter(([, value]) => {
     if (value === undefined || value === "" || value === 0 || value === false) return false;
@@ -13,7 +13,7 @@ export function compact(fields: JsonEntries): Readonly<Record<string, Json>> {
   return Object.fromEntries(kept) as Record<string, Json>;
 }
 
-/** RFC 3339, as Docker prints times; empty for 0. */
+/** RFC 3339, as Docker prints times. Empty for 0. */
 export function isoTime(ms: number): string {
   return ms === 0 ? "" : new Date(ms).toISOString();
 }

@@ -1,5 +1,4 @@
-// A service's mode and, of a job, how far it is, in the JSON shape of Docker's Engine API. The schedule is a field that Docker does not
-// have. Pure.
+// A service's mode and a job's status in the JSON shape of Docker's Engine API. Schedule is a tsswarm extension. Pure.
 
 import { never } from "../../proto/base/assert.ts";
 import { SCHEDULE } from "../../proto/fields/mode.ts";

@@ -1,5 +1,5 @@
-// Networks in the JSON shape of Docker's Engine API, as far as one command can tell of a whole cluster: containers are those of all
-// nodes, by the ids of their tasks. Pure.
+// Networks in the JSON shape of Docker's Engine API. For a cluster network, Containers covers all nodes and is keyed by
+// task ID. Pure.
 
 import { parseIpRange } from "../../proto/base/ip.ts";
 import type { NetworkDetails, NetworkTask } from "../../proto/gen/control.ts";
@@ -14,7 +14,7 @@ import { endpointSpecJson, portJson } from "./spec.ts";
 
 export const VNI_OPTION = "com.docker.network.driver.overlay.vxlanid_list";
 
-/** What lists show of Docker's JSON. */
+/** The fields that network lists use. */
 export interface ListedNetwork {
   readonly Id: string;
   readonly Name: string;
@@ -26,7 +26,7 @@ export interface ListedNetwork {
   readonly Labels: Readonly<Record<string, string>>;
 }
 
-/** `verbose`: with its services and their tasks. */
+/** `verbose` adds the network's services and their tasks. */
 export function networkJson(details: NetworkDetails, options: { readonly verbose: boolean }): Json {
   const network = wholeNetwork(details.network ?? Network.create());
   return {
@@ -37,7 +37,7 @@ export function networkJson(details: NetworkDetails, options: { readonly verbose
   };
 }
 
-/** Without who is on it. `auxiliary`: bare addresses that no container gets, by what has them. */
+/** The network without its containers. `auxiliary` maps names to reserved addresses, which have no prefix length. */
 export function networkFactsJson(
   network: WholeNetwork,
   auxiliary: Readonly<Record<string, string>> = {},
@@ -77,7 +77,7 @@ export function networkFactsJson(
   };
 }
 
-/** As asked, and what is in force. */
+/** The requested endpoint spec and the effective ports and addresses. */
 export function endpointJson(spec: EndpointSpec, endpoint: Endpoint | undefined): Json {
   const virtual = (endpoint?.virtualAddresses ?? []).map(({ address, networkId }) => ({
     NetworkID: networkId,
@@ -104,7 +104,7 @@ function containerJson({ addresses, id, name, serviceId }: NetworkTask): Json {
   };
 }
 
-/** 02:42 and the bytes of the IPv4 address. */
+/** 02:42 followed by the bytes of the IPv4 address. */
 function macOf(addresses: readonly string[]): string {
   const found = addresses.map(parseIpRange).find((range) => range?.bits === 32);
   if (found === undefined) return "";

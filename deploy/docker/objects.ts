@@ -86,7 +86,7 @@ export function serviceJson(service: WholeService): Json {
   };
 }
 
-/** A field of an inspected service that Docker does not have. */
+/** The effective settings of an inspected service. InForce is a tsswarm extension. */
 export function inForceJson({ spec }: WholeService, cluster: ClusterSpec | undefined): Json {
   const { drainOrder, rollbackOrder, updateOrder, volumePolicy } = inForce(spec, cluster);
   return {

@@ -1,4 +1,4 @@
-// A network that is to be made, from Docker's JSON. Pure.
+// Reads a network create request from Docker's JSON. Pure.
 
 import type { NetworkSpec } from "../../proto/gen/specs.ts";
 import { BRIDGE_DRIVER, OVERLAY_DRIVER } from "../../proto/model/network-driver.ts";
@@ -7,7 +7,7 @@ import type { Fields } from "./fields.ts";
 export interface AskedNetwork {
   readonly scope: "local" | "swarm";
   readonly spec: NetworkSpec;
-  /** Bare addresses that no container is to get, by what has them. */
+  /** Reserved addresses by name, without a prefix length. They are never assigned to containers. */
   readonly auxiliary: Readonly<Record<string, string>>;
 }
 
@@ -21,12 +21,13 @@ export function readNetwork(body: Fields): AskedNetwork {
   if (scope === "swarm" && auxiliary.length > 0)
     throw ipam.invalid(
       "Config",
-      "networks of the cluster have no auxiliary addresses: keep them out of its --ip-range",
+      "swarm-scoped networks do not support auxiliary addresses: use --ip-range to exclude them",
     );
-  if (!["", "default"].includes(ipam.string("Driver"))) throw ipam.invalid("Driver", "there are no IPAM plug-ins");
-  if (body.has("EnableIPv4") && !body.boolean("EnableIPv4")) throw body.invalid("EnableIPv4", "every network has IPv4");
+  if (!["", "default"].includes(ipam.string("Driver"))) throw ipam.invalid("Driver", "IPAM plugins are not supported");
+  if (body.has("EnableIPv4") && !body.boolean("EnableIPv4"))
+    throw body.invalid("EnableIPv4", "IPv4 cannot be disabled");
   if (body.boolean("ConfigOnly") || body.object("ConfigFrom").string("Network") !== "")
-    throw body.invalid("ConfigFrom", "config-only networks are not supported: give the network itself its subnet");
+    throw body.invalid("ConfigFrom", "config-only networks are not supported: set the subnet on the network itself");
   const spec = {
     name: body.string("Name"),
     driver,

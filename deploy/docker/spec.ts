@@ -1,5 +1,5 @@
-// A service's spec in the JSON shape of Docker's Engine API, which `inspect` prints and scripts read. Pure; absent and zero
-// fields are left out as Docker does.
+// A service's spec in the JSON shape of Docker's Engine API, which `inspect` prints and scripts read. Absent and zero
+// fields are omitted, as in Docker. Pure.
 
 import { CONTAINER } from "../../proto/fields/container.ts";
 import { PLACEMENT } from "../../proto/fields/placement.ts";
@@ -53,7 +53,7 @@ export function endpointSpecJson(endpoint: EndpointSpec): Json {
   return messageJson(ENDPOINT, endpoint, { ports: compact({ Ports: endpoint.ports.map(portJson) }) });
 }
 
-/** Addresses is a field that Docker does not have. */
+/** Addresses is a tsswarm extension. */
 function placeJson({ addresses, aliases, target }: NetworkAttachmentConfig): Json {
   return compact({ Target: target, Aliases: aliases, Addresses: addresses });
 }
@@ -93,7 +93,7 @@ export function taskSpecJson(spec: WholeTaskSpec): Json {
   });
 }
 
-/** Absent where nothing was asked for. */
+/** Omitted if no log driver or option is set. */
 function logDriverJson({ logDriver, logOptions }: ContainerSpec): Readonly<Record<string, Json>> {
   if (logDriver === "" && Object.keys(logOptions).length === 0) return {};
   return { LogDriver: { Name: logDriver === "" ? "json-file" : logDriver, Options: logOptions } };
@@ -107,7 +107,7 @@ function countsJson({ generic, pids }: Resources): Record<"generic" | "pids", Js
   return { pids: compact({ Pids: pids }), generic: compact({ GenericResources: genericJson(generic) }) };
 }
 
-/** A number of something, or single ones by name, as nodes declare and tasks hold them. */
+/** A resource is either a count or a list of named units, as declared by nodes and held by tasks. */
 export function genericJson(generic: readonly GenericResource[]): readonly Json[] {
   return generic.flatMap(({ kind, count, names }): readonly Json[] =>
     names.length > 0
@@ -127,7 +127,7 @@ function placementJson(placement: Placement): Json {
   });
 }
 
-/** A field that docker does not have; absent where tasks of lost nodes are replaced at once. */
+/** A tsswarm extension. Omitted for the default policy, which replaces the tasks of a down node immediately. */
 function disconnectJson({ action, replaceAfterMs }: DisconnectPolicy): Readonly<Record<string, Json>> {
   if (action === DisconnectPolicy_Action.KEEP) return { OnDisconnect: { Action: "keep" } };
   return replaceAfterMs === 0 ? {} : { OnDisconnect: { Action: "replace", ReplaceAfter: replaceAfterMs * NS_PER_MS } };

@@ -1,5 +1,5 @@
-// Several files as one model, in each dialect's order of work. `docker stack` settles the variables of services in each file and then
-// merges; Compose follows `include` and `extends`, merges, and settles them last.
+// Combines several files into one model, in the order that each dialect uses. `docker stack` resolves service
+// environments in each file and then merges. Compose follows `include` and `extends`, merges, and resolves them last.
 
 import { dirname, join } from "node:path";
 import { ORIGIN, mapNamed, placeOf, refusal } from "../place.ts";
@@ -15,14 +15,17 @@ import type { Source, Sources } from "./sources.ts";
 export interface Combining {
   readonly sources: Sources;
   readonly reading: Reading;
-  /** "*": all. */
+  /** "*" enables all profiles. */
   readonly profiles: readonly string[];
-  /** Paths of the files that include these. */
+  /** The paths of the files that include these. */
   readonly above: readonly string[];
 }
 
 const INCLUDE_DEPTH_MAX = 32;
-/** An include counts as so many values, so that files which include each other twice over come to an end. */
+/**
+ * Each include is charged as this many values, which stops files that include each other an exponential number of
+ * times.
+ */
 const INCLUDE_VALUES = 500;
 
 export function combineForStack(files: readonly Source[], { sources, reading }: Combining): Model {
@@ -30,7 +33,7 @@ export function combineForStack(files: readonly Source[], { sources, reading }: 
     .flatMap((file) => sources.roots(file, reading))
     .map((root): Model => ({ version: LATEST_VERSION, ...settleEnvironments(readModel(root), reading) }));
   return models.reduce((base, over) => {
-    if (base.version !== over.version) throw refusal(placeOf(over, "version"), "the versions of the files differ");
+    if (base.version !== over.version) throw refusal(placeOf(over, "version"), "the files have different versions");
     return mergeModels({ base, over }, "stack");
   });
 }
@@ -47,7 +50,7 @@ export function combineForCompose(files: readonly Source[], how: Combining): Mod
   const model = models.reduce((base, over) => mergeModels({ base, over }, "compose"));
   const isOn = ({ profiles: own = [] }: Service): boolean =>
     own.length === 0 || [...own, "*"].some((profile) => profiles.includes(profile));
-  // Env files of the other services need not be there. A file that includes them may still switch them on.
+  // The env files of disabled services need not exist. An including file may still enable those services.
   const on = settleEnvironments(
     { ...model, services: mapNamed(model.services, (each) => (isOn(each) ? each : undefined)) },
     reading,
@@ -55,19 +58,19 @@ export function combineForCompose(files: readonly Source[], how: Combining): Mod
   return how.above.length === 0 ? on : { ...on, services: { ...model.services, ...on.services } };
 }
 
-/** A project of its own, with its own folder and its own .env. */
+/** An included file is a separate project, with its own directory and its own .env. */
 function included(entry: Include, how: Combining): Model {
   const { reading, above, sources } = how;
   const from = placeOf(entry);
   if (entry.path?.some((path) => /^(\w+:\/\/|git@)/.test(path)) === true)
-    throw refusal(from, "include takes files of this machine only: fetch the file, and name its path");
+    throw refusal(from, "include supports only local files: download the file and use its path");
   const paths = (entry.path ?? []).map((path) => absolutePath(path, reading));
   if (paths[0] === undefined) throw refusal(from, "include: path is required");
   const again = paths.find((path) => above.includes(path));
   if (again !== undefined)
     throw refusal(
       from,
-      `include goes in a circle: ${[...above, again].map((path) => sources.nameOf(path)).join(" -> ")}`,
+      `include cycle detected: ${[...above, again].map((path) => sources.nameOf(path)).join(" -> ")}`,
     );
   if (above.length > INCLUDE_DEPTH_MAX) throw refusal(from, `includes are nested more than ${INCLUDE_DEPTH_MAX} deep`);
   reading.spend(from, INCLUDE_VALUES);

@@ -1,5 +1,5 @@
-// The variables of services, from their env files, their `environment` and the shell; and those of a project, from .env files.
-// The syntax of such files is in text/env-file.ts.
+// Resolves the environment of services (from env files, `environment` and the shell) and of a project (from .env
+// files). text/env-file.ts parses the files.
 
 import { isSwarmError } from "../../../proto/base/errors.ts";
 import { mapNamed, own, placeOf, within } from "../place.ts";
@@ -7,7 +7,10 @@ import { CHARACTERS_PER_VALUE, type Reading, type Variables } from "../reading.t
 import { dotEnvEntries, rawEntries } from "../text/env-file.ts";
 import type { EnvFile, Model, Service } from "../types.ts";
 
-/** The variables for interpolation: what is set already wins over the files, a later file over an earlier one. */
+/**
+ * The variables for interpolation. Variables that are already set override the files, and later files override earlier
+ * ones.
+ */
 export function withEnvFiles(files: readonly EnvFile[], reading: Reading): Variables {
   return { ...entriesOf(files, { ...reading, dialect: "compose" }), ...reading.env };
 }

@@ -1,5 +1,5 @@
-// `extends`: a service over another one, of its own file or of another. Only that service is read of the other file, and its paths begin
-// at that file's folder.
+// Resolves `extends`, which merges a service over another one from the same or a different file. Only that service is
+// read from the other file, and its paths are relative to that file's directory.
 
 import { dirname } from "node:path";
 import { mapNamed, placeOf, refusal } from "../place.ts";
@@ -11,7 +11,7 @@ import { mergeServices } from "./merge.ts";
 import type { Sources } from "./sources.ts";
 
 interface Home {
-  /** Of the file that the service stands in. */
+  /** The file that defines the service. */
   readonly path: string;
   readonly reading: Reading;
   readonly sources: Sources;
@@ -32,8 +32,8 @@ function extended({ extends: link, ...service }: Service, home: Home, chain: rea
   const path = link.file === undefined ? home.path : absolutePath(link.file, home.reading);
   const reading = link.file === undefined ? home.reading : { ...home.reading, folder: dirname(path) };
   const step = `${link.service} in ${sources.nameOf(path)}`;
-  if (chain.includes(step)) throw refusal(from, `extends goes in a circle: ${[...chain, step].join(" -> ")}`);
-  if (chain.length > CHAIN_MAX) throw refusal(from, `extends leads through more than ${CHAIN_MAX} services`);
+  if (chain.includes(step)) throw refusal(from, `extends cycle detected: ${[...chain, step].join(" -> ")}`);
+  if (chain.length > CHAIN_MAX) throw refusal(from, `extends chain is longer than ${CHAIN_MAX} services`);
   for (const root of sources.roots({ path, from }, reading)) {
     const found = member(member(root, "services"), link.service);
     if (found === undefined) continue;

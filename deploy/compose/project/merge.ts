@@ -1,5 +1,5 @@
-// A later file over an earlier one, and a service over the one that it extends. Mappings are merged, lists appended and other values
-// replaced; the tables have the exceptions of each dialect, by path.
+// Merges a later file over an earlier one, and a service over the one that it extends. Mappings are merged, lists are
+// appended and other values are replaced. The tables list each dialect's exceptions by path.
 
 import { type Named, ORIGIN, isMapping, own, sortedBy } from "../place.ts";
 import type { Dialect } from "../reading.ts";
@@ -7,12 +7,12 @@ import type { Model, Port, Service, ServiceMount } from "../types.ts";
 
 interface Pair<T = unknown> {
   readonly base: T;
-  /** Undefined where the later one does not have the key. */
+  /** Undefined if the later file does not have the key. */
   readonly over: T | undefined;
 }
 
 interface Where {
-  /** With * for the user's names: "services.*.ports". */
+  /** User-chosen names appear as *: "services.*.ports". */
   readonly path: string;
   readonly dialect: Dialect;
 }
@@ -24,7 +24,7 @@ function replaced({ base, over = base }: Pair, { dialect }: Where): unknown {
   return dialect === "stack" && Array.isArray(over) && over.length === 0 ? base : over;
 }
 
-/** As `docker stack`: sorted. Unlike there, entries of one file never displace each other. */
+/** Sorts the result, like `docker stack`. Unlike there, entries of the same file never replace each other. */
 function sorted<T>(order: (item: T) => string | number, key = order): Rule {
   return ({ base, over = [] }: Pair<readonly T[]>) => {
     const taken = new Set(over.map(key));
@@ -32,7 +32,7 @@ function sorted<T>(order: (item: T) => string | number, key = order): Rule {
   };
 }
 
-/** As Compose: an entry takes the place of the one with its key. */
+/** An entry replaces the one with the same key at its position, as in Compose. */
 function inPlace<T>(key: (item: T) => unknown): (pair: Pair<readonly T[]>) => readonly T[] {
   return ({ base, over = [] }) => [...new Map([...base, ...over].map((item) => [key(item), item])).values()];
 }

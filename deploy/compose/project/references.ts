@@ -1,5 +1,5 @@
-// What services refer to at the top of the file. Compose checks that when it reads, and forgets what nobody uses; `docker stack` checks
-// it only when it deploys.
+// Checks the references of services to top-level networks, volumes, secrets and configs. Compose checks them on load
+// and drops unused resources. `docker stack` checks them only on deploy.
 
 import { type Named, type Place, mapNamed, own, placeOf, refusal } from "../place.ts";
 import { dependenciesOf, networksOf } from "../schema/model.ts";
@@ -30,12 +30,12 @@ function referencesOf(service: Service): readonly Reference[] {
   ];
 }
 
-/** Throws InvalidArgument for the first thing that is used and not declared. */
+/** Throws InvalidArgument for the first resource that is used but not declared. */
 export function checkReferences(model: Model): void {
   for (const [name, service] of Object.entries(model.services ?? {}))
     for (const { kind, key, at } of referencesOf(service)) {
       if (own<unknown>(model[`${kind}s`], key) !== undefined || (kind === "network" && key === "default")) continue;
-      const orPath = kind === "volume" ? ", or begin a path with ./" : "";
+      const orPath = kind === "volume" ? ", or start the path with ./" : "";
       throw refusal(
         at,
         `service ${name}: undefined ${kind} "${key}": declare it under the top-level ${kind}s${orPath}`,
@@ -43,25 +43,25 @@ export function checkReferences(model: Model): void {
     }
 }
 
-/** What Compose asks of a whole project. Throws InvalidArgument. */
+/** The checks that Compose runs on a complete project. Throws InvalidArgument. */
 export function checkProject(model: Model): void {
   for (const [name, service] of Object.entries(model.services ?? {})) {
     if ((service.image ?? "") === "" && service.build === undefined && service.provider === undefined)
       throw refusal(placeOf(service), `service ${name} has neither an image nor a build context specified`);
     if ((service.network_mode ?? "") !== "" && Object.keys(service.networks ?? {}).length > 0)
-      throw refusal(placeOf(service, "network_mode"), `service ${name} has both network_mode and networks: keep one`);
+      throw refusal(placeOf(service, "network_mode"), `service ${name} has both network_mode and networks: remove one`);
     const dependencies = dependenciesOf(service);
     for (const [other, { required }] of Object.entries(dependencies))
       if (required !== false && own(model.services, other) === undefined)
         throw refusal(
           placeOf(dependencies, other),
-          `service ${name} depends on undefined service "${other}": declare it, or switch it on with --profile`,
+          `service ${name} depends on undefined service "${other}": declare it, or enable it with --profile`,
         );
   }
   checkReferences(model);
 }
 
-/** What is external and has no name gets its key for one. */
+/** An external resource without a name is named after its key. */
 export function settleResources(model: Model, { keepsUnused }: { readonly keepsUnused: boolean }): Model {
   const used = new Set(
     Object.values(model.services ?? {})

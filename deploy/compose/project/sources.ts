@@ -1,5 +1,5 @@
-// The compose files of a project as documents. Each is read and parsed once, however often it is included or extended, and in whichever
-// dialect.
+// Caches the Compose files of a project as YAML documents. Each file is read and parsed once, however often it is
+// included or extended, and in either dialect.
 
 import { relative } from "node:path";
 import { type Place, refusal, within } from "../place.ts";
@@ -10,7 +10,7 @@ import { type YamlDocument, documentsOf } from "../text/tree.ts";
 export interface Source {
   /** Absolute, or "-". */
   readonly path: string;
-  /** Where another file names it. */
+  /** The location of the reference, if another file refers to this one. */
   readonly from?: Place | undefined;
 }
 
@@ -24,14 +24,14 @@ export class Sources {
     this.#cwd = cwd;
   }
 
-  /** For messages. */
+  /** The path as shown in messages. */
   nameOf(path: string): string {
     if (path === "-") return "stdin";
     const near = relative(this.#cwd, path);
     return near.startsWith("../") ? path : near;
   }
 
-  /** One at least. `docker stack` reads the first document alone. */
+  /** Returns at least one document. `docker stack` reads only the first. */
   roots(source: Source, reading: Reading): readonly Field[] {
     const all = this.#parsed(source);
     const [first, second] = all;
@@ -41,7 +41,7 @@ export class Sources {
         "top-level object must be a mapping: the file is empty",
       );
     const isCut = reading.dialect === "stack" && second !== undefined;
-    if (isCut) reading.doubts.add(second.at, "what follows --- is ignored: make it a file of its own");
+    if (isCut) reading.doubts.add(second.at, "documents after --- are ignored: move them to separate files");
     return (isCut ? [first] : all).map((document) => ({ node: document.root(), path: [], reading }));
   }
 

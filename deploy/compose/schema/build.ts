@@ -1,4 +1,4 @@
-// The `build` of a service, read into its long form.
+// Reads a service's `build` into its long form.
 
 import { mapNamed } from "../place.ts";
 import { type Reading, absolutePath } from "../reading.ts";
@@ -7,12 +7,12 @@ import { type Field, type Reader, fields, list, named, skippedByStack } from "./
 import { fileReference, hosts, shortFor, ulimit } from "./service-forms.ts";
 import { anything, flag, labels, size, text, texts, variables, word } from "./values.ts";
 
-/** Compose makes a path absolute, for each included file has a folder of its own. */
+/** Compose makes paths absolute, because each included file has its own directory. */
 function place(written: string, reading: Reading): string {
   return reading.dialect === "stack" || written.includes(":") ? written : absolutePath(written, reading);
 }
 
-/** "ID" or "ID=PATH" each. */
+/** Each item is "ID" or "ID=PATH". */
 function ssh(field: Field): readonly string[] {
   return Object.entries(labels(field)).map(([id, path]) =>
     path === "" ? id : `${id}=${absolutePath(path, field.reading)}`,

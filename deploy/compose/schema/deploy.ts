@@ -1,5 +1,5 @@
-// The keys of a service's `deploy`, in the order in which they are printed.
-// Words such as the mode are checked when a stack is made of them, as Docker does.
+// The keys of a service's `deploy`, in printing order. Values such as the mode are checked later, when the stack is
+// built, as in Docker.
 
 import type { Deploy } from "../types.ts";
 import { type Reader, composeOnly, fields, list, wrong } from "./field.ts";
@@ -37,6 +37,6 @@ export const deploy: Reader<Deploy> = fields({
   }),
   endpoint_mode: text,
   "x-tsswarm": (field): never => {
-    throw wrong(field, "must be a key of the service itself, beside deploy");
+    throw wrong(field, "must be a key of the service itself, next to deploy");
   },
 });

@@ -1,5 +1,5 @@
-// The pieces that the format is described with. A reader checks one node of the tree and gives its value in the long form.
-// Errors have Docker's words, after the file and the line.
+// The building blocks of the schema. A reader checks one node of the tree and returns its value in the long form.
+// Errors use Docker's wording, prefixed with the file and the line.
 
 import type { SwarmError } from "../../../proto/base/errors.ts";
 import { type Named, ORIGIN, type Origin, type Place, type Placed, own, refusal } from "../place.ts";
@@ -9,7 +9,7 @@ import type { Said } from "../types.ts";
 
 export interface Field {
   readonly node: Node;
-  /** Keys and indexes from the top of the file. */
+  /** The keys and indexes from the root of the file. */
   readonly path: readonly string[];
   readonly reading: Reading;
 }
@@ -26,9 +26,12 @@ export function wrong(field: Field, words: string): SwarmError {
   return refusal(field.node.at, `${pathOf(field)} ${words}`);
 }
 
-/** Says that `docker stack` refuses this. Nobody sees the error: the files are then read by the rules of Compose. */
+/**
+ * Rejects input that `docker stack` does not accept. Users never see this error: the files are read again in the
+ * Compose dialect.
+ */
 export function needCompose(field: Field): void {
-  if (field.reading.dialect === "stack") throw wrong(field, "is of today's Compose format");
+  if (field.reading.dialect === "stack") throw wrong(field, "requires the Compose dialect");
 }
 
 export function composeOnly<T>(read: Reader<T>): Reader<T> {
@@ -38,7 +41,7 @@ export function composeOnly<T>(read: Reader<T>): Reader<T> {
   };
 }
 
-/** For keys that `docker stack` passes over, and Compose reads. */
+/** For keys that `docker stack` ignores and Compose reads. */
 export function skippedByStack<T>(read: Reader<T>): Reader<T | undefined> {
   return (field) => (field.reading.dialect === "stack" ? undefined : read(field));
 }
@@ -53,7 +56,7 @@ function child({ path, reading }: Field, key: string, node: Node): Field {
   return { node, path: [...path, key], reading };
 }
 
-/** The value of one key, unread; undefined where there is none. */
+/** The raw value of one key, or undefined if it is absent. */
 export function member(field: Field | undefined, key: string): Field | undefined {
   const node = field?.node.kind === "mapping" ? field.node.entries.get(key) : undefined;
   return field === undefined || node === undefined ? undefined : child(field, key, node);
@@ -71,7 +74,7 @@ export function oneOrList<T>(read: Reader<T>): Reader<readonly T[]> {
   return (field) => (field.node.kind === "list" ? list(read)(field) : [read(field)]);
 }
 
-/** A mapping whose keys are the user's. */
+/** A mapping with user-chosen keys. */
 export function named<T>(read: (field: Field, key: string) => T | undefined): Reader<Named<T>> {
   return (field) => {
     if (field.node.kind !== "mapping") throw wrong(field, "must be a mapping");
@@ -87,18 +90,18 @@ export function named<T>(read: (field: Field, key: string) => T | undefined): Re
   };
 }
 
-/** Services, networks and the like, by their names. */
+/** A mapping of services, networks or other objects by name. */
 export function objects<T>(read: Reader<T>): Reader<Named<T>> {
   return named((entry, name) => {
     if (/^[\w.-]+$/.test(name)) return read(entry);
-    throw additional(entry, ": a name has only letters, digits, '.', '_' and '-'");
+    throw additional(entry, ": a name may contain only letters, digits, '.', '_' and '-'");
   });
 }
 
 type Shape = Readonly<Record<string, Reader<unknown>>>;
 type Fields<S extends Shape> = Said<{ [K in keyof S]: ReturnType<S[K]> }>;
 
-/** Refuses a key that the format does not have, unless it begins with "x-". */
+/** Rejects an unknown key, unless it starts with "x-". */
 export function extension<T>(read: Reader<T>): Reader<T> {
   return (field) => {
     if (field.path.at(-1)?.startsWith("x-") !== true) throw additional(field);
@@ -106,7 +109,7 @@ export function extension<T>(read: Reader<T>): Reader<T> {
   };
 }
 
-/** A mapping with the keys of `shape`, in its order; `other` reads the rest. */
+/** A mapping with the keys of `shape`, in that order. `other` reads any other key. */
 export function fields<S extends Shape>(shape: S, other: Reader<unknown> = extension(needCompose)): Reader<Fields<S>> {
   const read = named((entry, key) => (own(shape, key) ?? other)(entry));
   const order = Object.keys(shape);
@@ -117,7 +120,7 @@ export function fields<S extends Shape>(shape: S, other: Reader<unknown> = exten
   };
 }
 
-/** Gives the long form of something the place of its short one. */
+/** Attaches the location of a short form to its long form. */
 export function placed<T extends object>(field: Field, value: T, keys: Origin["keys"] = new Map()): T & Placed {
   return { ...value, [ORIGIN]: { at: field.node.at, keys, kind: "fields" } };
 }

@@ -1,5 +1,4 @@
-// The top of a compose file, read into the model.
-// Other files, and what they add, are for project/.
+// Reads the top level of a Compose file into the model. Includes and merging are handled in project/.
 
 import { type Named, isMapping, refusal } from "../place.ts";
 import type { Dependency, Model, Service } from "../types.ts";
@@ -34,12 +33,12 @@ export function readModel(field: Field): Model {
   return model;
 }
 
-/** In either dialect. */
+/** Normalizes `depends_on` of either dialect to a mapping. */
 export function dependenciesOf({ depends_on: written = [] }: Service): Named<Dependency> {
   return isMapping(written) ? written : Object.fromEntries(written.map((name) => [name, {}]));
 }
 
-/** Keys of the networks that a service is on. */
+/** The keys of the networks that a service is attached to. */
 export function networksOf({ networks = {} }: Service): readonly string[] {
   const keys = Object.keys(networks);
   return keys.length === 0 ? ["default"] : keys;

@@ -1,5 +1,5 @@
-// A service's `volumes`: the short form "[SOURCE:]TARGET[:OPTIONS]" and the long one, which the model has.
-// Sources of binds become absolute here, where the file's folder is known.
+// Reads a service's `volumes`, converting the short form "[SOURCE:]TARGET[:OPTIONS]" to the long form. Bind sources are
+// made absolute here, where the file's directory is known.
 
 import { absolutePath } from "../reading.ts";
 import type { ServiceMount } from "../types.ts";
@@ -27,7 +27,7 @@ const longMount = fields({
 });
 
 const WINDOWS_PATH = /^([a-z]:[\\/]|\\\\[^.\\])/i;
-/** A letter and a colon begin a path of Windows. */
+/** A letter followed by a colon starts a Windows path. */
 const SECTION = /((?:\p{L}:)?[^:]*)(?::|$)/guy;
 
 export function mount(field: Field): ServiceMount {
@@ -40,7 +40,7 @@ export function mount(field: Field): ServiceMount {
 
 function required(field: Field): Field {
   if (field.node.kind === "mapping" && field.node.entries.has("type")) return field;
-  throw wrong(field, "type is required; the short form is SOURCE:TARGET, without a blank after the colon");
+  throw wrong(field, "type is required; the short form is SOURCE:TARGET, without a space after the colon");
 }
 
 function shortMount(field: Field): ServiceMount {
@@ -69,7 +69,7 @@ function shortMount(field: Field): ServiceMount {
 }
 
 function sectionsOf(written: string): readonly string[] {
-  // "d:/data" and "d:/data:ro" name the volume d: as a drive it would leave no target.
+  // In "d:/data" and "d:/data:ro", d is a volume name, because reading it as a drive letter would leave no target.
   if (/^[a-z]:\/[^:]*(:[a-z,]+)?$/i.test(written)) return written.split(":");
   return [...written.matchAll(SECTION)].slice(0, -1).map(([, section = ""]) => section);
 }

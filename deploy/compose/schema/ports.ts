@@ -1,5 +1,5 @@
-// A service's `ports`: the short form "[ADDRESS:][PUBLISHED:]TARGET[/PROTOCOL]" with its ranges, and the long one, which the model has.
-// Whether a port can be published is not asked here.
+// Reads a service's `ports`, converting the short form "[ADDRESS:][PUBLISHED:]TARGET[/PROTOCOL]" and its ranges to the
+// long form. It does not check whether a port can be published.
 
 import { isIP } from "node:net";
 import { expandPortRange } from "../../../proto/parse/port-range.ts";
@@ -26,7 +26,7 @@ export function ports(field: Field): readonly Port[] {
   return items.map((port) => ({ mode: "ingress", ...port, protocol: port.protocol ?? "tcp" }));
 }
 
-/** A number; of Compose also a range, any one port of which will do. */
+/** A number. Compose also accepts a range, meaning any one port in it. */
 function published(field: Field): number | string {
   const value = field.node.kind === "string" ? text(field) : "0";
   if (value !== "" && !/^\d+-\d+$/.test(value)) return count(field);
@@ -38,13 +38,14 @@ function shortPorts(field: Field): readonly Port[] {
   const written = word(field);
   const bad = (why: string): Error => wrong(field, `Does not match format 'ports': "${written.slice(0, 80)}": ${why}`);
   const [, bracketed = "", outer = "", inner, suffix = ""] = (written.length > 200 ? null : SHORT.exec(written)) ?? [];
-  if (inner === undefined) throw bad("write [PUBLISHED:]TARGET[/PROTOCOL], such as 8080:80 or 53:53/udp");
+  if (inner === undefined) throw bad("use [PUBLISHED:]TARGET[/PROTOCOL], such as 8080:80 or 53:53/udp");
   const address = bracketed.replace(/^\[(.*)\]$/, "$1");
-  if (address !== "" && isIP(address) === 0) throw bad(`${address} is no IP address`);
+  if (address !== "" && isIP(address) === 0) throw bad(`invalid IP address "${address}"`);
   const targets = expandPortRange(inner);
   const outers = outer === "" ? targets.map(() => 0) : expandPortRange(outer);
-  if (targets.length === 0 || outers.length === 0) throw bad("ports go up to 65535, and a range from low to high");
-  if (targets.length > 1 && targets.length !== outers.length) throw bad("the two ranges must be of the same length");
+  if (targets.length === 0 || outers.length === 0)
+    throw bad("ports must be at most 65535, and ranges must be ascending");
+  if (targets.length > 1 && targets.length !== outers.length) throw bad("the two ranges must have the same length");
   field.reading.spend(field.node.at, outers.length * 2);
   const protocol = suffix === "" ? "tcp" : suffix.toLowerCase();
   const port = (from: number | string, index: number): Port =>
@@ -60,7 +61,7 @@ function shortPorts(field: Field): readonly Port[] {
   if (!isCompose && namesAddress({ host_ip: address }))
     field.reading.warnings.add(
       field.node.at,
-      `the IP address in ${written} cannot be kept: services listen on all addresses`,
+      `the IP address in ${written} is not supported: services listen on all addresses`,
     );
   return sortedBy(outers.map(port), ({ target }) => String(target));
 }

@@ -1,5 +1,5 @@
-// The networks, volumes, secrets and configs at the top of a file, and what they share: being external, under a name of their own.
-// Contents of files are not read here.
+// Reads the top-level networks, volumes, secrets and configs, including their common `external` and `name` keys. File
+// contents are not read here.
 
 import { mapNamed } from "../place.ts";
 import { absolutePath } from "../reading.ts";
@@ -14,7 +14,7 @@ function external(field: Field): boolean {
   return field.node.kind === "mapping" || flag(field);
 }
 
-/** Gives what is external its name. */
+/** Resolves the name of an external resource. */
 function resource<T extends Resource>(read: Reader<T>): Reader<T> {
   return (field) => {
     const found = read(field);
@@ -30,7 +30,7 @@ function externalName(field: Field, { name = "" }: Resource): string {
   return old;
 }
 
-/** It may be empty, and `docker stack` keeps its x- keys only when it is external. */
+/** The definition may be empty. `docker stack` keeps its x- keys only if it is external. */
 function networkOrVolume(read: Reader<Network>): Reader<Network> {
   return (field) => {
     const found: Network = field.node.kind === "null" ? placed(field, {}) : resource(read)(field);

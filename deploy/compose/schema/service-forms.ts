@@ -1,5 +1,4 @@
-// The keys of a service that can be written in several forms, each read into the long one.
-// Ports and mounts have files of their own.
+// Reads the service keys that have several forms into their long form. Ports and mounts have their own files.
 
 import { resolve } from "node:path";
 import { splitWords } from "../../../proto/parse/words.ts";
@@ -22,7 +21,7 @@ import {
 } from "./field.ts";
 import { fileMode, flag, integer, listed, number, oneOf, options, passedOver, text, texts } from "./values.ts";
 
-/** A mapping, or a text that stands for one of its keys. */
+/** Reads a mapping, or a string that is short for `{ key: string }`. */
 export function shortFor<T>(key: string, read: Reader<T>): Reader<T> {
   return (field) => {
     const { node } = field;
@@ -37,7 +36,10 @@ export function command(field: Field): readonly string[] | null {
   if (field.node.kind === "null") return composeOnly(() => null)(field);
   const line = text(field);
   if (line.includes("\u00A0"))
-    field.reading.warnings.add(field.node.at, "the command has a no-break space, which parts no words");
+    field.reading.warnings.add(
+      field.node.at,
+      "the command contains a no-break space, which does not separate arguments",
+    );
   return within(field.node.at, pathOf(field), () => splitWords(line, field.reading.dialect));
 }
 
@@ -45,12 +47,12 @@ export function healthTest(field: Field): readonly string[] {
   return field.node.kind === "list" ? list(text)(field) : ["CMD-SHELL", text(field)];
 }
 
-/** "NAME:ADDRESS" each. */
+/** Each item is "NAME:ADDRESS". */
 export function hosts(field: Field): readonly string[] {
   const entry = (written: string): readonly string[] => {
     const at = written.indexOf(written.includes("=") ? "=" : ":");
     if (at >= 0) return [`${written.slice(0, at)}:${written.slice(at + 1).replace(/^\[(.+)\]$/, "$1")}`];
-    field.reading.doubts.add(field.node.at, `extra host "${written}" is ignored: write NAME:ADDRESS`);
+    field.reading.doubts.add(field.node.at, `extra host "${written}" is ignored: use NAME:ADDRESS`);
     return [];
   };
   if (field.node.kind === "list") return texts(field).flatMap(entry);

@@ -1,5 +1,5 @@
-// The keys of a service, in the order in which they are printed: those of `docker stack`, then those that only Compose has.
-// A new key also needs a row in the field table (proto/fields), a use in stack/, or a line in stack/unsupported.ts.
+// The keys of a service, in printing order: those of `docker stack`, then those that only Compose has. A new key also
+// needs a row in the field table (proto/fields), a use in stack/, or a line in stack/unsupported.ts.
 
 import type { Service } from "../types.ts";
 import { build } from "./build.ts";
@@ -36,7 +36,7 @@ import {
 } from "./values.ts";
 import { xTsswarm } from "./x-tsswarm.ts";
 
-/** What no service here can have, so that its form does not matter. */
+/** For settings that tsswarm does not support, so their form is not checked. */
 const unread = composeOnly(anything);
 
 const KEYS = {

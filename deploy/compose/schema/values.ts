@@ -1,5 +1,5 @@
-// Readers of single values and of simple collections. Variables are filled in here, as a text is read, so keys never have any.
-// What only today's Compose takes ("3" for a number, true for a label) is marked so.
+// Readers for scalars and simple collections. Variables are interpolated here, when a string value is read, so keys are
+// never interpolated. Forms that only Compose accepts ("3" for a number, true for a label) call `needCompose`.
 
 import { durationNs, parseBytes } from "../../../proto/base/units.ts";
 import { type Named, ORIGIN, mapNamed, own, within } from "../place.ts";
@@ -23,12 +23,12 @@ function filledIn(field: Field, written: string): string {
     interpolate(written, {
       dialect,
       lookUp: (name) => own(env, name),
-      missing: (name) => doubts.add(field.node.at, `variable ${name} is not set, and is taken as empty`),
+      missing: (name) => doubts.add(field.node.at, `variable ${name} is not set, defaulting to an empty string`),
     }),
   );
 }
 
-/** A text or a number, as a text. */
+/** Reads a string or a number as a string. */
 export function word(field: Field): string {
   const { node, reading } = field;
   if (node.kind !== "number" && node.kind !== "date") return text(field);
@@ -37,14 +37,14 @@ export function word(field: Field): string {
   return node.text;
 }
 
-/** A number that `docker stack` wants in quotes. */
+/** A number that `docker stack` accepts only in quotes. */
 export function quantity(field: Field): string {
   if (field.node.kind !== "number") return text(field);
   needCompose(field);
   return field.node.text;
 }
 
-/** The text of a number or a boolean. `docker stack` takes a string for one only when a variable is in it. */
+/** The source text of a number or a boolean. `docker stack` accepts a string for one only if it contains a variable. */
 function spelled(field: Field): string {
   const { node } = field;
   if (node.kind !== "string") return "text" in node ? node.text : "";
@@ -81,7 +81,7 @@ export function count(field: Field): number {
   return value;
 }
 
-/** Permission bits. In a string they are octal to Compose, and decimal to `docker stack`. */
+/** Permission bits. In a string, Compose reads them as octal and `docker stack` as decimal. */
 export function fileMode(field: Field): number {
   if (field.node.kind !== "string" || field.reading.dialect === "stack") return count(field);
   const value = text(field);
@@ -92,12 +92,12 @@ export function fileMode(field: Field): number {
 export function duration(field: Field): string {
   const value = field.node.kind === "number" ? "" : text(field);
   const ns = durationNs(value, "compose");
-  if (ns === undefined) throw wrong(field, "Does not match format 'duration': write it as 10s, 1m30s or 500ms");
+  if (ns === undefined) throw wrong(field, "Does not match format 'duration': use a value such as 10s, 1m30s or 500ms");
   if (/[dw]/.test(value)) needCompose(field);
   return printNs(ns);
 }
 
-/** A size, as the number of its bytes in a text. */
+/** Reads a size and returns its number of bytes as a string. */
 export function size(read: Reader<string>): Reader<string> {
   return (field) => {
     const value = read(field);
@@ -116,7 +116,7 @@ export function oneOf<const T extends string>(...choices: readonly T[]): Reader<
   };
 }
 
-/** `docker stack` refuses a list that has something twice; Compose takes it once. */
+/** `docker stack` rejects duplicate items, and Compose removes them. */
 export function unique<T>(read: Reader<readonly T[]>): Reader<readonly T[]> {
   return (field) => {
     const all = read(field);
@@ -129,7 +129,7 @@ export function unique<T>(read: Reader<readonly T[]>): Reader<readonly T[]> {
 export const texts: Reader<readonly string[]> = unique(list(text));
 export const textOrTexts: Reader<readonly string[]> = unique(oneOrList(text));
 
-/** A list of texts that is the short form of a mapping. */
+/** Reads a list of strings that is the short form of a mapping. */
 export function listed<T>(field: Field, entryOf: (text: string) => readonly [string, T]): Named<T> {
   const items = list((item) => ({ at: item.node.at, entry: entryOf(text(item)) }))(field);
   if (new Set(items.map(({ entry }) => JSON.stringify(entry))).size < items.length) needCompose(field);
@@ -146,7 +146,7 @@ const variablesByName = named((field): string | null => {
   return node.text;
 });
 
-/** A mapping, or a list of KEY=VALUE. Null: a key without a value. */
+/** Reads a mapping or a list of KEY=VALUE. A key without a value is null. */
 export function variables(field: Field): Named<string | null> {
   if (field.node.kind !== "list") return variablesByName(field);
   return listed(field, (entry) => {
@@ -161,7 +161,7 @@ export function labels(field: Field): Named<string> {
 
 export const options: Reader<Named<string>> = named(word);
 
-/** What is printed and never looked into. */
+/** For values that are only printed and never interpreted. */
 export function anything(field: Field): unknown {
   const { node } = field;
   switch (node.kind) {
@@ -182,9 +182,9 @@ export function anything(field: Field): unknown {
   }
 }
 
-/** For the other keys of a mapping in which `docker stack` passes over what it does not know. */
+/** For unknown keys in mappings where `docker stack` ignores them. */
 export function passedOver(field: Field): undefined {
   if (field.reading.dialect === "compose") extension(anything)(field);
-  else field.reading.doubts.add(field.node.at, `${field.path.at(-1) ?? ""} is ignored: there is no such key here`);
+  else field.reading.doubts.add(field.node.at, `${field.path.at(-1) ?? ""} is ignored: unknown key`);
   return undefined;
 }

@@ -1,15 +1,15 @@
-// The version line. It refuses nothing here, but `docker stack` refuses other versions than 3.x, and keys that are newer than the file's
-// version; such a file was written for Compose, and is read by its rules.
+// Handles the `version` key. No version is rejected. `docker stack` rejects versions other than 3.x and keys newer than
+// the file's version, so such a file was written for Compose and is read in that dialect.
 
 import type { Node } from "../text/tree.ts";
 import type { Model } from "../types.ts";
 import { type Field, needCompose } from "./field.ts";
 import { text } from "./values.ts";
 
-/** The newest that `docker stack` knows, and what a file without a version has. */
+/** The newest version that `docker stack` supports, and the default. */
 export const LATEST_VERSION = "3.13";
 
-/** By the minor version that brought them. * is any name or index, "x-" any extension. */
+/** Keys by the minor version that added them. * is any name or index, and "x-" is any extension. */
 const NEW_KEYS: Readonly<Record<number, readonly string[]>> = {
   1: ["secrets", "services.*.secrets"],
   2: [
@@ -47,7 +47,7 @@ export function version(field: Field): string {
   return written;
 }
 
-/** For the top of a file, and what was read of it. */
+/** Requires the Compose dialect if the file uses keys that are newer than its version. */
 export function checkAge(field: Field, model: Model): void {
   const minor = Number((model.version ?? LATEST_VERSION).slice("3.".length));
   const newer = Object.entries(NEW_KEYS).flatMap(([since, paths]) => (Number(since) > minor ? paths : []));
@@ -58,7 +58,7 @@ function has(node: Node, [step, ...rest]: readonly string[]): boolean {
   if (step === undefined) return true;
   if (node.kind === "list") return step === "*" && node.items.some((item) => has(item, rest));
   if (node.kind !== "mapping") return false;
-  // Adding x-pre-deploy or x-tsswarm changes nothing else of a file.
+  // Adding x-pre-deploy or x-tsswarm must not change the file's dialect.
   const fits = (key: string): boolean =>
     step === "x-" ? /^x-(?!(pre-deploy|tsswarm)$)/.test(key) : step === "*" || key === step;
   return [...node.entries].some(([key, value]) => fits(key) && has(value, rest));

@@ -65,8 +65,8 @@ function unknownKey(field: Field): void {
   }
   const underscored = key.replaceAll("-", "_");
   const fix = Object.hasOwn(KEYS, underscored)
-    ? `write ${underscored}`
-    : `the keys are ${Object.keys(KEYS).sort().join(", ")}`;
+    ? `did you mean ${underscored}?`
+    : `valid keys are ${Object.keys(KEYS).sort().join(", ")}`;
   throw wrong({ ...field, path: field.path.slice(0, -1) }, `Additional property ${key} is not allowed: ${fix}`);
 }
 

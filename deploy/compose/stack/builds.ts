@@ -1,4 +1,5 @@
-// The builds of a stack: one for each image that a service's `build` makes, after those that it takes as contexts.
+// Lists the builds of a stack: one per image that a service's `build` produces, ordered after the images that it uses
+// as contexts.
 
 import { type BuildJob, isRemoteContext } from "../../../proto/model/build-job.ts";
 import { mapNamed, own, placeOf, refusal, within } from "../place.ts";
@@ -10,15 +11,15 @@ import { type Scope, ignore, isSaid } from "./scope.ts";
 
 export interface ServiceBuild {
   readonly service: string;
-  /** As the service's spec has it. */
+  /** The image name as it appears in the service's spec. */
   readonly image: string;
   readonly job: BuildJob;
 }
 
 const OF_SERVICE = "service:";
-const NO_ATTESTATIONS = "images get no attestations";
+const NO_ATTESTATIONS = "attestations are not supported";
 
-/** With nothing left to build. An image without a name gets the one that Compose gives. */
+/** The service without its `build` section. An unnamed image gets Compose's default name. */
 export function asBuilt(key: string, service: Service, { stack }: Scope): Service {
   if (service.build === undefined) return service;
   return {
@@ -28,11 +29,11 @@ export function asBuilt(key: string, service: Service, { stack }: Scope): Servic
   };
 }
 
-/** Throws SwarmError, which names the file and the line. */
+/** Throws SwarmError, naming the file and the line. */
 export function buildsOf(scope: Scope): readonly ServiceBuild[] {
   const { services = {} } = scope.model;
   const byImage = new Map<string, ServiceBuild>();
-  /** Undefined while those that it needs are looked at. */
+  /** The value is undefined while the service's dependencies are being visited. */
   const images = new Map<string, string | undefined>();
   const visit = (key: string): string | undefined => {
     const service = own(services, key);
@@ -51,7 +52,7 @@ export function buildsOf(scope: Scope): readonly ServiceBuild[] {
     else if (JSON.stringify(same.job) !== JSON.stringify(job))
       throw refusal(
         placeOf(service, "build"),
-        `services ${same.service} and ${key} build ${image} differently: give each an image of its own`,
+        `services ${same.service} and ${key} build ${image} differently: use a different image name for each`,
       );
     images.set(key, image);
     return image;
@@ -71,7 +72,7 @@ function contextsOf(
     if (image !== undefined) return `docker-image://${image}`;
     throw refusal(
       placeOf(build, "additional_contexts"),
-      `${written} must be a service with a build that does not need this one`,
+      `${written} must be a service with a build section that does not depend on this one`,
     );
   });
 }
@@ -80,7 +81,7 @@ function jobOf(build: Build, scope: Scope): Omit<BuildJob, "tags" | "contexts"> 
   const { reading } = scope;
   const { dockerfile = "", dockerfile_inline: dockerfileText } = build;
   if (dockerfile !== "" && dockerfileText !== undefined)
-    throw refusal(placeOf(build, "dockerfile"), "a build has both dockerfile and dockerfile_inline: keep one");
+    throw refusal(placeOf(build, "dockerfile"), "build has both dockerfile and dockerfile_inline: remove one");
   ignore(scope, build, { provenance: NO_ATTESTATIONS, sbom: NO_ATTESTATIONS });
   const context = located(build.context ?? ".", reading);
   return {

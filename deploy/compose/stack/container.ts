@@ -1,5 +1,5 @@
-// What a service says of its container, as a spec. Lists come out in the order that `docker stack deploy` gives them, so that going
-// from the one command to the other restarts nothing.
+// Converts a service to a container spec. Lists are ordered as by `docker stack deploy`, so that switching between the
+// two commands restarts no tasks.
 
 import { capabilityName } from "../../../proto/base/capabilities.ts";
 import { CONTAINER } from "../../../proto/fields/container.ts";
@@ -38,20 +38,20 @@ export function containerOf(key: string, service: Service, scope: Scope): Contai
   });
 }
 
-/** As the docker command sends it: "nginx:latest" for "docker.io/library/nginx". */
+/** The familiar form that the Docker CLI sends: "nginx:latest" for "docker.io/library/nginx". */
 export function imageOf(key: string, service: Service): string {
   const { image = "" } = service;
   return within(placeOf(service, "image"), `invalid image reference for service ${key}`, () => {
     if (image === "")
       throw refusal(
         undefined,
-        `no image specified${service.build === undefined ? "" : ": name one, or deploy with --build"}`,
+        `no image specified${service.build === undefined ? "" : ": set one, or deploy with --build"}`,
       );
     return familiarReference(parseImageReference(image));
   });
 }
 
-/** An empty entrypoint takes the image's away, so that the command is the program. `docker stack` knows that of [""] alone. */
+/** An empty entrypoint clears the image's, so the command runs directly. `docker stack` does this only for [""]. */
 function programOf(service: Service, { reading, notes }: Scope): Pick<ContainerSpec, "command" | "args"> {
   const { entrypoint } = service;
   const args = service.command ?? [];
@@ -61,12 +61,12 @@ function programOf(service: Service, { reading, notes }: Scope): Pick<ContainerS
   return { command: args, args: [] };
 }
 
-/** What is both added and dropped is added. */
+/** A capability that is both added and dropped is added. */
 function capabilitiesOf(service: Service): Pick<ContainerSpec, "capabilityAdd" | "capabilityDrop"> {
   const names = (key: "cap_add" | "cap_drop"): readonly string[] => {
     const all = (service[key] ?? []).map((written) => {
       const name = capabilityName(written.trim());
-      if (name === null) throw refusal(placeOf(service, key), `${key}: "${written}" is no capability of Linux`);
+      if (name === null) throw refusal(placeOf(service, key), `${key}: unknown capability "${written}"`);
       return name;
     });
     return all.includes("ALL") ? ["ALL"] : [...new Set(all)].sort().map((name) => `CAP_${name}`);

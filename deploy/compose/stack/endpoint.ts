@@ -1,5 +1,5 @@
-// A service's published ports as a spec. A port that the file keeps to one address is refused: Docker would open it to everybody,
-// with a warning.
+// Converts a service's ports to an endpoint spec. A port restricted to one address is rejected, whereas Docker would
+// warn and publish it on all addresses.
 
 import { ENDPOINT } from "../../../proto/fields/service.ts";
 import {
@@ -19,7 +19,7 @@ const PUBLISH_MODES = { ingress: PortConfig_PublishMode.INGRESS, host: PortConfi
 
 export function endpointOf(service: Service, scope: Scope): EndpointSpec {
   const { ports = [] } = service;
-  // "0.0.0.0:80:80" and "[::]:80:80" are one port here.
+  // "0.0.0.0:80:80" and "[::]:80:80" are the same port here.
   const once = new Map(ports.map((port) => portOf(port, scope)).map((port) => [JSON.stringify(port), port]));
   return messageOf(ENDPOINT, service, {
     ports: sortedBy([...once.values()], ({ publishedPort }) => publishedPort),
@@ -31,9 +31,10 @@ function portOf(port: Port, { notes }: Scope): PortConfig {
   if (namesAddress(port))
     throw refusal(
       placeOf(port),
-      `port ${target} cannot be published on ${port.host_ip ?? ""} alone: remove the address to open it on all addresses of the nodes, or the port to keep it inside`,
+      `port ${target} cannot be published only on ${port.host_ip ?? ""}: remove the address to publish it on all node addresses, or remove the port to keep it private`,
     );
-  if (typeof published === "string") notes.add(placeOf(port), `of the ports ${published} the first is published`);
+  if (typeof published === "string")
+    notes.add(placeOf(port), `only the first port of the range ${published} is published`);
   return make(PortConfig, {
     name: port.name,
     targetPort: target,

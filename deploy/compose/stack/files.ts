@@ -1,5 +1,5 @@
-// The secrets and configs of a stack with their contents, and the references of services to them.
-// Contents are taken byte for byte, and appear in no message.
+// Reads the secrets and configs of a stack, and the references of services to them. Contents are copied byte for byte
+// and never appear in messages.
 
 import { FileReference } from "../../../proto/gen/specs.ts";
 import { StackFile } from "../../../proto/gen/stacks.ts";
@@ -24,7 +24,7 @@ export function stackFiles(kind: Kind, scope: Scope): readonly StackFile[] {
   );
 }
 
-/** Such a secret stays on the machine that builds. */
+/** A secret that only builds use stays on the build host. */
 function isForBuildsAlone(key: string, { model }: Scope): boolean {
   const services = Object.values(model.services ?? {});
   const usesIt = ({ secrets = [] }: Pick<Service, "secrets"> = {}): boolean =>
@@ -36,9 +36,9 @@ export function contentOf(
   { file, environment, content, driver }: FileObject,
   { env, files, folder }: Reading,
 ): Uint8Array {
-  if (isSaid(driver)) throw refusal(undefined, "drivers are not supported: give a file, or make it external");
+  if (isSaid(driver)) throw refusal(undefined, "drivers are not supported: use a file, or make it external");
   if (file === folder || [file, environment, content].filter((each) => each !== undefined).length !== 1)
-    throw refusal(undefined, "it needs exactly one of file, environment, external and, for a config, content");
+    throw refusal(undefined, "exactly one of file, environment, external or (for a config) content is required");
   if (file !== undefined) return files.bytes(file);
   const text = environment === undefined ? content : own(env, environment);
   if (text === undefined) throw refusal(undefined, `the variable ${environment ?? ""} is not set`);

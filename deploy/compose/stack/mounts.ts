@@ -1,5 +1,5 @@
-// A service's `volumes` and `tmpfs` as mounts. A named volume is not made by the deploy: its driver options and labels travel in the
-// mount, and each node makes it when a task first needs it.
+// Converts a service's `volumes` and `tmpfs` to mounts. The deploy does not create named volumes: the mount carries the
+// driver options and labels, and each node creates the volume when a task first needs it.
 
 import { posix } from "node:path";
 import { parseBytes } from "../../../proto/base/units.ts";
@@ -10,14 +10,14 @@ import type { Service, ServiceMount } from "../types.ts";
 import { type Scope, choice, fullName, ignore, make, stackLabels } from "./scope.ts";
 
 const TYPES = { bind: Mount_Type.BIND, volume: Mount_Type.VOLUME, tmpfs: Mount_Type.TMPFS };
-/** Every tmpfs has these. */
+/** Options that every tmpfs has anyway. */
 const USUAL_TMPFS_OPTIONS: readonly string[] = ["", "rw", "noexec", "nosuid", "nodev"];
 
 export function mountsOf(service: Service, scope: Scope): readonly Mount[] {
   const mounts = (service.volumes ?? []).map((each) => mountOf(each, scope));
   const at = placeOf(service, "tmpfs");
   const inMemory = (service.tmpfs ?? []).map((each) => within(at, `tmpfs ${each}`, () => tmpfsOf(each, at, scope)));
-  // Files for Docker, which drops `tmpfs`, often say the same again under `volumes`.
+  // Docker ignores `tmpfs`, so files written for it often repeat the mount under `volumes`.
   const targets = new Set(mounts.map(({ target }) => target));
   return [...mounts, ...inMemory.filter(({ target }) => !targets.has(target))];
 }
@@ -27,9 +27,10 @@ function mountOf(mount: ServiceMount, scope: Scope): Mount {
   const type = choice(mount, "type", TYPES) ?? Mount_Type.VOLUME;
   const isBind = type === Mount_Type.BIND;
   for (const path of isBind ? [source, target] : [target])
-    if (!path.startsWith("/")) throw refusal(placeOf(mount), `invalid mount: "${path}" is no absolute path of Linux`);
-  ignore(scope, bind, { selinux: "files are not relabelled" });
-  if (bind.recursive === "writable") ignore(scope, bind, { recursive: "all below a read-only bind is read-only" });
+    if (!path.startsWith("/")) throw refusal(placeOf(mount), `invalid mount: "${path}" is not an absolute Linux path`);
+  ignore(scope, bind, { selinux: "SELinux relabeling is not supported" });
+  if (bind.recursive === "writable")
+    ignore(scope, bind, { recursive: "submounts of a read-only bind mount are always read-only" });
   return make(Mount, {
     type,
     source: isBind ? withoutDots(source) : source,
@@ -47,7 +48,7 @@ function mountOf(mount: ServiceMount, scope: Scope): Mount {
   });
 }
 
-/** For "${PWD}/../data". */
+/** Normalizes paths such as "${PWD}/../data". */
 function withoutDots(path: string): string {
   return path.includes("/..") ? posix.normalize(path) : path;
 }
@@ -59,7 +60,7 @@ function namedVolume({ source: key = "", volume }: ServiceMount, scope: Scope): 
   const { driver: volumeDriver = "", driver_opts: volumeOptions = {} } = declared;
   within(placeOf(declared, "driver"), `volume ${key}`, () => checkVolumeDriver(volumeDriver));
   within(placeOf(declared, "driver_opts"), `volume ${key}`, () => volumeMount(volumeOptions));
-  ignore(scope, declared, { "x-cluster-spec": "each node has its own volumes" });
+  ignore(scope, declared, { "x-cluster-spec": "volumes are local to each node" });
   return {
     source,
     volumeDriver,
@@ -68,7 +69,7 @@ function namedVolume({ source: key = "", volume }: ServiceMount, scope: Scope): 
   };
 }
 
-/** "/run:size=64m,mode=700" */
+/** Parses "/run:size=64m,mode=700". */
 function tmpfsOf(written: string, at: Place | undefined, { notes }: Scope): Mount {
   const [target, options = ""] = written.split(":");
   let mount = make(Mount, { type: Mount_Type.TMPFS, target });
@@ -78,7 +79,7 @@ function tmpfsOf(written: string, at: Place | undefined, { notes }: Scope): Moun
     else if (key === "mode" && /^[0-7]{1,5}$/.test(value)) mount = { ...mount, tmpfsMode: Number.parseInt(value, 8) };
     else if (key === "ro") mount = { ...mount, readOnly: true };
     else if (!USUAL_TMPFS_OPTIONS.includes(option))
-      notes.add(at, `tmpfs option ${option} is ignored: there are size, mode and ro`);
+      notes.add(at, `tmpfs option ${option} is ignored: supported options are size, mode and ro`);
   }
   return mount;
 }

@@ -1,5 +1,5 @@
-// The networks of a stack, and each service's places on them. As with Docker, only networks that a service uses are made, a service
-// without any is on "default", and its key in the file is its alias on each.
+// Converts a stack's networks and each service's attachments. As in Docker, only networks that a service uses are
+// created, a service without networks joins "default", and its key in the file is its alias on each network.
 
 import { NetworkAttachmentConfig, NetworkSpec } from "../../../proto/gen/specs.ts";
 import {
@@ -16,9 +16,9 @@ import { type Scope, fullName, ignore, isSaid, make, stackLabels } from "./scope
 
 const OPTIONS: readonly string[] = [MTU_OPTION, DATAPATH_OPTION, PARENT_OPTION];
 const PROTECTING = /^(encrypted|secure)=|\.enable_icc=(false|0)$|\.host_binding_ipv4=(?!0\.0\.0\.0$)/;
-const NO_SETTING = "a service's place on a network does not have this setting";
+const NO_SETTING = "service network attachments do not support this setting";
 
-/** Of the networks with these names in the cluster, those that are the stack's own. */
+/** The specs of the networks that the stack creates. `used` holds the full names of those that its services use. */
 export function networkSpecs(used: ReadonlySet<string>, scope: Scope): readonly NetworkSpec[] {
   const declared: Named<Network> = { default: {}, ...scope.model.networks };
   const byName = new Map(Object.entries(declared).map(([key, network]) => [fullName(scope, key, network), network]));
@@ -38,15 +38,15 @@ function networkSpec(name: string, network: Network, scope: Scope): NetworkSpec 
         at,
         `network ${name}: the option ${key} is not supported: remove it to run without that protection`,
       );
-    scope.notes.add(at, `network option ${key} is ignored: there are ${OPTIONS.join(", ")}`);
+    scope.notes.add(at, `network option ${key} is ignored: supported options are ${OPTIONS.join(", ")}`);
     return undefined;
   });
-  const byManagers = "the managers hand out addresses";
+  const byManagers = "the managers allocate addresses";
   if (ipam.driver !== "default") ignore(scope, ipam, { driver: byManagers });
   ignore(scope, ipam, { options: byManagers });
-  for (const each of ipam.config ?? []) ignore(scope, each, { aux_addresses: "keep them out with ip_range" });
+  for (const each of ipam.config ?? []) ignore(scope, each, { aux_addresses: "use ip_range to exclude them" });
   if (network.enable_ipv4 === false)
-    scope.notes.add(placeOf(network, "enable_ipv4"), "enable_ipv4 is ignored: every network has IPv4");
+    scope.notes.add(placeOf(network, "enable_ipv4"), "enable_ipv4 is ignored: IPv4 cannot be disabled");
   return make(NetworkSpec, {
     name,
     labels: stackLabels(scope, network.labels),
@@ -62,7 +62,7 @@ function networkSpec(name: string, network: Network, scope: Scope): NetworkSpec 
 interface Member {
   readonly key: string;
   readonly service: Service;
-  /** Only such a service has slots to give addresses to. */
+  /** Only replicated services have slots that can take fixed addresses. */
   readonly isReplicated: boolean;
 }
 
@@ -81,21 +81,24 @@ export function placesOf(member: Member, scope: Scope): readonly NetworkAttachme
   return sortedBy(places, ({ target }) => target);
 }
 
-/** `docker stack` passes over network_mode, and its files rely on the default network. What isolates is not passed over. */
+/**
+ * `docker stack` ignores network_mode, and its files rely on the default network. Modes that isolate the container are
+ * never ignored.
+ */
 function networkOfMode(service: Service, scope: Scope): string | undefined {
   const { network_mode: mode = "" } = service;
   if (mode === "none" || (mode === "host" && scope.reading.dialect === "compose")) return mode;
   if (/^(service|container):/.test(mode))
     throw refusal(
       placeOf(service, "network_mode"),
-      `network_mode ${mode} is not supported: remove it to give the service a way out and addresses of its own`,
+      `network_mode ${mode} is not supported: remove it to give the service its own addresses and external access`,
     );
-  ignore(scope, service, { network_mode: "use networks; the node's own is the external network host" });
+  ignore(scope, service, { network_mode: "use networks, with the external network host for the node's own network" });
   return undefined;
 }
 
 function addressesOf(place: Attachment, { isReplicated }: Member, scope: Scope): readonly string[] {
-  const reason = "reach the service by its name";
+  const reason = "connect to the service by name";
   ignore(scope, place, { ipv6_address: reason });
   const { ipv4_address: address = "" } = place;
   if (address !== "" && isReplicated && scope.reading.dialect === "compose") return [address];

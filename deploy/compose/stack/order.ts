@@ -1,5 +1,6 @@
-// Who waits for whom: `depends_on` as dependencies of a stack. `docker stack` passes over that key, so its files name services of other
-// stacks and go in circles; there such entries are noted and left out. The services of a circle may each need the other, so they start together.
+// Converts `depends_on` to the dependencies of a stack. `docker stack` ignores that key, so its files may name services
+// of other stacks or contain cycles. In that dialect such entries are dropped with a warning. The services of a cycle
+// may need each other, so they start together.
 
 import { type StackDependency, StackDependency_Condition as Condition } from "../../../proto/gen/stacks.ts";
 import { own, placeOf, refusal } from "../place.ts";
@@ -14,7 +15,7 @@ const CONDITIONS = {
 };
 const CHAIN_MAX = 1_000;
 
-/** Keys of the services whose end is waited for. */
+/** The keys of the services that must complete before others start. */
 export function awaitedServices({ services = {} }: Model): ReadonlySet<string> {
   return new Set(
     Object.entries(services).flatMap(([key, service]) => [
@@ -26,13 +27,13 @@ export function awaitedServices({ services = {} }: Model): ReadonlySet<string> {
   );
 }
 
-/** By the services' keys. Throws InvalidArgument for a circle in a file of today's Compose. */
+/** The dependencies by service key. Throws InvalidArgument for a cycle in the Compose dialect. */
 export function dependencies(scope: Scope): ReadonlyMap<string, readonly StackDependency[]> {
   const { services = {} } = scope.model;
   const found = new Map<string, readonly StackDependency[]>();
-  /** Of a service in a circle: the earliest one of the chain that it leads back to. */
+  /** For a service in a cycle, the earliest service of the chain that it depends on. */
   const leadsTo = new Map<string, string>();
-  /** Where in the chain it is or leads back to; -1: nowhere. */
+  /** The index in the chain of the service, or of the one that its cycle returns to. -1 if there is none. */
   const placeIn = (chain: readonly string[], key: string | undefined): number => {
     if (key === undefined) return -1;
     return chain.includes(key) ? chain.indexOf(key) : placeIn(chain, leadsTo.get(key));
@@ -41,7 +42,7 @@ export function dependencies(scope: Scope): ReadonlyMap<string, readonly StackDe
     if (found.has(key)) return;
     const service = own(services, key) ?? {};
     const at = placeOf(service, "depends_on");
-    if (chain.length > CHAIN_MAX) throw refusal(at, `depends_on leads through more than ${CHAIN_MAX} services`);
+    if (chain.length > CHAIN_MAX) throw refusal(at, `depends_on chain is longer than ${CHAIN_MAX} services`);
     let earliest = chain.length - 1;
     const kept = Object.entries(dependenciesOf(service)).flatMap(([other, entry]) => {
       ignore(scope, entry, { restart: "a service restarts only when it has changed" });
@@ -51,9 +52,9 @@ export function dependencies(scope: Scope): ReadonlyMap<string, readonly StackDe
         return [];
       }
       if (chain.includes(other)) {
-        const circle = `goes in a circle: ${[...chain.slice(chain.indexOf(other)), other].join(" -> ")}`;
+        const circle = `cycle detected: ${[...chain.slice(chain.indexOf(other)), other].join(" -> ")}`;
         if (scope.reading.dialect === "compose") throw refusal(at, `depends_on ${circle}`);
-        scope.notes.add(at, `depends_on ${circle}; these start together`);
+        scope.notes.add(at, `depends_on ${circle}; these services start together`);
       } else follow(other, [...chain, other]);
       const back = placeIn(chain, other);
       if (back >= 0) {

@@ -1,5 +1,5 @@
-// What `deploy` says of a service, as parts of a spec: mode, resources, restarts, updates, placement. Keys of Compose outside `deploy`
-// that mean the same (`scale`, `cpus`, `mem_limit`, `restart`) count where `deploy` is silent.
+// Converts a service's `deploy` to its mode, resources, restart policy, update configs and placement. The equivalent
+// Compose keys (`scale`, `cpus`, `mem_limit`, `restart`) apply where `deploy` does not set a value.
 
 import { parseCpus } from "../../../proto/base/units.ts";
 import { PLACEMENT } from "../../../proto/fields/placement.ts";
@@ -38,7 +38,7 @@ const RESTARTS = {
   "on-failure": Condition.ON_FAILURE,
 };
 
-/** `isAwaited`: others wait for its end, which makes it a job. */
+/** `isAwaited` means that other services wait for this one to complete, which makes it a job. */
 export function modeOf({ deploy = {}, scale }: Service, isAwaited: boolean): NonNullable<ServiceSpec["mode"]> {
   const mode = choice(deploy, "mode", MODES) ?? MODES.replicated;
   const isJob = mode.isJob || isAwaited;
@@ -81,7 +81,7 @@ function cpusOf(mapping: Placed & { readonly cpus?: string | undefined }): numbe
   return cpus === "" ? undefined : within(placeOf(mapping, "cpus"), "cpus", () => parseCpus(cpus));
 }
 
-/** A job that others wait for is tried once, unless the file says otherwise. */
+/** By default, a job that other services wait for is not restarted. */
 export function restartOf(service: Service, isAwaited: boolean): RestartPolicy {
   const policy = service.deploy?.restart_policy;
   if (policy !== undefined) {
@@ -110,7 +110,7 @@ export function placementOf(service: Service, isGlobal: boolean): Placement {
   ).split("/");
   return messageOf(PLACEMENT, service, {
     preferences: preferences.map(({ spread = "" }) => ({ spread })),
-    // A global service has one task a node, which is within every such bound.
+    // A global service has one task per node, so it satisfies any such limit.
     maxReplicasPerNode: isGlobal ? 0 : most,
     platforms: architecture === "" ? [] : [{ os: os ?? "", architecture: architectureOf(architecture) }],
   });

@@ -1,5 +1,5 @@
-// What every part of the making of a stack is given, and Docker's rules for what a stack's things are called.
-// It knows no single kind of object.
+// The context and helpers shared by all parts of the stack conversion, including Docker's naming rules for the objects
+// of a stack.
 
 import { STACK_LABEL } from "../../../proto/model/stack.ts";
 import type { Project } from "../load.ts";
@@ -9,13 +9,13 @@ import type { Resource } from "../types.ts";
 
 export interface Scope extends Project {
   readonly stack: string;
-  /** What cannot be honoured. */
+  /** Warnings about ignored settings. */
   readonly notes: Notes;
 }
 
 type Labels = Readonly<Record<string, string>>;
 
-/** "shop_db", unless it has a name of its own. */
+/** The name with the stack prefix ("shop_db"), unless the resource sets its own name. */
 export function fullName({ stack }: Scope, key: string, { name = "" }: Resource = {}): string {
   return name === "" ? `${stack}_${key}` : name;
 }
@@ -24,7 +24,10 @@ export function stackLabels({ stack }: Scope, labels: Labels | undefined): Label
   return { ...labels, [STACK_LABEL]: stack };
 }
 
-/** What the word under `key` stands for; undefined when it is not said. Throws InvalidArgument for another word. */
+/**
+ * Looks up the value of `key` in `meanings`. Returns undefined if it is unset, and throws InvalidArgument if it is
+ * unknown.
+ */
 export function choice<K extends string, T>(
   mapping: Placed & { readonly [key in K]?: string | undefined },
   key: K,
@@ -33,16 +36,19 @@ export function choice<K extends string, T>(
   const written: string = mapping[key] ?? "";
   const meaning = own(meanings, written.toLowerCase());
   if (meaning === undefined && written !== "")
-    throw refusal(placeOf(mapping, key), `invalid ${key} "${written}": there are ${Object.keys(meanings).join(", ")}`);
+    throw refusal(
+      placeOf(mapping, key),
+      `invalid ${key} "${written}": valid values are ${Object.keys(meanings).join(", ")}`,
+    );
   return meaning;
 }
 
-/** Whether a value asks for anything. */
+/** Whether a value is set and not empty, zero or false. */
 export function isSaid(value: unknown): boolean {
   return typeof value === "object" && value !== null ? Object.keys(value).length > 0 : Boolean(value);
 }
 
-/** Notes each of the keys that is said, with the reason why it has no effect. */
+/** Adds a warning for each of these keys that is set, with the reason why it has no effect. */
 export function ignore({ notes }: Scope, mapping: Named<unknown> | undefined, reasons: Labels): void {
   for (const [key, reason] of Object.entries(reasons))
     if (mapping !== undefined && isSaid(mapping[key])) notes.add(placeOf(mapping, key), `${key} is ignored: ${reason}`);
@@ -50,7 +56,7 @@ export function ignore({ notes }: Scope, mapping: Named<unknown> | undefined, re
 
 type Loose<T> = T extends object ? { readonly [K in keyof T]?: Loose<T[K]> | undefined } : T;
 
-/** `create` of a generated type, which takes undefined for "not said" though its signature does not. */
+/** Calls `create` of a generated type, which accepts undefined for unset fields although its signature does not. */
 export function make<T>(
   type: { decode(bytes: Uint8Array): T; create(said: never): unknown },
   said: NoInfer<Loose<T>>,

@@ -1,5 +1,5 @@
-// A project as the spec of a stack, with the names, labels and defaults that `docker stack deploy` gives. It asks no cluster: images are
-// not pinned, and whether external things exist is for the managers to say.
+// Converts a project to a stack spec, with the names, labels and defaults of `docker stack deploy`. It does not contact
+// the cluster: images are not pinned, and the managers check that external resources exist.
 
 import { SERVICE, TASK } from "../../../proto/fields/service.ts";
 import { type ServiceSpec, VolumePolicy } from "../../../proto/gen/specs.ts";
@@ -24,7 +24,7 @@ import { withExtension } from "./x-tsswarm.ts";
 
 const IMAGE_LABEL = "com.docker.stack.image";
 
-/** The notes say what cannot be honoured. Throws SwarmError, which names the file and the line. */
+/** `notes` lists the ignored settings. Throws SwarmError, naming the file and the line. */
 export function stackOf(
   project: Project,
   name: string,
@@ -59,7 +59,7 @@ function serviceSpec(
   noteUnsupported(service, scope);
   const mode = modeOf(service, isAwaited);
   const isJob = mode.$case.endsWith("Job");
-  const runsAgain = "a job is not updated, but run again";
+  const runsAgain = "jobs are run again instead of updated";
   if (isJob) ignore(scope, deploy, { update_config: runsAgain, rollback_config: runsAgain });
   const spec = messageOf(SERVICE, service, {
     name: fullName(scope, key),
@@ -72,7 +72,7 @@ function serviceSpec(
       placement: placementOf(service, mode.$case.startsWith("global")),
       networks: placesOf({ key, service, isReplicated: mode.$case === "replicated" }, scope),
     }),
-    // Never absent, which would keep what the service has.
+    // Always set, because an absent value would keep the service's current policy.
     onVolumeUnavailable: VolumePolicy.DEFAULT,
     endpoint: endpointOf(service, scope),
     ...updatesOf(isJob ? {} : service),

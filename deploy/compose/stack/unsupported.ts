@@ -1,26 +1,26 @@
-// The keys of a service that have no effect here. Most are noted; those that would have confined the container, or kept its data, are
-// refused.
+// The service keys that tsswarm does not support. Most cause a warning. Those that would confine the container or
+// preserve its data are rejected.
 
 import { placeOf, refusal } from "../place.ts";
 import type { Service } from "../types.ts";
 import { type Scope, ignore, isSaid } from "./scope.ts";
 
-const NOT_FOR_SERVICES = "services do not have this setting";
+const NOT_FOR_SERVICES = "services do not support this setting";
 const CPU = "use deploy.resources.limits.cpus";
-const DEVICES = "services get no devices of their node";
-const NAMESPACE = "each task has a namespace of its own";
-const LINKS = "services on one network find each other by name, and by their aliases there";
-const HOOK = "there are no hooks; a job with x-pre-deploy runs before the services";
+const DEVICES = "services cannot use host devices";
+const NAMESPACE = "each task has its own namespace";
+const LINKS = "services on the same network resolve each other by name and alias";
+const HOOK = "hooks are not supported; use a job with x-pre-deploy to run a command before the services start";
 const PULL = "images are pulled when they are missing or their digest has changed (--resolve-image)";
 
 const IGNORED: Readonly<Record<string, string>> = {
   annotations: "use labels",
   blkio_config: NOT_FOR_SERVICES,
-  build: "--build builds the image",
+  build: "use --build to build the image",
   cgroup: NAMESPACE,
   cgroup_parent: NOT_FOR_SERVICES,
   cgroupns_mode: NAMESPACE,
-  container_name: "containers are named after their tasks; for another host name use a network alias",
+  container_name: "containers are named after their tasks; use a network alias for another host name",
   cpu_count: CPU,
   cpu_percent: CPU,
   cpu_period: CPU,
@@ -29,16 +29,16 @@ const IGNORED: Readonly<Record<string, string>> = {
   cpu_rt_runtime: CPU,
   cpu_shares: CPU,
   cpuset: CPU,
-  credential_spec: "it is for Windows",
+  credential_spec: "it is only for Windows",
   develop: "files are not watched",
   device_cgroup_rules: DEVICES,
   devices: DEVICES,
   domainname: "set the sysctl kernel.domainname",
-  expose: "services on one network reach each other on every port",
+  expose: "services on the same network can reach each other on every port",
   external_links: LINKS,
   gpus: DEVICES,
   ipc: NAMESPACE,
-  isolation: "it is for Windows",
+  isolation: "it is only for Windows",
   links: LINKS,
   mac_address: NOT_FOR_SERVICES,
   models: NOT_FOR_SERVICES,
@@ -52,23 +52,23 @@ const IGNORED: Readonly<Record<string, string>> = {
   pull_policy: PULL,
   pull_refresh_after: PULL,
   shm_size: "mount a tmpfs of that size at /dev/shm",
-  stdin_open: "nobody attaches to a task",
+  stdin_open: "tasks have no standard input",
   storage_opt: NOT_FOR_SERVICES,
-  use_api_socket: "bind /var/run/docker.sock",
-  userns_mode: "there are no user namespaces",
+  use_api_socket: "bind mount /var/run/docker.sock instead",
+  userns_mode: "user namespaces are not supported",
   uts: NAMESPACE,
 };
 
-/** Runtimes that confine no more than ours. */
+/** Runtimes that isolate no more than tsswarm's own. */
 const PLAIN_RUNTIME = /^(|runc|crun|nvidia|io\.containerd\.runc\.v\d)$/;
 const NO_NEW_PRIVILEGES = /^no-new-privileges(?:[:=](true|false|1|0))?$/;
 const LOOSENING = /^((seccomp|apparmor|systempaths)[:=] ?unconfined|label[:=]disable|seccomp[:=]builtin)$/;
 
-/** Throws InvalidArgument for what must not be dropped. */
+/** Throws InvalidArgument for settings that are unsafe to ignore. */
 export function noteUnsupported(service: Service, scope: Scope): void {
   const { runtime = "", security_opt: options = [] } = service;
   if (isSaid(service.volumes_from))
-    throw refusal(placeOf(service, "volumes_from"), "volumes_from is not supported: name the volumes in both services");
+    throw refusal(placeOf(service, "volumes_from"), "volumes_from is not supported: list the volumes in both services");
   if (!PLAIN_RUNTIME.test(runtime))
     throw refusal(
       placeOf(service, "runtime"),
@@ -80,7 +80,7 @@ export function noteUnsupported(service: Service, scope: Scope): void {
       throw refusal(at, `security_opt ${option} is not supported: remove it to run with the default confinement`);
     scope.notes.add(at, `security_opt ${option} is ignored: services run with the default confinement`);
   }
-  ignore(scope, service, { ...IGNORED, runtime: "there is one runtime" });
+  ignore(scope, service, { ...IGNORED, runtime: "tsswarm uses its own runtime" });
   ignore(scope, service.deploy?.resources?.reservations, { devices: DEVICES });
 }
 

@@ -8,7 +8,7 @@ export function printNs(ns: number): string {
   return Math.abs(ns) < 1e3 ? `${ns}ns` : `${ns / 1e3}µs`;
 }
 
-/** Of a duration in the model. What is shorter than a millisecond takes one. */
+/** Converts a duration of the model, rounding up to whole milliseconds. */
 export function durationMs(text: string | undefined): number | undefined {
   return text === undefined ? undefined : Math.ceil((durationNs(text, "compose") ?? 0) / 1e6);
 }

@@ -1,5 +1,5 @@
-// Files of variables, in their two syntaxes: Docker's, where all after the = is the value, and that of .env files, with quotes, comments
-// and variables. Messages name the line and never a value.
+// Parses env files in two syntaxes: Docker's, where everything after the = is the value, and that of .env files, with
+// quotes, comments and variables. Messages name the line but never a value.
 
 import { parseEnvFile } from "../../../proto/parse/env-file.ts";
 import { type Place, own, refusal, within } from "../place.ts";
@@ -19,7 +19,7 @@ const VALUE = /"([^"\\]*(?:\\.[^"\\]*)*)"|'([^'\\]*(?:\\.[^'\\]*)*)'|(?!["'])([^
 const BLANK = /\s+|#[^\n]*/y;
 const ESCAPES: Readonly<Record<string, string>> = { n: "\n", r: "\r", t: "\t", '"': '"', "\\": "\\", $: "$$" };
 
-/** A name alone takes its value from `env`, or is left out. */
+/** A name without a value is looked up in `env`, and omitted if it is not set there. */
 export function rawEntries({ file, text }: EnvFile, { env }: Surroundings): Entries {
   const entries = new Map<string, string>();
   for (const [name, written] of parseEnvFile(text.split("\n"), (line) => noVariable({ file, line }))) {
@@ -29,7 +29,7 @@ export function rawEntries({ file, text }: EnvFile, { env }: Surroundings): Entr
   return entries;
 }
 
-/** Variables in values are those of `env`, then those of the lines before. */
+/** Variables in values are looked up in `env` first, then in the preceding lines. */
 export function dotEnvEntries({ file, text }: EnvFile, around: Surroundings): Entries {
   const entries = new Map<string, string>();
   let offset = 0;
@@ -51,7 +51,8 @@ export function dotEnvEntries({ file, text }: EnvFile, around: Surroundings): En
       interpolate(value, {
         dialect: "compose",
         lookUp: (other) => own(around.env, other) ?? entries.get(other),
-        missing: () => around.doubts.add(at, "a $ begins a variable that is not set: use single quotes to keep it"),
+        missing: () =>
+          around.doubts.add(at, "a $ starts a variable that is not set: use single quotes for a literal $"),
       });
     const value = sign === undefined ? own(around.env, name) : within(at, name, () => valueOf(take(VALUE), expand));
     if (value === undefined) continue;
@@ -64,10 +65,10 @@ export function dotEnvEntries({ file, text }: EnvFile, around: Surroundings): En
 function valueOf([, double, single, bare]: readonly (string | undefined)[], expand: (text: string) => string): string {
   if (single !== undefined) return single.replaceAll("\\'", "'");
   if (double !== undefined) return expand(double.replace(/\\(.)/gs, (all, letter: string) => ESCAPES[letter] ?? all));
-  if (bare === undefined) throw refusal(undefined, "a quote is not closed");
+  if (bare === undefined) throw refusal(undefined, "unterminated quote");
   return expand((bare.split(" #", 1)[0] ?? "").trimEnd());
 }
 
 function noVariable(at: Place): Error {
-  return refusal(at, "invalid env file: a line is NAME=VALUE, with a name that has no whitespaces");
+  return refusal(at, "invalid env file: each line must be NAME=VALUE, with no whitespaces in the name");
 }

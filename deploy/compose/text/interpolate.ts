@@ -1,5 +1,5 @@
-// Variables in a text: $V, ${V}, ${V:-default}, ${V:?error}, ${V:+other}, each of the three also without the colon, and $$.
-// It knows neither files nor where the values come from.
+// Interpolates variables in a string: $V, ${V}, ${V:-default}, ${V:?error}, ${V:+other}, the last three also without
+// the colon, and $$. The caller supplies the values.
 
 import { SwarmError, invalid } from "../../../proto/base/errors.ts";
 import type { Dialect } from "../reading.ts";
@@ -7,7 +7,7 @@ import type { Dialect } from "../reading.ts";
 export interface Scope {
   readonly dialect: Dialect;
   lookUp(name: string): string | undefined;
-  /** Told of a variable without value or default, which becomes an empty text. */
+  /** Called for a variable with no value and no default, which becomes an empty string. */
   missing(name: string): void;
 }
 
@@ -15,7 +15,7 @@ const NESTING_MAX = 32;
 const LENGTH_MAX = 16 * 1_048_576;
 const OPENING = /\$(?:(\$)|([a-z_]\w*)|\{([a-z_]\w*)(\}|:?[-?+]))?/iy;
 
-/** Throws InvalidArgument. Its message never holds the text, which may be a password. */
+/** Throws InvalidArgument. The message never includes the text, which may be a password. */
 export function interpolate(text: string, scope: Scope, depth = 0): string {
   if (depth > NESTING_MAX) throw invalid(`variables are nested more than ${NESTING_MAX} deep`);
   let result = "";
@@ -23,7 +23,8 @@ export function interpolate(text: string, scope: Scope, depth = 0): string {
   for (let at = text.indexOf("$"); at >= 0; at = text.indexOf("$", from)) {
     const { value, end } = expand(text, { at, depth }, scope);
     result += text.slice(from, at) + value;
-    if (result.length > LENGTH_MAX) throw invalid(`its variables make it longer than ${LENGTH_MAX} characters`);
+    if (result.length > LENGTH_MAX)
+      throw invalid(`the value is longer than ${LENGTH_MAX} characters after interpolation`);
     from = end;
   }
   return result + text.slice(from);
@@ -50,7 +51,7 @@ function expand(
   const close = closing(text, end, scope.dialect);
   if (close < 0 || (isStack && operator.endsWith("+"))) throw malformed(at);
   const written = text.slice(end, close);
-  // To `docker stack` a default is plain text, and hashes of passwords stand there unescaped.
+  // `docker stack` treats a default as plain text, and files rely on that for unescaped password hashes.
   const word = (): string => (isStack && !written.includes("${") ? written : interpolate(written, scope, depth + 1));
   const given = value === "" && operator.startsWith(":") ? undefined : value;
   if (operator.endsWith("+")) return { value: given === undefined ? "" : word(), end: close + 1 };
@@ -59,7 +60,7 @@ function expand(
   return { value: given ?? word(), end: close + 1 };
 }
 
-/** Where the brace is that ends a default; -1 without one. Today's Compose lets it hold pairs of braces: ${A:-{"a":1}}. */
+/** The index of the brace that closes a default, or -1. Compose allows balanced braces inside: ${A:-{"a":1}}. */
 function closing(text: string, from: number, dialect: Dialect): number {
   let open = 1;
   for (let at = from; at < text.length; at += 1) {

@@ -1,9 +1,9 @@
-// What an unquoted word of YAML is to Docker's parser, and the text that Docker makes of it: `010` is 8, `1.10` is 1.1, `yes` is a
-// word. That is neither YAML 1.1 nor 1.2, so no schema of the yaml package does it.
+// Types an unquoted YAML scalar and formats it like Docker's parser: `010` is 8, `1.10` is 1.1 and `yes` is a string.
+// That is neither YAML 1.1 nor 1.2, so no schema of the yaml package fits.
 
 export interface Scalar {
   readonly kind: "string" | "number" | "boolean" | "null" | "date";
-  /** As it comes out in a variable or a label. */
+  /** The value as it appears in a variable or a label. */
   readonly text: string;
 }
 

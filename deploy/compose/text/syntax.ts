@@ -1,5 +1,6 @@
-// YAML's syntax, as leniently as Docker reads it. The yaml package keeps to the standard, which wants every further line of a quoted text
-// or of a [list] indented, and a blank before a comment. Files in use have neither, so such places are mended and read again.
+// Parses YAML as leniently as Docker does. The yaml package follows the standard, which requires indented continuation
+// lines in quoted strings and [lists], and a space before a comment. Real files break both rules, so this repairs the
+// text and parses it again.
 
 import { type Document, LineCounter, isCollection, isScalar, parseAllDocuments, visit } from "yaml";
 
@@ -8,12 +9,12 @@ export interface Parsed {
   lineOf(offset: number): number;
 }
 
-/** Characters that are read again, in all; past it the error stands. */
+/** The total number of characters that may be parsed again. Beyond it, the error is reported. */
 const REREAD_MAX = 8_000_000;
-/** Quoted texts, comments, brackets, and a dash that is an item by itself. */
+/** Matches quoted strings, comments, brackets, and a dash that is an item by itself. */
 const FLOW_TOKEN = /(?<!\w)(?:"[^"\\]*(?:\\.[^"\\]*)*"|(?:'[^']*')+)|(?<=\s)#[^\n]*|[[\]{}]|-(?=[,\]])(?<=[[,]\s*-)/gs;
 
-/** Every scalar is a string, and aliases are left alone. Errors stay in the documents. */
+/** All scalars are strings, and aliases are not resolved. Errors are left in the documents. */
 export function parseLeniently(written: string): Parsed {
   let text = written;
   let parsed = parse(text);
@@ -43,11 +44,14 @@ function firstFault({ documents }: Parsed): { readonly document: Document; reado
   return { document, offset: error.pos[0] };
 }
 
-/** The text with the quotes or brackets around its first error indented, and where they end in it. Lines keep their numbers. */
+/**
+ * Indents the quoted string or brackets around the first error, and returns the new text and where they end. Line
+ * numbers are preserved.
+ */
 function mended(text: string, parsed: Parsed): { readonly text: string; readonly end: number } | undefined {
   const fault = firstFault(parsed);
   if (fault === undefined) return undefined;
-  // A | or > that stands right below its key.
+  // A | or > on the line below its key.
   if (/^[|>][-+]? *\n/.test(text.slice(fault.offset)))
     return { text: `${text.slice(0, fault.offset)} ${text.slice(fault.offset)}`, end: fault.offset + 2 };
   const start = lastOpening(fault.document, fault.offset);
@@ -60,7 +64,7 @@ function mended(text: string, parsed: Parsed): { readonly text: string; readonly
   return { text: text.slice(0, start) + flow + text.slice(start + length), end: start + flow.length + 1 };
 }
 
-/** The standard knows neither [wget, -O, -] nor \' between double quotes. */
+/** Standard YAML allows neither [wget, -O, -] nor \' inside double quotes. */
 function standard(token: string): string {
   if (token === "-") return '"-"';
   return token.startsWith('"') ? token.replace(/\\./gs, (escape) => (escape === "\\'" ? "'" : escape)) : token;
@@ -81,7 +85,7 @@ function lastOpening(document: Document, before: number): number | undefined {
   return opening;
 }
 
-/** Of the quoted text or the brackets that the text begins with; 0 when they are never closed. */
+/** The length of the quoted string or brackets at the start of the text, or 0 if they are never closed. */
 function flowLength(text: string): number {
   let depth = 0;
   for (const { 0: token, index } of text.matchAll(FLOW_TOKEN)) {

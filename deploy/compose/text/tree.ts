@@ -1,5 +1,6 @@
-// A YAML document as a tree whose nodes know their lines, with aliases and `<<` resolved. An alias shares the nodes of its anchor, so the
-// tree is small whatever it stands for; who walks it counts what it makes. It knows nothing of Compose but the tags !reset and !override.
+// Converts a YAML document to a tree with line numbers, resolving aliases and `<<`. An alias shares its anchor's nodes,
+// so the tree stays small, and code that walks it must limit the expansion. The only Compose features handled here are
+// the tags !reset and !override.
 
 import { type Document, type ParsedNode, type Scalar as YamlScalar, type YAMLMap, isAlias, isMap, isSeq } from "yaml";
 import { type Place, refusal } from "../place.ts";
@@ -16,21 +17,28 @@ export type Node = Value & { readonly at: Place };
 interface Walk {
   readonly anchors: Map<string, Node>;
   placeAt(offset: number): Place;
-  /** Keys that `<<` may still copy. */
+  /** How many more keys `<<` may copy. */
   mergesLeft: number;
 }
 
 const MERGED_KEYS_MAX = 1_000_000;
 const NULL: Value = { kind: "null", text: "", written: "" };
 
-/** What comes along from web pages. Most of it may be meant within a text, and is blamed only in a file that cannot be read. */
+/**
+ * Artifacts of pasting from web pages. Most can be legitimate inside a string, so they are reported only if the file
+ * does not parse.
+ */
 const PASTED = [
   {
     pattern: /^ *\u00A0[ \u00A0]*[\w.-]+:$/m,
-    cause: "it is indented with a no-break space: use blanks",
+    cause: "the line is indented with a no-break space: use regular spaces",
     isCertain: true,
   },
-  { pattern: /^ *(-|[\w.-]+:)?\u00A0/m, cause: "it has a no-break space: use a blank", isCertain: false },
+  {
+    pattern: /^ *(-|[\w.-]+:)?\u00A0/m,
+    cause: "the line contains a no-break space: use a regular space",
+    isCertain: false,
+  },
   { pattern: /^```/m, cause: "``` is Markdown, not YAML: remove that line", isCertain: false },
 ];
 
@@ -41,7 +49,7 @@ export interface YamlDocument {
   root(): Node;
 }
 
-/** A fault in one document leaves the others readable. */
+/** An error in one document does not affect the others. */
 export function documentsOf({ file, text }: { readonly file: string; readonly text: string }): readonly YamlDocument[] {
   const parsed = parseLeniently(text);
   const placeAt = (offset: number): Place => ({ file, line: parsed.lineOf(offset) });
@@ -66,13 +74,16 @@ function rootOf({ errors: [error], contents }: Document.Parsed, walk: Walk): Nod
   throw refusal(walk.placeAt(error.pos[0]), `invalid YAML: ${why}`);
 }
 
-/** A value of a mapping stands where its key does. */
+/** A value in a mapping gets the location of its key. */
 function nodeOf(yaml: ParsedNode | null, walk: Walk, at = walk.placeAt(yaml?.range[0] ?? 0)): Node {
   if (yaml === null) return { ...NULL, at };
   if (isAlias(yaml)) {
     const target = walk.anchors.get(yaml.source);
     if (target === undefined)
-      throw refusal(at, `invalid YAML: no anchor &${yaml.source} ends before this; quote a text that begins with *`);
+      throw refusal(
+        at,
+        `invalid YAML: anchor &${yaml.source} is not defined before this alias; quote strings that start with *`,
+      );
     return { ...target, at: { ...target.at, ...at } };
   }
   const { tag, anchor } = yaml;
@@ -108,7 +119,7 @@ function entriesOf(yaml: YAMLMap.Parsed, walk: Walk): ReadonlyMap<string, Node> 
   if (merged === undefined) return entries;
   entries.delete("<<");
   for (const source of merged.kind === "list" ? merged.items : [merged]) {
-    if (source.kind !== "mapping") throw refusal(merged.at, "<< takes a mapping or a list of mappings");
+    if (source.kind !== "mapping") throw refusal(merged.at, "<< requires a mapping or a list of mappings");
     walk.mergesLeft -= source.entries.size + 1;
     if (walk.mergesLeft < 0) throw refusal(merged.at, `<< copies more than ${MERGED_KEYS_MAX} keys`);
     for (const [key, value] of source.entries) if (!entries.has(key)) entries.set(key, value);

@@ -1,5 +1,5 @@
-// What a client said of a container that its configuration has no place for, or has in other words. It is kept as the configuration's
-// description, so that `inspect` gives back what makes the same container again.
+// The parts of a create request that the container's configuration lacks or stores in another form. They are saved in
+// the configuration's description, so that the output of `inspect` can recreate the container.
 
 import type { ContainerConfig } from "../../../proto/gen/containers.ts";
 import { Fields } from "../fields.ts";
@@ -13,7 +13,7 @@ export interface Asked {
   readonly exposed: readonly string[];
   readonly volumes: readonly string[];
   readonly size: ReturnType<typeof readConsoleSize>;
-  /** By the name that was given; empty for a task's container. */
+  /** The name as the client gave it. Empty for a task container. */
   readonly networkMode: string;
   readonly binds: readonly string[];
   readonly mounts: readonly Json[];
@@ -21,7 +21,7 @@ export interface Asked {
   readonly volumesFrom: readonly string[];
   readonly volumeDriver: string;
   readonly publishAll: boolean;
-  /** So many of the configuration's ports were asked for one by one; the rest come of `publishAll`. */
+  /** The number of ports in the configuration that were requested explicitly. The rest come from `publishAll`. */
   readonly bindings: number;
   readonly extraHosts: readonly string[];
   readonly links: readonly string[];
@@ -58,7 +58,7 @@ export function readAsked(body: Fields, network: Pick<Asked, "networkMode" | "bi
 
 const NOTHING = readAsked(Fields.of({}), { networkMode: "", bindings: Infinity });
 
-/** Of a container that no client made, what one would have said. */
+/** For a container that no client created, derives an equivalent request from its configuration. */
 export function askedOf({ description, container }: ContainerConfig): Asked {
   if (description !== "") return { ...NOTHING, ...(JSON.parse(description) as Partial<Asked>) };
   const { mounts = [], hosts = [], logOptions = {}, noNewPrivileges = false } = container ?? {};

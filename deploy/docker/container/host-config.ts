@@ -15,12 +15,12 @@ type Binding = Readonly<Record<"HostIp" | "HostPort", string>>;
 
 const SHM_BYTES = 64 * 1024 * 1024;
 
-/** As Go writes a list that was never filled. */
+/** Go encodes a nil slice as null. */
 export function listOrNull<T extends Json>(list: readonly T[]): readonly T[] | null {
   return list.length === 0 ? null : list;
 }
 
-/** "80/tcp" */
+/** For example "80/tcp". */
 export function portKey({ port = PortConfig.create() }: PublishedPort): string {
   return `${port.targetPort}/${protocolName(port.protocol)}`;
 }

@@ -1,5 +1,5 @@
-// The body of POST /containers/create as the engine's configuration. What needs the machine (ids of networks, the image's ports) is left
-// to the route.
+// Converts the body of POST /containers/create to the engine's configuration. The route adds anything that needs the
+// host, such as network IDs and the image's ports.
 
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { type ContainerConfig, MachineOptions, RestartRule } from "../../../proto/gen/containers.ts";
@@ -15,10 +15,10 @@ import { readProcess } from "./read-process.ts";
 import { checkUnsupported, discarded } from "./unsupported.ts";
 
 export interface Creation {
-  /** Its places are those of EndpointsConfig alone. */
+  /** Its `places` hold only the attachments from EndpointsConfig. */
   readonly config: ContainerConfig & Limited & { readonly container: ContainerSpec };
   readonly asked: Asked;
-  /** On the network of its mode; old clients say it so. */
+  /** The MAC address on the network of NetworkMode. Old clients send it at the top level. */
   readonly mac: string;
   readonly warnings: readonly string[];
 }
@@ -45,7 +45,7 @@ export function readCreation(body: Fields): Creation {
 function readContainer(body: Fields): Pick<Creation["config"], "container" | "options"> {
   const host = body.object("HostConfig");
   const image = body.string("Image");
-  if (image === "") throw new SwarmError("InvalidArgument", "a container needs an Image");
+  if (image === "") throw new SwarmError("InvalidArgument", "Image is required");
   const { mounts, tmpfsOptions } = readMounts(body);
   const { seccomp, noNewPrivileges } = readSecurity(host);
   const container = {
@@ -79,7 +79,7 @@ function readNetworks(body: Fields): Pick<ContainerConfig, "networkMode" | "plac
   const places = networking.objectEntries("EndpointsConfig").map(([name, given]) => readPlace(named(name), given));
   if (places.length > NETWORKS_MAX) throw networking.invalid("EndpointsConfig", `more than ${NETWORKS_MAX} networks`);
   const mode = host.string("NetworkMode");
-  // Who names networks and no mode gets those networks alone.
+  // A request with networks but no NetworkMode gets only those networks.
   const networkMode = named(mode) === mode ? mode : (places[0]?.network ?? "bridge");
   return { networkMode, places, ports: readPorts(host) };
 }

@@ -1,4 +1,4 @@
-// What a container shares with the machine and what it may do there: namespaces, devices, security options.
+// Reads a container's isolation settings: namespaces, devices and security options.
 
 import type { DeviceMapping, MachineOptions } from "../../../proto/gen/containers.ts";
 import type { Fields } from "../fields.ts";
@@ -33,11 +33,11 @@ function readDevice(given: Fields): DeviceMapping {
   const access = given.string("CgroupPermissions");
   if (!source.startsWith("/")) throw given.invalid("PathOnHost", "it must be an absolute path");
   if (!target.startsWith("/")) throw given.invalid("PathInContainer", "it must be an absolute path");
-  if (!/^[rwm]{0,3}$/.test(access)) throw given.invalid("CgroupPermissions", "it must be some of r, w and m");
+  if (!/^[rwm]{0,3}$/.test(access)) throw given.invalid("CgroupPermissions", "it must be a combination of r, w and m");
   return { source, target, access };
 }
 
-/** Asking for a confinement that there is not is refused; asking to be without it is granted. */
+/** Enabling an unsupported security module is rejected. Disabling one is accepted. */
 export function readSecurity(host: Fields): { readonly seccomp: string; readonly noNewPrivileges: boolean } {
   const security = { seccomp: "", noNewPrivileges: false };
   for (const text of host.strings("SecurityOpt")) {
@@ -50,7 +50,7 @@ export function readSecurity(host: Fields): { readonly seccomp: string; readonly
     )
       throw host.invalid(
         "SecurityOpt",
-        `"${text.slice(0, 80)}" is not supported: tsswarm has seccomp and no-new-privileges, and neither AppArmor nor SELinux`,
+        `"${text.slice(0, 80)}" is not supported: tsswarm supports seccomp and no-new-privileges, but not AppArmor or SELinux`,
       );
   }
   return security;

@@ -1,4 +1,5 @@
-// What can be set both when a container is made and by an update: its limits and its restart policy. What is 0 stays as it was.
+// Reads the settings that both create and update accept: resource limits and the restart policy. A value of 0 leaves
+// the setting unchanged.
 
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { type MachineOptions, type RestartRule, RestartRule_Condition } from "../../../proto/gen/containers.ts";
@@ -49,7 +50,7 @@ function readResources(before: Resources, host: Fields): Resources {
 function readShares(before: MachineOptions, host: Fields): MachineOptions {
   const set = (key: string): string => {
     if (/^(\d+(-\d+)?(,\d+(-\d+)?){0,4096})?$/.test(host.string(key))) return host.string(key);
-    throw host.invalid(key, "it must be numbers and ranges, such as 0-3,7");
+    throw host.invalid(key, "it must be a list of numbers and ranges, such as 0-3,7");
   };
   return {
     ...before,

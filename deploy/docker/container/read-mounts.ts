@@ -1,4 +1,4 @@
-// The four ways in which a client asks for a container's mounts: Mounts, Binds, Tmpfs and Volumes.
+// Reads a container's mounts from the four fields that can define them: Mounts, Binds, Tmpfs and Volumes.
 
 import { SwarmError, invalid } from "../../../proto/base/errors.ts";
 import { parseBytes } from "../../../proto/base/units.ts";
@@ -8,12 +8,12 @@ import type { Fields } from "../fields.ts";
 
 const { BIND, TMPFS, VOLUME } = Mount_Type;
 const PROPAGATION = /^r?(private|shared|slave)$/;
-/** A mode has at most one word of each. SELinux labels and the consistencies of macOS mean nothing here. */
+/** A mode may have one option from each group. SELinux labels and macOS consistency options have no effect. */
 const MODE_WORDS = [/^r[ow]$/, PROPAGATION, /^nocopy$/, /^[zZ]$/, /^(consistent|cached|delegated|default)$/];
 const TMPFS_OPTION =
   /^((no)?(exec|suid|dev|atime|diratime|relatime|strictatime)|a?sync|dirsync|noswap|size=\d+%|(uid|gid|nr_inodes|nr_blocks|mpol)=[\w:-]+)$/;
 
-/** One of Mounts, as containers and services have them. */
+/** Reads one item of Mounts, for a container or a service. */
 export function readMount(given: Fields): Mount {
   const [bind, volume, tmpfs] = [
     given.object("BindOptions"),
@@ -64,7 +64,7 @@ export function readMounts(body: Fields): { readonly mounts: Mount[]; readonly t
   return { mounts: [...mounts.values()], tmpfsOptions };
 }
 
-/** [SOURCE:]TARGET[:MODE] */
+/** Parses [SOURCE:]TARGET[:MODE]. */
 function parseBind(text: string): Mount {
   if (!text.includes(":")) return Mount.create({ type: VOLUME, target: text });
   const [source = "", target = "", mode = "", ...more] = text.split(":");
@@ -92,7 +92,7 @@ function parseTmpfs([target, text]: readonly [string, string]): { mount: Mount; 
   return { mount, options };
 }
 
-/** [["exec"], ["uid", "1000"]] */
+/** Reads options of the form [["exec"], ["uid", "1000"]]. */
 function flagsOf(tmpfs: Fields): string[] {
   const options = tmpfs.value("Options") ?? [];
   const isPair = (one: unknown): one is string[] => Array.isArray(one) && one.every((word) => typeof word === "string");
@@ -103,7 +103,7 @@ function flagsOf(tmpfs: Fields): string[] {
 function checkSource({ type, source, target, volumeSubpath }: Mount): void {
   const refused = (why: string): SwarmError => invalid(`invalid mount config for ${target}: ${why}`);
   if (type === VOLUME && source !== "") checkVolumeName(source);
-  if (type === TMPFS && source !== "") throw refused("a tmpfs has no source");
+  if (type === TMPFS && source !== "") throw refused("a tmpfs mount cannot have a source");
   if (type === BIND && !isAbsolute(source))
     throw refused(`invalid mount path: '${source}' mount path must be absolute`);
   if (volumeSubpath.startsWith("/") || volumeSubpath.split("/").includes(".."))

@@ -1,4 +1,4 @@
-// A container's networks, ports and names, from Docker's JSON. Networks stay as the client named them.
+// Reads a container's networks, ports and DNS settings from Docker's JSON. Network names are not resolved.
 
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { parseAddress } from "../../../proto/base/ip.ts";
@@ -7,7 +7,7 @@ import { type ContainerSpec, PortConfig_Protocol, PortConfig_PublishMode } from 
 import { parsePortRange } from "../../../proto/parse/port-range.ts";
 import type { Fields } from "../fields.ts";
 
-/** In place of an address in ExtraHosts: the machine's, as containers reach it. */
+/** In ExtraHosts, stands for the host's address as seen from containers. */
 export const HOST_GATEWAY = "host-gateway";
 
 const PROTOCOLS = new Map([
@@ -16,11 +16,11 @@ const PROTOCOLS = new Map([
   ["sctp", PortConfig_Protocol.SCTP],
 ]);
 
-/** Of an EndpointConfig. */
+/** Reads one entry of EndpointsConfig. */
 export function readPlace(network: string, given: Fields): NetworkPlace {
   const ipam = given.object("IPAMConfig");
   if (ipam.strings("LinkLocalIPs").length > 0)
-    throw ipam.invalid("LinkLocalIPs", "tsswarm gives no link-local addresses");
+    throw ipam.invalid("LinkLocalIPs", "link-local addresses are not supported");
   return {
     network,
     aliases: given.strings("Aliases"),
@@ -33,7 +33,7 @@ export function readPlace(network: string, given: Fields): NetworkPlace {
   };
 }
 
-/** "db:alias" of that, of "/db:/web/alias", and "db:db" of "db". */
+/** Normalizes a link to NAME:ALIAS: "/db:/web/alias" becomes "db:alias", and "db" becomes "db:db". */
 export function linkOf(text: string): string {
   const [name = "", alias = name] = text.split(":").map((part) => part.slice(part.lastIndexOf("/") + 1));
   return `${name}:${alias}`;
@@ -45,7 +45,7 @@ export function readPorts(host: Fields): PublishedPort[] {
     bindings.objects(key).map((binding) => {
       const hostIp = binding.string("HostIp");
       if (hostIp !== "" && parseAddress(hostIp) === undefined)
-        throw binding.invalid("HostIp", `"${hostIp}" is no address`);
+        throw binding.invalid("HostIp", `"${hostIp}" is not an IP address`);
       const text = binding.string("HostPort");
       const range = parsePortRange(text || "0");
       if (range === undefined) throw binding.invalid("HostPort", `invalid port specification: "${text}"`);
@@ -55,7 +55,7 @@ export function readPorts(host: Fields): PublishedPort[] {
   );
 }
 
-/** `key` is "80/tcp" or "80"; at 0 the machine chooses. */
+/** `key` is "80/tcp" or "80". If `publishedPort` is 0, the host picks a port. */
 export function publishedAt(key: string, publishedPort: number): PublishedPort {
   const [, number, name = "tcp"] = /^(\d+)(?:\/(\w+))?$/.exec(key.toLowerCase()) ?? [];
   const [targetPort, protocol] = [Number(number), PROTOCOLS.get(name)];
@@ -66,7 +66,10 @@ export function publishedAt(key: string, publishedPort: number): PublishedPort {
   });
 }
 
-/** Each once, as "80/tcp"; a range as its ports. They only inform, so what is no port is left out. */
+/**
+ * Expands ranges and removes duplicates, giving ports such as "80/tcp". Exposed ports are informational, so invalid
+ * ones are dropped.
+ */
 export function exposedPorts(keys: readonly string[]): string[] {
   const ports = new Set<string>();
   let left = 3 * 65_535;

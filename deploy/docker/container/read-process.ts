@@ -1,4 +1,4 @@
-// What a container or an exec runs, as whom and with what, from Docker's JSON.
+// Reads the process settings of a container or an exec from Docker's JSON: command, user, environment and so on.
 
 import { capabilityName } from "../../../proto/base/capabilities.ts";
 import { parseSignal } from "../../../proto/base/signals.ts";
@@ -6,7 +6,7 @@ import type { ContainerSpec, HealthConfig, Ulimit } from "../../../proto/gen/spe
 import { checkUlimit } from "../../../proto/model/ulimit.ts";
 import type { Fields } from "../fields.ts";
 
-/** What a timer can hold: 24 days. */
+/** The longest delay that a timer supports, about 24 days. */
 const WAIT_MS_MAX = 2 ** 31 - 1;
 
 export function readProcess(body: Fields): Partial<ContainerSpec> {
@@ -15,7 +15,7 @@ export function readProcess(body: Fields): Partial<ContainerSpec> {
   if (stopSignal !== "") parseSignal(stopSignal);
   const command = readWords(body, "Entrypoint");
   return {
-    // An empty list, unlike none, takes the image's entrypoint away.
+    // An empty list clears the image's entrypoint, but an absent one does not.
     command: body.has("Entrypoint") && command.length === 0 ? [""] : command,
     args: readWords(body, "Cmd"),
     env: readEnv(body),
@@ -34,19 +34,19 @@ export function readProcess(body: Fields): Partial<ContainerSpec> {
   };
 }
 
-/** Negative: for ever. */
+/** A negative value means no timeout. */
 export function graceMsOf(seconds: number): number {
   return seconds < 0 || seconds * 1_000 > WAIT_MS_MAX ? -1_000 : seconds * 1_000;
 }
 
-/** A list, or one word by itself. */
+/** Accepts a list or a single string. */
 export function readWords(body: Fields, key: string): string[] {
   const words = typeof body.value(key) === "string" ? [body.string(key)] : body.strings(key);
-  if (words.some((word) => word.includes("\0"))) throw body.invalid(key, "it must not hold a NUL character");
+  if (words.some((word) => word.includes("\0"))) throw body.invalid(key, "it must not contain a NUL character");
   return words;
 }
 
-/** A name without "=" takes the image's variable away. */
+/** A name without "=" unsets the image's variable. */
 export function readEnv(body: Fields): string[] {
   const env = body.strings("Env");
   const bad = env.findIndex((entry) => entry === "" || entry.startsWith("=") || entry.includes("\0"));
@@ -60,18 +60,18 @@ export function readWorkingDir(body: Fields): string {
   throw body.invalid("WorkingDir", `the working directory '${dir}' is invalid, it needs to be an absolute path`);
 }
 
-/** [rows, columns]; undefined where it is not said. */
+/** Reads [rows, columns]. Returns undefined if it is not set. */
 export function readConsoleSize(body: Fields): { readonly rows: number; readonly columns: number } | undefined {
   const [rows = 0, columns = 0] = body.integers("ConsoleSize", { min: 0, max: 65_535 });
   return rows > 0 && columns > 0 ? { rows, columns } : undefined;
 }
 
-/** What is 0 is the image's. */
+/** A value of 0 selects the image's setting. */
 export function readHealthcheck(given: Fields): HealthConfig {
   const test = given.strings("Test");
   const [kind = "NONE"] = test;
   if (kind !== "NONE" && !(["CMD", "CMD-SHELL"].includes(kind) && test.length > 1))
-    throw given.invalid("Test", "it must be NONE, or CMD or CMD-SHELL and a command");
+    throw given.invalid("Test", "it must be NONE, or CMD or CMD-SHELL followed by a command");
   const ms = (key: string): number | undefined => {
     if (given.number(key) > 0 && given.number(key) < 1_000_000)
       throw given.invalid(key, "it is in nanoseconds, and cannot be less than 1ms");

@@ -1,17 +1,17 @@
-// Fields of HostConfig that tsswarm cannot honour. What a program or its confinement would depend on is refused; what only tunes it is
-// left out with a warning, as Docker does on a kernel that lacks it.
+// The fields of HostConfig that tsswarm does not support. Those that a process or its isolation could depend on are
+// rejected. Tuning options are dropped with a warning, as Docker does when the kernel lacks a feature.
 
 import { SwarmError } from "../../../proto/base/errors.ts";
 import type { Fields } from "../fields.ts";
 
 export const RUNTIME = "tsswarm";
 
-/** What each may say, and why no more. */
+/** The accepted values of each field, and the reason for rejecting others. */
 const REFUSED: readonly (readonly [key: string, harmless: readonly string[], reason: string])[] = [
-  ["Runtime", [RUNTIME, "runc", "io.containerd.runc.v2"], "tsswarm runs containers itself, with no other runtime"],
-  ["UsernsMode", ["host"], "containers have no user namespace"],
-  ["Isolation", ["default"], "it is for Windows"],
-  ["Cgroup", [], "every container has a control group of its own"],
+  ["Runtime", [RUNTIME, "runc", "io.containerd.runc.v2"], "tsswarm uses only its own runtime"],
+  ["UsernsMode", ["host"], "containers do not run in a user namespace"],
+  ["Isolation", ["default"], "it is only for Windows"],
+  ["Cgroup", [], "every container has its own cgroup"],
 ];
 
 export const IGNORED_NUMBERS: readonly string[] = [
@@ -31,17 +31,17 @@ export const IGNORED_LISTS: readonly string[] = [
   "BlkioDeviceWriteIOps",
 ];
 
-/** The warnings. Throws InvalidArgument. */
+/** Returns the warnings. Throws InvalidArgument. */
 export function checkUnsupported(host: Fields): string[] {
   const refused = (what: string, reason: string): SwarmError =>
     new SwarmError("InvalidArgument", `${host.name(what)} is not supported: ${reason}`);
   if (host.objects("DeviceRequests").length > 0)
     throw refused(
       "DeviceRequests (--gpus)",
-      "it takes a vendor's hook to put the driver into the container, and tsswarm runs none; give the GPU's files with --device and mount its libraries",
+      "tsswarm does not run the vendor hooks that inject GPU drivers; pass the GPU's device files with --device and mount its libraries",
     );
   if (Object.keys(host.stringMap("StorageOpt")).length > 0)
-    throw refused("StorageOpt", "a container's own files have no quota; give it a tmpfs or a volume of that size");
+    throw refused("StorageOpt", "a container's writable layer has no quota; use a tmpfs or a volume of that size");
   for (const [key, harmless, reason] of REFUSED)
     if (!["", ...harmless].includes(host.string(key))) throw refused(`${key} "${host.string(key)}"`, reason);
   return [

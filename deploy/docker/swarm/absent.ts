@@ -1,7 +1,7 @@
-// Why some of Docker's settings of a swarm are not here, for the command and the Engine API alike.
+// The reasons why some of Docker's swarm settings are not supported, shared by the CLI and the Engine API.
 
 export const NO_LOCK =
-  "the managers' log is sealed with a key that lies beside it, and no key has to be typed after a restart";
+  "the Raft log is encrypted with a key stored next to it, so managers need no unlock key after a restart";
 export const NO_CA =
-  "the root certificate is the cluster's own and is not changed; `tsswarm swarm join-token --rotate` changes who may join";
-export const SNAPSHOTS = "the managers keep two snapshots and decide by themselves when to make one";
+  "the cluster's root certificate cannot be replaced; use `tsswarm swarm join-token --rotate` to invalidate a join token";
+export const SNAPSHOTS = "managers take snapshots automatically and keep two";

@@ -1,5 +1,5 @@
-// Services, tasks and nodes as the Engine API answers with them: what `inspect` prints, and the fields beside it that Docker's clients
-// expect. Pure.
+// Services, tasks and nodes as the Engine API returns them: the output of `inspect`, plus the fields that Docker's
+// clients expect. Pure.
 
 import type { IpamConfig, UpdateConfig } from "../../../proto/gen/specs.ts";
 import { DEFAULTS } from "../../../proto/model/defaults.ts";
@@ -34,7 +34,7 @@ const PLUGINS: Json = Object.entries({
   Volume: [VOLUME_DRIVER],
 }).flatMap(([Type, names]) => names.map((Name) => ({ Type, Name })));
 
-/** `json` with the fields of `more`, at any depth. */
+/** Deep-merges `more` into `json`. */
 export function extended(json: Json | undefined, more: Json): Json {
   if (!isObject(json) || !isObject(more)) return more;
   return {
@@ -52,18 +52,18 @@ export function apiServiceJson(service: WholeService, { withDefaults }: { readon
   return extended(serviceJson(service), {
     Spec: specFields(spec, withDefaults),
     ...(previousSpec === undefined ? {} : { PreviousSpec: specFields(previousSpec, false) }),
-    // Go reads no empty time, which a scheduled job has before its first run.
+    // Go cannot parse an empty time, which a scheduled job has before its first run.
     ...(service.jobStatus?.startedAtMs === 0 ? { JobStatus: { LastExecution: "0001-01-01T00:00:00Z" } } : {}),
   });
 }
 
-/** As a client gets it that is going to change it. */
+/** The spec as sent to a client that will modify it and send it back. */
 export function apiSpecJson(spec: WholeServiceSpec): Json {
   return extended(serviceSpecJson(spec), specFields(spec, false));
 }
 
 function specFields(spec: WholeServiceSpec, withDefaults: boolean): Json {
-  // An order that nobody chose must not come back as chosen: a drain tells the two apart.
+  // An unset order must not come back as an explicit one, because a drain treats the two differently.
   const order = (config: UpdateConfig): Json => (config.order === undefined && !withDefaults ? { Order: "" } : {});
   return {
     TaskTemplate: templateFields(spec.task),
@@ -84,7 +84,7 @@ function templateFields({ container }: WholeTaskSpec): Json {
   };
 }
 
-/** `networks`: by id. */
+/** `networks` is keyed by ID. */
 export function apiTaskJson(task: WholeTask, networks: ReadonlyMap<string, WholeNetwork>): Json {
   const attachments = task.networks.map(({ addresses, networkId }) => {
     const network = networks.get(networkId);
@@ -126,7 +126,7 @@ function ipamJson(ipam: readonly IpamConfig[]): Json {
   return compact({ Driver: { Name: "default" }, Configs: configs });
 }
 
-/** `tlsInfo`: the cluster's, as it has one root for life. */
+/** `tlsInfo` is the same for every node, because the cluster's root certificate never changes. */
 export function apiNodeJson(node: WholeNode, tlsInfo: Json): Json {
   return extended(nodeJson(node), { Description: { Engine: { Plugins: PLUGINS }, TLSInfo: tlsInfo } });
 }

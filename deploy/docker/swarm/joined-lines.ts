@@ -1,19 +1,18 @@
-// Long lines of logs come in parts, and those of several tasks come between each other: the parts of one line are held until it is
-// whole. Pure.
+// Reassembles long log lines, which arrive in parts interleaved with those of other tasks. Pure.
 
 import type { TaskLogLine } from "../../../proto/gen/control.ts";
 
-/** A part that is followed by another of its line has this size; a shorter one is the last that its program wrote. */
+/** The size of a part that has a continuation. A shorter part is the last that the process wrote. */
 const PART_BYTES = 16 * 1024;
-/** What one line may hold back, and what all may: a longer line is shown in pieces. */
+/** Buffer limits for one line and for all lines. A longer line is printed in pieces. */
 const LINE_MAX_BYTES = 1024 * 1024;
 const HELD_MAX_BYTES = 32 * 1024 * 1024;
 
 export interface JoinedLine {
-  /** Of the line's first part. */
+  /** The line's first part. */
   readonly first: TaskLogLine;
   readonly data: Uint8Array;
-  /** Did a newline end it? */
+  /** Whether the line ended with a newline. */
   readonly isWhole: boolean;
 }
 
@@ -27,7 +26,7 @@ export class JoinedLines {
   readonly #held: Map<string, Held> = new Map<string, Held>();
   #bytes = 0;
 
-  /** The line that this part completes. Undefined while more of it is to come. */
+  /** Returns the line that this part completes, or undefined if more parts follow. */
   take(part: TaskLogLine): JoinedLine | undefined {
     const { line } = part;
     if (line === undefined) return undefined;
@@ -46,7 +45,7 @@ export class JoinedLines {
     return joined(held, !line.partial);
   }
 
-  /** What was begun when nothing more comes. */
+  /** Flushes the incomplete lines at the end of the stream. */
   rest(): readonly JoinedLine[] {
     const left = [...this.#held.values()].map((held) => joined(held, false));
     this.#held.clear();

@@ -1,4 +1,4 @@
-// The settings of the cluster and of its nodes, from Docker's JSON. Pure; what Docker has no field for stays as it was.
+// Reads cluster and node settings from Docker's JSON. Settings that Docker has no field for are unchanged. Pure.
 
 import {
   type AddressPool,
@@ -11,7 +11,7 @@ import { DEFAULTS } from "../../../proto/model/defaults.ts";
 import type { Fields } from "../fields.ts";
 import { UINT32 } from "./read-values.ts";
 
-/** Docker's, which its command always sends. */
+/** Docker's default, which its CLI always sends. */
 const SUBNET_SIZE = 24;
 const { ACTIVE, DRAIN, PAUSE } = NodeSpec_Availability;
 const AVAILABILITIES = { active: ACTIVE, pause: PAUSE, drain: DRAIN };
@@ -28,7 +28,7 @@ export function readClusterSpec(spec: Fields, before: ClusterSpec): ClusterSpec 
   };
 }
 
-/** Of an init; empty: the default ones. */
+/** Reads the address pools of an init request. An empty result means the default pools. */
 export function readPools(init: Fields): readonly AddressPool[] {
   const size = init.integer("SubnetSize", { min: 0, max: 29 }) || SUBNET_SIZE;
   const named = init.strings("DefaultAddrPool");
@@ -36,7 +36,7 @@ export function readPools(init: Fields): readonly AddressPool[] {
   return bases.map((base) => ({ base, size }));
 }
 
-/** Of an init or a join. */
+/** For an init or join request. */
 export function readAvailability(request: Fields): NodeSpec_Availability {
   return request.choice("Availability", { "": ACTIVE, ...AVAILABILITIES });
 }

@@ -1,4 +1,4 @@
-// The container of a service, from the TaskTemplate of Docker's JSON. Pure; the managers check what it says.
+// Reads a service's container spec from the TaskTemplate of Docker's JSON. The managers validate the result. Pure.
 
 import { CONTAINER } from "../../../proto/fields/container.ts";
 import type { ContainerSpec } from "../../../proto/gen/specs.ts";
@@ -31,29 +31,32 @@ function readLogs(task: Fields): ReturnType<typeof serviceLogConfig> {
   return serviceLogConfig({ logDriver: log.string("Name"), logOptions: log.stringMap("Options") });
 }
 
-/** What a service asks for in vain, and can run without. */
+/** Warnings for unsupported settings that the service can run without. */
 export function serviceWarnings(service: Fields): readonly string[] {
   const task = service.object("TaskTemplate");
   const isOpen = task.object("ContainerSpec").boolean("OpenStdin");
   return [
     ...readLogs(task).ignored.map(({ warning }) => warning),
-    ...(isOpen ? ["OpenStdin (stdin_open) is ignored: a task reads nothing from its standard input"] : []),
+    ...(isOpen ? ["OpenStdin (stdin_open) is ignored: tasks have no standard input"] : []),
   ];
 }
 
-/** Clients pin an image by writing its digest behind its tag; here the two are kept apart. */
+/** Clients pin an image by appending its digest to the tag. The spec stores the two separately. */
 function readImage(image: string): Pick<ContainerSpec, "image" | "imageDigest"> {
   const imageDigest = imageDigestOf({ image }) ?? "";
   return { image: imageDigest === "" ? image : imageTitle({ image }), imageDigest };
 }
 
-/** Whoever asks for a confinement must not get another without a word. */
+/**
+ * Unsupported security settings are rejected, because ignoring them would silently change the container's isolation.
+ */
 function refuseUnsupported(container: Fields): void {
   container.choice("Isolation", { "": true, default: true });
   const privileges = container.object("Privileges");
-  if (privileges.has("CredentialSpec")) throw privileges.invalid("CredentialSpec", "credential specs are for Windows");
+  if (privileges.has("CredentialSpec"))
+    throw privileges.invalid("CredentialSpec", "credential specs are only for Windows");
   if (["User", "Role", "Type", "Level"].some((key) => privileges.object("SELinuxContext").string(key) !== ""))
     throw privileges.invalid("SELinuxContext", "SELinux labels are not supported");
   if (!["", "default"].includes(privileges.object("Seccomp").string("Mode")))
-    throw privileges.invalid("Seccomp", "tasks run with the default profile; leave it out");
+    throw privileges.invalid("Seccomp", "tasks always use the default profile; omit this setting");
 }

@@ -1,5 +1,5 @@
-// A service's spec from Docker's JSON. Pure; the managers check what it says. It reads Docker's fields alone: an update leaves what is
-// not read here as it is.
+// Reads a service's spec from Docker's JSON. The managers validate the result. Only Docker's fields are read, and an
+// update keeps the others unchanged. Pure.
 
 import { ROLLBACK } from "../../../proto/fields/rollback.ts";
 import { ENDPOINT, SERVICE } from "../../../proto/fields/service.ts";
@@ -31,7 +31,8 @@ function readMode(service: Fields): WholeServiceSpec["mode"] {
   const [name = "Replicated", second] = ["Replicated", "Global", "ReplicatedJob", "GlobalJob"].filter((key) =>
     mode.has(key),
   );
-  if (second !== undefined) throw service.invalid("Mode", `a service has one mode, not ${name} and ${second}`);
+  if (second !== undefined)
+    throw service.invalid("Mode", `a service can have only one mode, not ${name} and ${second}`);
   const settings = mode.object(name);
   const count = (key: string, unsaid: number): number => (settings.has(key) ? settings.integer(key, UINT32) : unsaid);
   if (name === "Replicated") return { $case: "replicated", value: { replicas: count("Replicas", 1) } };

@@ -1,4 +1,4 @@
-// What tasks are made of, from the TaskTemplate of Docker's JSON. Pure; the managers check what it says.
+// Reads a task spec from the TaskTemplate of Docker's JSON. The managers validate the result. Pure.
 
 import { PLACEMENT } from "../../../proto/fields/placement.ts";
 import { LIMITS, RESERVATIONS } from "../../../proto/fields/resources.ts";
@@ -19,7 +19,7 @@ export function readTaskSpec(service: Fields): TaskSpec {
   const task = service.object("TaskTemplate");
   task.choice("Runtime", { "": true, container: true });
   const container = readTaskContainer(task);
-  // Old clients have the networks beside the template.
+  // Old clients send the networks next to the template instead of inside it.
   const networks = (task.objects("Networks").length > 0 ? task : service).objects("Networks");
   const resources = task.object("Resources");
   const [limits, reservations] = [resources.object("Limits"), resources.object("Reservations")];
@@ -29,7 +29,7 @@ export function readTaskSpec(service: Fields): TaskSpec {
     reservations: readMessage(RESERVATIONS, reservations, readCounts(reservations)),
     restart: readMessage(RESTART, task.object("RestartPolicy"), {}),
     placement: readPlacement(task.object("Placement"), { isPinned: container.imageDigest !== "" }),
-    // Tools put the time here; all that counts is that it differs.
+    // Some tools send a timestamp here. Only a change of the value matters.
     forceUpdate: task.integer("ForceUpdate", { min: 0, max: 2 ** 64 }) % (2 ** 32 - 1),
     networks: networks.map((place) =>
       NetworkAttachmentConfig.create<Partial<NetworkAttachmentConfig>>({
@@ -50,12 +50,15 @@ function readCounts(resources: Fields): Pick<Resources, "pids" | "generic"> {
 
 function readGeneric(resource: Fields): GenericResource {
   if (resource.has("NamedResourceSpec"))
-    throw resource.invalid("NamedResourceSpec", "a service reserves a number of a resource: use DiscreteResourceSpec");
+    throw resource.invalid(
+      "NamedResourceSpec",
+      "a service can reserve only a count of a resource: use DiscreteResourceSpec",
+    );
   const counted = resource.object("DiscreteResourceSpec");
   return { kind: counted.string("Kind"), count: counted.integer("Value"), names: [] };
 }
 
-/** The platforms beside a pinned image are that image's, and go when it goes. */
+/** The platforms sent with a pinned image belong to that image, and are replaced with it. */
 function readPlacement(placement: Fields, { isPinned }: { readonly isPinned: boolean }): Placement {
   const platforms = placement
     .objects("Platforms")

@@ -32,7 +32,7 @@ test("a network that cannot be is refused by what is wrong with it", () => {
     [{ Name: "" }, /invalid name/],
     [{ Name: "default" }, /predefined default network/],
     [{ Driver: "ipvlan" }, /invalid driver "ipvlan"/],
-    [{ EnableIPv4: false }, /every network has IPv4/],
+    [{ EnableIPv4: false }, /IPv4 cannot be disabled/],
     [{ ConfigOnly: true }, /config-only/],
     [{ Options: { [OPTION.device]: "a name with spaces" } }, /invalid option .*bridge.name/],
     [{ Options: { [OPTION.icc]: "no" } }, /true or false/],

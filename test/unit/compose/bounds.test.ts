@@ -31,7 +31,7 @@ const ENDLESS: readonly (readonly [string, Texts, RegExp])[] = [
     `x-0: &a {${"a".repeat(100_000)}: 1}\nx-1: [${"*a,".repeat(1_000)}]`,
     /more than 500000 values/,
   ],
-  ["an alias within its anchor", "x-a: &a [*a]", /no anchor &a ends before this/],
+  ["an alias within its anchor", "x-a: &a [*a]", /anchor &a is not defined before this alias/],
   [
     "aliases that nest",
     `x-0: &a0 [a]\n${lines(200, (n) => `x-${n + 1}: &a${n + 1} [*a${n}]`)}`,

@@ -17,7 +17,7 @@ const REFUSED: readonly (readonly [RegExp, readonly number[]])[] = [
   [/:\d+: network \S+ the option encrypted is not supported/, [4, 158, 285, 286, 292, 295]],
   [/:\d+: volume \S+ volume driver .* plugins are not supported/, [79, 83, 296, 297]],
   // What Docker would open to everybody.
-  [/:\d+: port \d+ cannot be published on 127.0.0.1 alone/, [58, 192, 269]],
+  [/:\d+: port \d+ cannot be published only on 127.0.0.1/, [58, 192, 269]],
   // What Docker cannot run either: parts of projects, files for building, variables with made-up values.
   [
     /:\d+: .*no image specified/,

@@ -66,7 +66,7 @@ test("an env file has quotes and comments to Compose, and none to docker stack o
 
 test("a fault in an env file is named by its line, without the value", () => {
   const files = { "compose.yml": web(), ".env": "A='two\nlines'\n\nB=\"hunter2" };
-  assert.throws(() => projectOf(files, { envFiles: [".env"] }), { message: ".env:4: B: a quote is not closed" });
+  assert.throws(() => projectOf(files, { envFiles: [".env"] }), { message: ".env:4: B: unterminated quote" });
 });
 
 test("Compose merges networks key by key, and settles env files last", () => {
@@ -142,7 +142,7 @@ test("names that JavaScript has a meaning for are names", () => {
 
 test("what may not be meant is said once, with its places", () => {
   assert.deepEqual(projectOf(web("user: $A", "hostname: $A", "labels: {v: 1.10}")).reading.doubts.lines(), [
-    "compose.yml:4: variable A is not set, and is taken as empty (also line 5)",
+    "compose.yml:4: variable A is not set, defaulting to an empty string (also line 5)",
     "compose.yml:6: 1.10 is read as 1.1: put it in quotes to keep it",
   ]);
 });

@@ -120,7 +120,7 @@ test("depends_on that docker stack never looked at does not stop a deploy", () =
     [[], []],
   );
   assert.deepEqual(notes, [
-    "compose.yml:5: depends_on goes in a circle: web -> a -> web; these start together",
+    "compose.yml:5: depends_on cycle detected: web -> a -> web; these services start together",
     "compose.yml:4: depends_on far is ignored: the stack has no such service",
   ]);
 });
@@ -148,20 +148,20 @@ test("what cannot be honoured is named once, in the files that say it", () => {
     "compose.dev.yml": web("build: ."),
   };
   assert.deepEqual(shop(files).notes, [
-    "compose.yml:5: build is ignored: --build builds the image (also compose.dev.yml:4)",
+    "compose.yml:5: build is ignored: use --build to build the image (also compose.dev.yml:4)",
   ]);
 });
 
 test("what protects is refused, and so is what cannot be, at its line", () => {
   const refused: readonly (readonly [string, RegExp])[] = [
     [`${web()}networks: {default: {driver_opts: {encrypted: ""}}}`, /option encrypted is not supported/],
-    [web("ports: ['127.0.0.1:5432:5432']"), /on 127.0.0.1 alone/],
+    [web("ports: ['127.0.0.1:5432:5432']"), /only on 127.0.0.1/],
     [web("security_opt: ['seccomp:strict.json']"), /strict.json is not supported/],
     [web("network_mode: service:vpn"), /service:vpn is not supported/],
     [web("runtime: runsc"), /runsc is not supported/],
     [web("deploy: {mode: globl}"), /invalid mode "globl"/],
     [web("secrets: [constructor]"), /undefined secret "constructor"/],
-    [web("depends_on: {web: {condition: service_started}}"), /circle: web -> web/],
+    [web("depends_on: {web: {condition: service_started}}"), /cycle detected: web -> web/],
     [`${web()}secrets: {s: {file: no.txt}}`, /secret s: open \/app\/no.txt/],
   ];
   for (const [file, why] of refused) assert.throws(() => shop(file), new RegExp(`compose.yml:4: .*${why.source}`));

@@ -95,7 +95,7 @@ test("a push", async () => {
   assert.equal(asked.length, 2);
   assert.match(
     (await push("--platform", "linux/amd64", "web:1")).err,
-    /web:1 is here for linux\/arm64, not for linux\/amd64/,
+    /web:1 is for linux\/arm64, not for linux\/amd64/,
   );
 });
 

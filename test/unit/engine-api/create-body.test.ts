@@ -87,9 +87,9 @@ test("what cannot be honoured is refused or warned of by name", () => {
   for (const [host, message] of [
     [{ DeviceRequests: [{ Count: -1 }] }, /--gpus.*--device/],
     [{ Runtime: "runsc" }, /Runtime "runsc" is not supported/],
-    [{ SecurityOpt: ["apparmor=strict"] }, /neither AppArmor/],
+    [{ SecurityOpt: ["apparmor=strict"] }, /but not AppArmor/],
     [{ LogConfig: { Type: "gelf" } }, /log driver "gelf"/],
-    [{ Memory: "1g" }, /HostConfig.Memory: it must be a whole number, not a string/],
+    [{ Memory: "1g" }, /HostConfig.Memory: it must be an integer, not a string/],
     [{ Memory: 1_000 }, /Minimum memory/],
     [{ Binds: ["/a:/b:ro,rw"] }, /invalid mode: ro,rw/],
     [{ Binds: ["/a:/b"], Tmpfs: { "/c/../b": "" } }, /Duplicate mount point: \/b/],
