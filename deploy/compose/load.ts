@@ -55,9 +55,9 @@ export function loadProject(request: Request): Project {
 
 function begin(request: Request, sources: Sources, dialect: Dialect): Combining {
   const { cwd, files, interpolates } = request;
-  const folder = dirname(resolve(cwd, request.paths[0] ?? "-"));
-  const notes = { warnings: new Notes(), doubts: new Notes() };
-  const reading = { dialect, files, env: request.env, interpolates, folder, ...notes, spend: budget() };
+  const directory = dirname(resolve(cwd, request.paths[0] ?? "-"));
+  const notes = { warnings: new Notes(), hints: new Notes() };
+  const reading = { dialect, files, env: request.env, interpolates, directory, ...notes, spend: budget() };
   const envFiles = request.envFiles.map((path) => ({ path, absolute: resolve(cwd, path) }));
   const env = withEnvFiles(envFiles, reading);
   const profiles = request.profiles.length > 0 ? request.profiles : (env["COMPOSE_PROFILES"]?.split(",") ?? []);
@@ -69,13 +69,13 @@ function budget(): Reading["spend"] {
   return (at, values) => {
     left -= values;
     if (left >= 0) return;
-    const sentence = `the files have more than ${VALUES_MAX} values after expanding aliases, ranges, variables and includes`;
-    throw new SwarmError("ResourceExhausted", said(at, sentence));
+    const message = `the files have more than ${VALUES_MAX} values after expanding aliases, ranges, variables and includes`;
+    throw new SwarmError("ResourceExhausted", said(at, message));
   };
 }
 
 function projectName(files: readonly Source[], { sources, reading }: Combining): string {
   const roots = files.flatMap((file) => sources.roots(file, reading));
   const written = roots.flatMap((root) => member(root, "name") ?? []).at(-1);
-  return (written === undefined ? basename(reading.folder) : text(written)).toLowerCase().replace(/[^\w-]/g, "");
+  return (written === undefined ? basename(reading.directory) : text(written)).toLowerCase().replace(/[^\w-]/g, "");
 }

@@ -8,20 +8,20 @@ const PLACES_SHOWN = 8;
 export class Notes {
   readonly #places = new Map<string, Map<string, Place>>();
 
-  add(at: Place | undefined, sentence: string): void {
-    const places = this.#places.get(sentence) ?? new Map<string, Place>();
+  add(at: Place | undefined, message: string): void {
+    const places = this.#places.get(message) ?? new Map<string, Place>();
     if (at !== undefined) places.set(`${at.file}:${at.line}`, at);
-    this.#places.set(sentence, places);
+    this.#places.set(message, places);
   }
 
   lines(): readonly string[] {
-    return [...this.#places].map(([sentence, places]) => {
+    return [...this.#places].map(([message, places]) => {
       const [first, ...others] = [...places.values()].sort((a, b) => (a.file === b.file ? a.line - b.line : 0));
       const shown = others
         .slice(0, PLACES_SHOWN)
         .map(({ file, line }) => (file === first?.file ? `line ${line}` : `${file}:${line}`));
       const rest = others.length > PLACES_SHOWN ? ` and ${others.length - PLACES_SHOWN} more` : "";
-      return said(first, others.length === 0 ? sentence : `${sentence} (also ${shown.join(", ")}${rest})`);
+      return said(first, others.length === 0 ? message : `${message} (also ${shown.join(", ")}${rest})`);
     });
   }
 }

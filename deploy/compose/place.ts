@@ -31,12 +31,12 @@ export function placeOf(mapping: Placed, key = ""): Place | undefined {
   return mapping[ORIGIN]?.keys.get(key) ?? mapping[ORIGIN]?.at;
 }
 
-export function said(at: Place | undefined, sentence: string): string {
-  return at === undefined ? sentence : `${at.file}:${at.line}: ${sentence}`;
+export function said(at: Place | undefined, message: string): string {
+  return at === undefined ? message : `${at.file}:${at.line}: ${message}`;
 }
 
-export function refusal(at: Place | undefined, sentence: string): SwarmError {
-  return new SwarmError("InvalidArgument", said(at, sentence));
+export function refusal(at: Place | undefined, message: string): SwarmError {
+  return new SwarmError("InvalidArgument", said(at, message));
 }
 
 /** Runs `work`, and prefixes any SwarmError that it throws with the location and `what`. */

@@ -26,11 +26,11 @@ export interface Reading {
   readonly env: Variables;
   readonly interpolates: boolean;
   /** The base directory for relative paths. */
-  readonly folder: string;
+  readonly directory: string;
   /** Warnings about input that is certainly not read as intended. */
   readonly warnings: Notes;
   /** Warnings about input that may not be read as intended. */
-  readonly doubts: Notes;
+  readonly hints: Notes;
   /** Counts produced values, and throws if aliases, ranges or includes expand to too many. */
   spend(at: Place | undefined, values: number): void;
 }
@@ -39,8 +39,8 @@ export interface Reading {
 export const CHARACTERS_PER_VALUE = 64;
 
 /** Absolute paths are unchanged, and "~" is the user's home directory. */
-export function absolutePath(path: string, { folder, env }: Reading): string {
+export function absolutePath(path: string, { directory, env }: Reading): string {
   const home = env["HOME"];
   if (path.startsWith("~") && home !== undefined) return join(home, path.slice(1));
-  return path.startsWith("/") ? path : resolve(folder, path);
+  return path.startsWith("/") ? path : resolve(directory, path);
 }

@@ -12,8 +12,8 @@ export function progressText(
   { doneBytes, totalBytes }: ImageProgress,
   { withBar }: { readonly withBar: boolean },
 ): string {
-  const figures = figuresOf(doneBytes, totalBytes);
-  return withBar && totalBytes > 0 ? `${barOf(doneBytes / totalBytes)} ${figures}` : figures;
+  const bytes = figuresOf(doneBytes, totalBytes);
+  return withBar && totalBytes > 0 ? `${barOf(doneBytes / totalBytes)} ${bytes}` : bytes;
 }
 
 /** The messages for one step of a pull, push or import. Clients read the pushed digest from `aux`. */

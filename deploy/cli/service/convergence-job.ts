@@ -21,27 +21,27 @@ export function jobPicture(service: WholeService, tasks: readonly WholeTask[], s
   // More tasks than the total may be complete if the job was scaled down.
   const complete = Math.min(total, states.filter((there) => there.includes(TaskState.COMPLETE)).length);
   const active = states.filter((there) => there.some((state) => !isEnded(state))).length;
-  const standing = `${String(complete).padStart(String(total).length)} out of ${total} complete`;
+  const countText = `${String(complete).padStart(String(total).length)} out of ${total} complete`;
   const atOnce = Math.min(maxConcurrentOf(spec) ?? total, Math.max(0, total - complete));
   return {
     running: complete,
     wanted: total,
-    standing: standing.trim(),
+    countText: countText.trim(),
     summary: [
-      `job progress: ${standing}`,
+      `job progress: ${countText}`,
       ...(isGlobal(spec) ? [] : [`active tasks: ${active} out of ${atOnce} tasks`]),
     ],
     slots: slotViews(places, { service, wanted: total, last: TaskState.COMPLETE }).slice(0, total),
-    isPatient: states.flat().includes(TaskState.RUNNING),
+    mayBeIdle: states.flat().includes(TaskState.RUNNING),
     outcome:
       complete >= total ? { kind: "complete", message: "job complete" } : failureOrWait(failureOf(places, sinceMs)),
   };
 }
 
 function unbegun(outcome: Outcome): Picture {
-  const standing = "waiting for tasks";
-  const summary = outcome.kind === "waiting" ? [`job progress: ${standing}`] : [];
-  return { running: 0, wanted: 0, standing, summary, slots: [], isPatient: false, outcome };
+  const countText = "waiting for tasks";
+  const summary = outcome.kind === "waiting" ? [`job progress: ${countText}`] : [];
+  return { running: 0, wanted: 0, countText, summary, slots: [], mayBeIdle: false, outcome };
 }
 
 function failureOrWait(reason: string | undefined): Outcome {

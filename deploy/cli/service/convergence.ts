@@ -26,16 +26,16 @@ export function picture(service: WholeService, tasks: readonly WholeTask[], sinc
   const running = [...places].filter(([place, there]) => there.some(isUp) && !unsettled.has(place)).length;
   // A global service's tasks are all created at once. Until then the number of nodes is unknown.
   const isUnmade = replicas === undefined && wanted === 0;
-  const standing = isUnmade ? "waiting for new tasks" : `${running} out of ${wanted} tasks`;
+  const countText = isUnmade ? "waiting for new tasks" : `${running} out of ${wanted} tasks`;
   const isBack = isUnderWay(service.updateStatus) && isRollback(service.updateStatus);
   const shown = new Map([...places].filter(([, there]) => there.some((task) => wantsToRun(task.desiredState))));
   return {
     running,
     wanted,
-    standing,
-    summary: [`overall progress: ${isBack ? "rolling back update: " : ""}${standing}`],
+    countText,
+    summary: [`overall progress: ${isBack ? "rolling back update: " : ""}${countText}`],
     slots: slotViews(shown, { service, wanted, last: TaskState.RUNNING }),
-    isPatient: isUnderWay(service.updateStatus),
+    mayBeIdle: isUnderWay(service.updateStatus),
     outcome: outcomeOf({ service, places, sinceMs, isThere: !isUnmade && running >= wanted }),
   };
 }

@@ -135,11 +135,11 @@ async function write(
   context: Context,
   entry: { readonly line: JoinedLine; readonly flags: LogsFlags; readonly label: string },
 ): Promise<void> {
-  const { first, data, isWhole } = entry.line;
+  const { first, data, isTerminated } = entry.line;
   const stamp = entry.flags.timestamps === true ? `${nanoTime(first.line?.atUs ?? 0)} ` : "";
   const before = entry.label + stamp;
   // Without a newline, an unterminated line would run into the next prefix.
-  const end = isWhole || before !== "" ? "\n" : "";
+  const end = isTerminated || before !== "" ? "\n" : "";
   const target = first.line?.stderr === true ? context.stderr : context.stdout;
   const written = target.write(Buffer.concat([Buffer.from(before), data, Buffer.from(end)]));
   if (!written) await new Promise((resolve) => target.once("drain", resolve));

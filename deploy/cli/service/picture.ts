@@ -32,12 +32,12 @@ export interface Picture {
   readonly running: number;
   readonly wanted: number;
   /** For example "1 out of 3 tasks". */
-  readonly standing: string;
+  readonly countText: string;
   /** The lines above the slots. */
   readonly summary: readonly string[];
   readonly slots: readonly Slot[];
   /** True if a long time without changes is expected and does not mean that the service has stalled. */
-  readonly isPatient: boolean;
+  readonly mayBeIdle: boolean;
   readonly outcome: Outcome;
 }
 

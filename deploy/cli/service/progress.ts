@@ -71,8 +71,8 @@ async function watchUntilStable(
   try {
     for (;;) {
       const leftMs = stableSince === undefined ? 0 : state.stableMs - (context.now() - stableSince);
-      const patienceMs = STALLED_MS - (context.now() - changedAt);
-      const waitMs = leftMs > 0 ? Math.min(1_000, leftMs) : patienceMs > 0 ? patienceMs : STALLED_MS;
+      const untilStalledMs = STALLED_MS - (context.now() - changedAt);
+      const waitMs = leftMs > 0 ? Math.min(1_000, leftMs) : untilStalledMs > 0 ? untilStalledMs : STALLED_MS;
       const arrived = await raceTimer(next, blockedSince === undefined ? waitMs : Math.min(1_000, waitMs));
       if (arrived !== undefined) {
         if (arrived.done === true)
@@ -105,7 +105,7 @@ async function watchUntilStable(
       if (outcome.kind === "waiting") {
         stableSince = undefined;
         screen?.show(linesOf(view, notes));
-        if (!view.isPatient && context.now() - changedAt >= STALLED_MS) return stalledReason(view);
+        if (!view.mayBeIdle && context.now() - changedAt >= STALLED_MS) return stalledReason(view);
         continue;
       }
       stableSince ??= context.now();
@@ -134,7 +134,7 @@ function blockedReason(obstacles: readonly string[]): string {
 function stalledReason(view: Picture): string {
   const stuck = view.slots.find((slot) => slot.done < 1);
   const where = stuck === undefined ? "" : `; ${stuck.label}: ${stuck.text}`;
-  return `service did not converge: ${view.standing}, and nothing changed for ${STALLED_MS / 1000} s${where}; run \`tsswarm why\` for details`;
+  return `service did not converge: ${view.countText}, and nothing changed for ${STALLED_MS / 1000} s${where}; run \`tsswarm why\` for details`;
 }
 
 /** Tracks the service and its tasks from watch events. */
@@ -159,8 +159,8 @@ class Tracked {
     return this.#rolledBack;
   }
 
-  take({ message, isAnew }: SteadyMessage): void {
-    if (isAnew) this.#tasks.clear();
+  take({ message, isSnapshot }: SteadyMessage): void {
+    if (isSnapshot) this.#tasks.clear();
     for (const { action, object } of message.changes) {
       const gone = action === StoreChange_Action.REMOVE;
       if (object?.$case === "service") {

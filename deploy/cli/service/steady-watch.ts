@@ -12,7 +12,7 @@ const PAUSE_MS = 250;
 export interface SteadyMessage {
   readonly message: WatchMessage;
   /** This message starts a new snapshot, so earlier state must be discarded. */
-  readonly isAnew: boolean;
+  readonly isSnapshot: boolean;
 }
 
 /** Throws NotFound if the service was removed while the watch was disconnected. */
@@ -27,11 +27,11 @@ export async function* steadyWatch(
     try {
       if (lostAt !== undefined) await control.getService({ ref: serviceId }, { signal });
       const request = { kinds: ["service", "task"], serviceId, includePresent: true };
-      let isAnew = true;
+      let isSnapshot = true;
       for await (const message of control.watch(request, { signal })) {
         lostAt = undefined;
-        yield { message, isAnew };
-        isAnew = false;
+        yield { message, isSnapshot };
+        isSnapshot = false;
       }
       return;
     } catch (error) {

@@ -11,9 +11,9 @@ export function addConfig(stack: Command, context: Context): void {
     .action(async (options: FileOptions) => {
       const project = await readProject(context, options);
       const { printProject } = await import("../../compose/print.ts");
-      const { dialect, doubts, warnings } = project.reading;
+      const { dialect, hints, warnings } = project.reading;
       // Compose warns about unset variables, but `docker stack config` does not.
-      for (const line of [...warnings.lines(), ...(dialect === "compose" ? doubts.lines() : [])]) warn(context, line);
+      for (const line of [...warnings.lines(), ...(dialect === "compose" ? hints.lines() : [])]) warn(context, line);
       print(context, printProject(project));
     });
 }

@@ -53,7 +53,7 @@ export async function readStack(
   keepOutOfCoreFiles();
   const project = await readProject(context, options, name);
   // Print these first, because an unset variable is often the cause of a later error.
-  for (const line of [...project.reading.warnings.lines(), ...project.reading.doubts.lines()]) warn(context, line);
+  for (const line of [...project.reading.warnings.lines(), ...project.reading.hints.lines()]) warn(context, line);
   const { stackOf } = await import("../../compose/stack/stack.ts");
   const { spec, builds, notes } = stackOf(project, name, options);
   for (const note of notes) warn(context, note);

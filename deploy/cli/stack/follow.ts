@@ -46,10 +46,10 @@ export async function showSteps(
   const control = await context.control();
   const known = new Map<string, DeploymentStep>();
   let last: Deployment | undefined;
-  const watch = async (heard: () => void): Promise<Deployment> => {
+  const watch = async (onResponse: () => void): Promise<Deployment> => {
     const request = { stack, requestId: last?.requestId ?? requestId };
     for await (const { steps, deployment } of control.watchDeployment(request, { signal: context.signal })) {
-      heard();
+      onResponse();
       for (const step of steps) {
         const lines = detach ? actionLines(step) : stepLines(step, { before: known.get(step.id), quiet });
         for (const line of lines) print(context, plainText(line));

@@ -8,9 +8,9 @@ const PATIENCE_MS = 60_000;
 const PAUSE_MS = 250;
 
 /**
- * `call` invokes `heard` on each response, which resets the timeout. There is no retry if the daemon was never reached.
+ * `call` invokes `onResponse` on each response, which resets the timeout. There is no retry if the daemon was never reached.
  */
-export async function persisting<T>(context: Context, call: (heard: () => void) => Promise<T>): Promise<T> {
+export async function persisting<T>(context: Context, call: (onResponse: () => void) => Promise<T>): Promise<T> {
   const contact: { wasMade: boolean; lostAt?: number | undefined } = { wasMade: false };
   for (;;) {
     try {

@@ -74,19 +74,19 @@ function included(entry: Include, how: Combining): Model {
     );
   if (above.length > INCLUDE_DEPTH_MAX) throw refusal(from, `includes are nested more than ${INCLUDE_DEPTH_MAX} deep`);
   reading.spend(from, INCLUDE_VALUES);
-  const folder = absolutePath(entry.project_directory ?? dirname(paths[0]), reading);
+  const directory = absolutePath(entry.project_directory ?? dirname(paths[0]), reading);
   const envFiles = entry.env_file?.map((path) => ({
     path,
     absolute: absolutePath(path, reading),
     [ORIGIN]: entry[ORIGIN],
   }));
-  const env = withEnvFiles(envFiles ?? [{ absolute: join(folder, ".env"), required: false }], reading);
+  const env = withEnvFiles(envFiles ?? [{ absolute: join(directory, ".env"), required: false }], reading);
   const files = paths.map((path) => ({ path, from }));
   const { services, networks, volumes, secrets, configs } = combineForCompose(files, {
     ...how,
-    reading: { ...reading, folder, env },
+    reading: { ...reading, directory, env },
   });
   const atHome = (each: Service): Service =>
-    each.build === undefined ? each : { ...each, build: { context: folder, ...each.build } };
+    each.build === undefined ? each : { ...each, build: { context: directory, ...each.build } };
   return { services: mapNamed(services, atHome), networks, volumes, secrets, configs };
 }

@@ -30,7 +30,7 @@ function extended({ extends: link, ...service }: Service, home: Home, chain: rea
   if (link.service === undefined) throw refusal(from, "extends: service is required");
   const { sources } = home;
   const path = link.file === undefined ? home.path : absolutePath(link.file, home.reading);
-  const reading = link.file === undefined ? home.reading : { ...home.reading, folder: dirname(path) };
+  const reading = link.file === undefined ? home.reading : { ...home.reading, directory: dirname(path) };
   const step = `${link.service} in ${sources.nameOf(path)}`;
   if (chain.includes(step)) throw refusal(from, `extends cycle detected: ${[...chain, step].join(" -> ")}`);
   if (chain.length > CHAIN_MAX) throw refusal(from, `extends chain is longer than ${CHAIN_MAX} services`);

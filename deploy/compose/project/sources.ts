@@ -41,7 +41,7 @@ export class Sources {
         "top-level object must be a mapping: the file is empty",
       );
     const isCut = reading.dialect === "stack" && second !== undefined;
-    if (isCut) reading.doubts.add(second.at, "documents after --- are ignored: move them to separate files");
+    if (isCut) reading.hints.add(second.at, "documents after --- are ignored: move them to separate files");
     return (isCut ? [first] : all).map((document) => ({ node: document.root(), path: [], reading }));
   }
 

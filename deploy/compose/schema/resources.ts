@@ -103,7 +103,7 @@ function withFile(read: Reader<FileObject>): Reader<FileObject> {
     if (found.external === true) return found;
     if (driver !== "" && file !== undefined) throw wrong(field, "driver and file conflict; only use one");
     if (file !== undefined) return { ...found, file: absolutePath(file, field.reading) };
-    return driver === "" && field.reading.dialect === "stack" ? { ...found, file: field.reading.folder } : found;
+    return driver === "" && field.reading.dialect === "stack" ? { ...found, file: field.reading.directory } : found;
   };
 }
 

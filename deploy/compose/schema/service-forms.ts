@@ -52,7 +52,7 @@ export function hosts(field: Field): readonly string[] {
   const entry = (written: string): readonly string[] => {
     const at = written.indexOf(written.includes("=") ? "=" : ":");
     if (at >= 0) return [`${written.slice(0, at)}:${written.slice(at + 1).replace(/^\[(.+)\]$/, "$1")}`];
-    field.reading.doubts.add(field.node.at, `extra host "${written}" is ignored: use NAME:ADDRESS`);
+    field.reading.hints.add(field.node.at, `extra host "${written}" is ignored: use NAME:ADDRESS`);
     return [];
   };
   if (field.node.kind === "list") return texts(field).flatMap(entry);
@@ -76,7 +76,7 @@ export function envFile(field: Field): EnvFile {
   if (path === undefined) throw wrong(field, "path is required");
   return {
     ...entry,
-    absolute: reading.dialect === "stack" ? resolve(reading.folder, path) : absolutePath(path, reading),
+    absolute: reading.dialect === "stack" ? resolve(reading.directory, path) : absolutePath(path, reading),
   };
 }
 

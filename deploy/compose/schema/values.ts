@@ -18,12 +18,12 @@ export function text(field: Field): string {
 }
 
 function filledIn(field: Field, written: string): string {
-  const { dialect, env, doubts } = field.reading;
+  const { dialect, env, hints } = field.reading;
   return within(field.node.at, `error while interpolating ${pathOf(field)}`, () =>
     interpolate(written, {
       dialect,
       lookUp: (name) => own(env, name),
-      missing: (name) => doubts.add(field.node.at, `variable ${name} is not set, defaulting to an empty string`),
+      missing: (name) => hints.add(field.node.at, `variable ${name} is not set, defaulting to an empty string`),
     }),
   );
 }
@@ -33,7 +33,7 @@ export function word(field: Field): string {
   const { node, reading } = field;
   if (node.kind !== "number" && node.kind !== "date") return text(field);
   if (node.text !== node.written)
-    reading.doubts.add(node.at, `${node.written} is read as ${node.text}: put it in quotes to keep it`);
+    reading.hints.add(node.at, `${node.written} is read as ${node.text}: put it in quotes to keep it`);
   return node.text;
 }
 
@@ -185,6 +185,6 @@ export function anything(field: Field): unknown {
 /** For unknown keys in mappings where `docker stack` ignores them. */
 export function passedOver(field: Field): undefined {
   if (field.reading.dialect === "compose") extension(anything)(field);
-  else field.reading.doubts.add(field.node.at, `${field.path.at(-1) ?? ""} is ignored: unknown key`);
+  else field.reading.hints.add(field.node.at, `${field.path.at(-1) ?? ""} is ignored: unknown key`);
   return undefined;
 }

@@ -89,7 +89,7 @@ function jobOf(build: Build, scope: Scope): Omit<BuildJob, "tags" | "contexts"> 
     file:
       dockerfile === "" || isRemoteContext(context)
         ? dockerfile
-        : absolutePath(dockerfile, { ...reading, folder: context }),
+        : absolutePath(dockerfile, { ...reading, directory: context }),
     dockerfileText,
     args: mapNamed(build.args, (value, name) => value ?? own(reading.env, name)),
     labels: build.labels ?? {},

@@ -34,10 +34,10 @@ function isForBuildsAlone(key: string, { model }: Scope): boolean {
 
 export function contentOf(
   { file, environment, content, driver }: FileObject,
-  { env, files, folder }: Reading,
+  { env, files, directory }: Reading,
 ): Uint8Array {
   if (isSaid(driver)) throw refusal(undefined, "drivers are not supported: use a file, or make it external");
-  if (file === folder || [file, environment, content].filter((each) => each !== undefined).length !== 1)
+  if (file === directory || [file, environment, content].filter((each) => each !== undefined).length !== 1)
     throw refusal(undefined, "exactly one of file, environment, external or (for a config) content is required");
   if (file !== undefined) return files.bytes(file);
   const text = environment === undefined ? content : own(env, environment);

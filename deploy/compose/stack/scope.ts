@@ -58,8 +58,8 @@ type Loose<T> = T extends object ? { readonly [K in keyof T]?: Loose<T[K]> | und
 
 /** Calls `create` of a generated type, which accepts undefined for unset fields although its signature does not. */
 export function make<T>(
-  type: { decode(bytes: Uint8Array): T; create(said: never): unknown },
-  said: NoInfer<Loose<T>>,
+  type: { decode(bytes: Uint8Array): T; create(values: never): unknown },
+  values: NoInfer<Loose<T>>,
 ): T {
-  return type.create(said as never) as T;
+  return type.create(values as never) as T;
 }

@@ -12,7 +12,7 @@ interface EnvFile {
 }
 
 type Entries = ReadonlyMap<string, string>;
-type Surroundings = Pick<Reading, "env" | "doubts" | "spend">;
+type Surroundings = Pick<Reading, "env" | "hints" | "spend">;
 
 const NAME = /(?:export[ \t]+)?([\p{L}\p{N}_.[\]-]+)[ \t]*(?:([=:])[ \t]*|(?=\n|$))/uy;
 const VALUE = /"([^"\\]*(?:\\.[^"\\]*)*)"|'([^'\\]*(?:\\.[^'\\]*)*)'|(?!["'])([^\n]*)/sy;
@@ -51,8 +51,7 @@ export function dotEnvEntries({ file, text }: EnvFile, around: Surroundings): En
       interpolate(value, {
         dialect: "compose",
         lookUp: (other) => own(around.env, other) ?? entries.get(other),
-        missing: () =>
-          around.doubts.add(at, "a $ starts a variable that is not set: use single quotes for a literal $"),
+        missing: () => around.hints.add(at, "a $ starts a variable that is not set: use single quotes for a literal $"),
       });
     const value = sign === undefined ? own(around.env, name) : within(at, name, () => valueOf(take(VALUE), expand));
     if (value === undefined) continue;
@@ -70,5 +69,5 @@ function valueOf([, double, single, bare]: readonly (string | undefined)[], expa
 }
 
 function noVariable(at: Place): Error {
-  return refusal(at, "invalid env file: each line must be NAME=VALUE, with no whitespaces in the name");
+  return refusal(at, "invalid env file: each line must be NAME=VALUE, with no whitespace in the name");
 }

@@ -56,13 +56,13 @@ export function hostConfigJson(
     SecurityOpt: listOrNull(asked.securityOptions),
     ...isolationJson(config),
     ...limitsJson(config),
-    ...(compact({
+    ...compact({
       Annotations: options.annotations,
       Tmpfs: asked.tmpfs,
       Sysctls: container.sysctls,
       Mounts: asked.mounts,
       Init: container.init,
-    }) as JsonObject),
+    }),
   };
 }
 

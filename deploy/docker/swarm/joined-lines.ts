@@ -13,7 +13,7 @@ export interface JoinedLine {
   readonly first: TaskLogLine;
   readonly data: Uint8Array;
   /** Whether the line ended with a newline. */
-  readonly isWhole: boolean;
+  readonly isTerminated: boolean;
 }
 
 interface Held {
@@ -54,7 +54,7 @@ export class JoinedLines {
   }
 }
 
-function joined({ first, parts }: Held, isWhole: boolean): JoinedLine {
+function joined({ first, parts }: Held, isTerminated: boolean): JoinedLine {
   const [only] = parts;
-  return { first, data: parts.length === 1 && only !== undefined ? only : Buffer.concat(parts), isWhole };
+  return { first, data: parts.length === 1 && only !== undefined ? only : Buffer.concat(parts), isTerminated };
 }

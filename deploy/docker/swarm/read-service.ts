@@ -34,7 +34,8 @@ function readMode(service: Fields): WholeServiceSpec["mode"] {
   if (second !== undefined)
     throw service.invalid("Mode", `a service can have only one mode, not ${name} and ${second}`);
   const settings = mode.object(name);
-  const count = (key: string, unsaid: number): number => (settings.has(key) ? settings.integer(key, UINT32) : unsaid);
+  const count = (key: string, fallback: number): number =>
+    settings.has(key) ? settings.integer(key, UINT32) : fallback;
   if (name === "Replicated") return { $case: "replicated", value: { replicas: count("Replicas", 1) } };
   if (name === "Global") return { $case: "global", value: {} };
   if (name === "GlobalJob") return { $case: "globalJob", value: { schedule: undefined } };

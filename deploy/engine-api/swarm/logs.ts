@@ -56,14 +56,14 @@ async function* outputOf(messages: AsyncIterable<LogsMessage>, print: Printer): 
 
 function printer(serviceId: string, { query }: ApiRequest): Printer {
   const [withTime, withDetails] = [query.boolean("timestamps"), query.boolean("details")];
-  return ({ data, first, isWhole }) => {
+  return ({ data, first, isTerminated }) => {
     const { line, nodeId, taskId } = first;
     if (withDetails) noteLoggedTask(first, serviceId);
     const time = withTime ? `${nanoTime(line?.atUs ?? 0)} ` : "";
     const details = withDetails
       ? `com.docker.swarm.node.id=${nodeId},com.docker.swarm.service.id=${serviceId},com.docker.swarm.task.id=${taskId} `
       : "";
-    const end = isWhole || withTime || withDetails ? "\n" : "";
+    const end = isTerminated || withTime || withDetails ? "\n" : "";
     return {
       stream: line?.stderr === true ? "stderr" : "stdout",
       data: Buffer.concat([Buffer.from(time + details), data, Buffer.from(end)]),

@@ -141,7 +141,7 @@ test("names that JavaScript has a meaning for are names", () => {
 });
 
 test("what may not be meant is said once, with its places", () => {
-  assert.deepEqual(projectOf(web("user: $A", "hostname: $A", "labels: {v: 1.10}")).reading.doubts.lines(), [
+  assert.deepEqual(projectOf(web("user: $A", "hostname: $A", "labels: {v: 1.10}")).reading.hints.lines(), [
     "compose.yml:4: variable A is not set, defaulting to an empty string (also line 5)",
     "compose.yml:6: 1.10 is read as 1.1: put it in quotes to keep it",
   ]);

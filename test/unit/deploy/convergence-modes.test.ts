@@ -83,7 +83,7 @@ test("a job is complete when as many slots as it asks for have ended well", () =
     view.slots.map(({ label, text }) => `${label}: ${text}`),
     ["1/10: complete", "2/10: complete", "3/10: running"],
   );
-  assert.deepEqual([view.outcome.kind, view.isPatient], ["waiting", true]);
+  assert.deepEqual([view.outcome.kind, view.mayBeIdle], ["waiting", true]);
   assert.deepEqual(outcome(withMode(job(2), BEGUN), done), { kind: "complete", message: "job complete" });
 });
 

@@ -21,14 +21,14 @@ test("the parts of a line come out as one, with the first one's time", () => {
   assert.equal(String(lines.take(part("b", "short"))?.data), "short");
   const whole = lines.take(part("a", "end"));
   assert.equal(String(whole?.data), `${"x".repeat(PART)}end`);
-  assert.deepEqual([whole?.first.line?.atUs, whole?.isWhole], [PART, true]);
+  assert.deepEqual([whole?.first.line?.atUs, whole?.isTerminated], [PART, true]);
   assert.deepEqual(lines.rest(), []);
 });
 
 test("what a program left without a newline comes at once, and what was begun in the end", () => {
   const lines = new JoinedLines();
   const last = lines.take(part("a", "Error: no", true));
-  assert.deepEqual([String(last?.data), last?.isWhole], ["Error: no", false]);
+  assert.deepEqual([String(last?.data), last?.isTerminated], ["Error: no", false]);
   assert.equal(lines.take(part("a", "y".repeat(PART), true)), undefined);
   assert.deepEqual(
     lines.rest().map(({ data }) => data.length),

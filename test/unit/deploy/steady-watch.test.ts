@@ -34,7 +34,7 @@ function watched(watches: readonly (readonly number[])[], { gone = false, stepMs
 async function told(messages: AsyncIterable<unknown>): Promise<readonly string[]> {
   const all: string[] = [];
   for await (const each of messages as ReturnType<typeof steadyWatch>)
-    all.push(`${each.message.version}${each.isAnew ? " anew" : ""}`);
+    all.push(`${each.message.version}${each.isSnapshot ? " anew" : ""}`);
   return all;
 }
 
