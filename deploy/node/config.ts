@@ -50,7 +50,7 @@ export async function writeAddresses(dir: string, addresses: NodeAddresses): Pro
  * Node-local state stays.
  */
 export async function forgetCluster(stateDir: string): Promise<void> {
-  for (const folder of ["manager", "agent", "containers", "node"]) {
-    await rm(join(stateDir, folder), { recursive: true, force: true });
+  for (const name of ["manager", "agent", "containers", "node"]) {
+    await rm(join(stateDir, name), { recursive: true, force: true });
   }
 }

@@ -45,8 +45,8 @@ export function withNetworkService(deps: NetworkServiceDeps): Handlers<typeof Co
 
 export function localDoor(node: SwarmNode): Handlers<typeof LocalService> {
   return {
-    ...node.imageDoor,
-    ...node.volumeDoor,
+    ...node.imageHandlers,
+    ...node.volumeHandlers,
     diskUsage: (_request, { signal }) => node.diskUsage(signal),
     version: () => Promise.resolve(versionResponse()),
     info: () => node.info(),

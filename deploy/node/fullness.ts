@@ -18,7 +18,7 @@ export class Fullness {
     this.#measure = measure;
   }
 
-  async look(): Promise<boolean> {
+  async check(): Promise<boolean> {
     const { bavail, bfree, blocks, ffree, files } = await this.#measure();
     // Computes space as df does. A file system without an inode limit reports 0 of 0.
     const space = (100 * (blocks - bfree)) / Math.max(1, blocks - bfree + bavail);

@@ -20,9 +20,9 @@ export async function nodeInfo(node: {
   readonly stateDir: string;
   readonly membership: Membership | undefined;
   /** Why the node could not resume its membership. Empty if there is no problem. */
-  readonly damage: string;
+  readonly startError: string;
 }): Promise<InfoResponse> {
-  const { clock, damage, machine, membership, stateDir } = node;
+  const { clock, startError, machine, membership, stateDir } = node;
   const common = {
     description: await machine.describe(),
     containersRunning: machine.engine.list().filter((container) => container.running() !== undefined).length,
@@ -33,7 +33,7 @@ export async function nodeInfo(node: {
   };
   if (membership === undefined) {
     const { ERROR, INACTIVE } = InfoResponse_LocalNodeState;
-    return InfoResponse.create({ ...common, state: damage === "" ? INACTIVE : ERROR, error: damage });
+    return InfoResponse.create({ ...common, state: startError === "" ? INACTIVE : ERROR, error: startError });
   }
   const { addresses, agent, identity, manager, problem } = membership;
   const { connection, managers } = agent;

@@ -29,16 +29,16 @@ export interface Surroundings {
 export type Machine = AgentComponents;
 
 export async function openMachine(
-  surroundings: Surroundings &
+  context: Surroundings &
     Pick<AgentComponentsOptions, "askSoleManager"> & {
       /** Undefined on a node that is not a manager. */
       readonly lookupFacts: () => LookupFacts | undefined;
     },
   signal: AbortSignal,
 ): Promise<Machine> {
-  const { options, lookupFacts, ...shared } = surroundings;
+  const { options, lookupFacts, ...shared } = context;
   const registryLogger = shared.logger.child("registries");
-  const fullness = new Fullness(() => statfs(join(options.stateDir, "images")));
+  const diskPressure = new Fullness(() => statfs(join(options.stateDir, "images")));
   return openAgentComponents(
     {
       ...options,
@@ -51,7 +51,7 @@ export async function openMachine(
       hostCredentials: (registry, until) => ownLogins(registry, registryLogger, until),
       managerCredentials: (registry, serviceId) => lookupFacts()?.loginsFor(registry, serviceId) ?? [],
       pinnedAs: (tag) => lookupFacts()?.pinnedAs(tag) ?? [],
-      isDiskNearlyFull: () => fullness.look(),
+      isDiskNearlyFull: () => diskPressure.check(),
     },
     signal,
   );

@@ -43,23 +43,22 @@ async function serve(options: DaemonOptions): Promise<void> {
   await claimStateLevel(options.stateDir);
   await claimSocket(options.socket, "--socket");
   const supervisor = takeSupervisor(process.env, process.pid);
-  const surroundings = { options, clock: systemClock, random: systemRandom, logger };
+  const context = { options, clock: systemClock, random: systemRandom, logger };
   logger.info("starting", { version: VERSION, pid: process.pid, state: options.stateDir });
-  const api = await openEngineApi(surroundings);
+  const api = await openEngineApi(context);
   const { metricsAddr } = options;
   const metrics =
-    metricsAddr &&
-    (await (await import("./metrics/metrics.ts")).openMetrics(surroundings, metricsAddr, stopping.signal));
+    metricsAddr && (await (await import("./metrics/metrics.ts")).openMetrics(context, metricsAddr, stopping.signal));
   const machine = await openMachine(
     {
-      ...surroundings,
+      ...context,
       askSoleManager: (images) => (node.role() === "manager" ? node.manager().neededImages(images) : undefined),
       lookupFacts: () => (node.role() === "manager" ? node.manager().lookupFacts() : undefined),
     },
     stopping.signal,
   );
   const node: SwarmNode = new SwarmNode({
-    ...surroundings,
+    ...context,
     machine,
     onFailure: (error) => {
       logger.error("a daemon component failed; exiting so that a restart can recover", {
@@ -70,7 +69,7 @@ async function serve(options: DaemonOptions): Promise<void> {
       stop();
     },
   });
-  const tending = machine.images.run(stopping.signal);
+  const imageGc = machine.images.run(stopping.signal);
   await node.start(stopping.signal);
   metrics?.ready({ machine, node });
   const local = localDoor(node);
@@ -89,7 +88,7 @@ async function serve(options: DaemonOptions): Promise<void> {
     return node.health();
   };
   if (supervisor === undefined) await aborted(stopping.signal);
-  else await reportTo(supervisor, { ...surroundings, send: sendNotice, health }, stopping.signal);
+  else await reportTo(supervisor, { ...context, send: sendNotice, health }, stopping.signal);
   logger.info("stopping; containers keep running");
   await machine.endBuilds();
   await serving;
@@ -97,7 +96,7 @@ async function serve(options: DaemonOptions): Promise<void> {
   await node.close();
   await machine.clusterNetworks.save();
   await machine.archive.close();
-  await tending;
+  await imageGc;
   await machine.images.close();
   await machine.engine.events.flush();
   lock.release();

@@ -31,13 +31,13 @@ export class ManagerPart {
   readonly manager: GroupManager;
   readonly #server: RpcServer;
   readonly #group: Group = new Group(new AbortController().signal);
-  readonly #forget: () => void;
+  readonly #unsubscribe: () => void;
 
   private constructor(manager: GroupManager, listener: Listener) {
     this.manager = manager;
     this.#server = listener.server;
     const unsubscribe = listener.identity.onChange(() => manager.identityChanged());
-    this.#forget = () => {
+    this.#unsubscribe = () => {
       unsubscribe();
       listener.forget();
     };
@@ -92,7 +92,7 @@ export class ManagerPart {
   async close(): Promise<void> {
     await this.manager.handOver(AbortSignal.timeout(HAND_OVER_MS));
     this.#group.stop();
-    this.#forget();
+    this.#unsubscribe();
     await this.#server.close(CLOSE_GRACE_MS);
     // Any failure was already reported through onFailure.
     await this.#group.join().catch(() => undefined);

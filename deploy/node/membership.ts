@@ -42,15 +42,15 @@ const RETRY_MAX_MS = 30_000;
 export class Membership {
   readonly identity: NodeIdentity;
   readonly agent: Agent;
-  readonly #figures: NodeFigures;
+  readonly #stats: NodeFigures;
   readonly #options: MembershipOptions;
   readonly #group: Group = new Group(new AbortController().signal);
   /** Raised when the certificate is renewed or this manager is removed from the Raft group. */
-  readonly #news: Notice = new Notice();
+  readonly #roleChanged: Notice = new Notice();
   #addresses: NodeAddresses;
-  #part: ManagerPart | undefined;
+  #managerServer: ManagerPart | undefined;
   /** Serializes starting and stopping the manager. */
-  #turn: Promise<void> = Promise.resolve();
+  #lock: Promise<void> = Promise.resolve();
   #problem = "";
   /** Stops serving images to other nodes. */
   #closeImages: () => Promise<void> = () => Promise.resolve();
@@ -61,7 +61,7 @@ export class Membership {
     this.identity = identity;
     this.#addresses = addresses;
     const dir = join(options.options.stateDir, "agent");
-    this.#figures = new NodeFigures({
+    this.#stats = new NodeFigures({
       node: { id: identity.facts.nodeId, name: hostname() },
       file: new MinuteFile(dir),
       hasAdopted: () => machine.executor.hasAdopted,
@@ -84,7 +84,7 @@ export class Membership {
           close: () => channel.close(),
         };
       },
-      figures: (open, signal) => this.#figures.serve(open, signal),
+      figures: (open, signal) => this.#stats.serve(open, signal),
       executor: machine.executor,
       networks: machine.clusterNetworks,
       images: {
@@ -99,7 +99,7 @@ export class Membership {
       logger: logger.child("agent"),
       onNode: (node) => identity.expectRole(node.role === NodeRole.MANAGER ? "manager" : "worker"),
     });
-    if (part !== undefined) this.#take(part);
+    if (part !== undefined) this.#startManager(part);
   }
 
   /** Starts all components. Tasks keep running whether or not a manager responds. Closes the manager on failure. */
@@ -126,7 +126,7 @@ export class Membership {
   readonly #dial = (address: string, security: ClientSecurity): RpcChannel => {
     const { advertiseAddr, listenAddr } = this.#addresses;
     return tlsChannel(
-      this.#part !== undefined && address === advertiseAddr ? ownListener(listenAddr) : address,
+      this.#managerServer !== undefined && address === advertiseAddr ? ownListener(listenAddr) : address,
       security,
     );
   };
@@ -137,7 +137,7 @@ export class Membership {
 
   /** Undefined while this node is not a manager. */
   get manager(): GroupManager | undefined {
-    return this.#part?.manager;
+    return this.#managerServer?.manager;
   }
 
   /** Why this node's role differs from its certificate's. Empty if they match. */
@@ -148,8 +148,8 @@ export class Membership {
   /** Makes this node's manager the cluster's only one, keeping all the state in its log. */
   async forceNewCluster(addresses: NodeAddresses, signal: AbortSignal): Promise<void> {
     await this.#exclusively(async () => {
-      await this.#part?.close();
-      this.#part = undefined;
+      await this.#managerServer?.close();
+      this.#managerServer = undefined;
       this.#addresses = addresses;
       try {
         const options = { ...this.#options, addresses };
@@ -158,10 +158,10 @@ export class Membership {
           managerOptions(options, () => this.identity),
           signal,
         );
-        this.#take(await ManagerPart.over(options, manager));
+        this.#startManager(await ManagerPart.over(options, manager));
       } finally {
         // After a failure, this retries opening the state on disk.
-        this.#news.raise();
+        this.#roleChanged.raise();
       }
     });
   }
@@ -171,8 +171,8 @@ export class Membership {
     this.#group.stop();
     await this.#closeImages();
     await this.#exclusively(async () => {
-      await this.#part?.close();
-      this.#part = undefined;
+      await this.#managerServer?.close();
+      this.#managerServer = undefined;
     });
     // Any failure was already reported through onFailure.
     await this.#group.join().catch(() => undefined);
@@ -187,10 +187,10 @@ export class Membership {
       // No peer accepts an expired certificate, and the other managers' certificates may have expired too.
       return hasExpired && manager !== undefined ? manager.certifySelf(csrPem) : others(csrPem, signal);
     };
-    const unsubscribe = identity.onChange(() => this.#news.raise());
+    const unsubscribe = identity.onChange(() => this.#roleChanged.raise());
     this.#group.signal.addEventListener("abort", unsubscribe, { once: true });
     this.#group.spawn((signal) => this.agent.run(signal));
-    this.#group.spawn((signal) => this.#figures.run(signal));
+    this.#group.spawn((signal) => this.#stats.run(signal));
     this.#group.spawn((signal) => identity.run(issuer, signal));
     this.#group.spawn((signal) => this.#followRole(signal));
     this.#group.join().catch((error: unknown) => this.#options.onFailure(error));
@@ -199,7 +199,7 @@ export class Membership {
   /** The managers to request certificates from, starting with the connected one. */
   #issuers(): readonly string[] {
     const { connection, managers } = this.agent;
-    const own = this.#part === undefined ? [] : [this.#addresses.advertiseAddr];
+    const own = this.#managerServer === undefined ? [] : [this.#addresses.advertiseAddr];
     return [...new Set([...(connection.kind === "connected" ? [connection.manager] : []), ...own, ...managers])];
   }
 
@@ -211,7 +211,7 @@ export class Membership {
     for (;;) {
       let retryMs: number | undefined;
       try {
-        this.#problem = await this.#exclusively(() => this.#settleRole(signal));
+        this.#problem = await this.#exclusively(() => this.#reconcileRole(signal));
       } catch (error) {
         signal.throwIfAborted();
         if (error instanceof AssertionError) throw error;
@@ -220,9 +220,9 @@ export class Membership {
       }
       if (this.#problem === "") backoff.reset();
       else retryMs = backoff.nextMs();
-      const cancel = retryMs === undefined ? undefined : clock.after(retryMs, () => this.#news.raise());
+      const cancel = retryMs === undefined ? undefined : clock.after(retryMs, () => this.#roleChanged.raise());
       try {
-        await this.#news.wait(signal);
+        await this.#roleChanged.wait(signal);
       } finally {
         cancel?.();
       }
@@ -230,15 +230,15 @@ export class Membership {
   }
 
   /** Starts or stops the manager as needed. Returns the remaining problem, or an empty string. */
-  async #settleRole(signal: AbortSignal): Promise<string> {
+  async #reconcileRole(signal: AbortSignal): Promise<string> {
     signal.throwIfAborted();
     const { role } = this.identity.facts;
     const { logger, options } = this.#options;
-    if (this.#part !== undefined) {
-      const removed = this.#part.manager.removed.aborted;
+    if (this.#managerServer !== undefined) {
+      const removed = this.#managerServer.manager.removed.aborted;
       if (role === "manager" && !removed) return "";
-      await this.#part.close();
-      this.#part = undefined;
+      await this.#managerServer.close();
+      this.#managerServer = undefined;
       await forgetManager(options.stateDir);
       logger.warn(
         "this node is no longer a manager (demoted or removed from the Raft group); its containers keep running",
@@ -247,7 +247,7 @@ export class Membership {
       return "this node was removed from the Raft group; it becomes a worker as soon as a manager issues it a worker certificate";
     }
     if (role === "worker") return "";
-    this.#take(await this.#becomeManager(signal));
+    this.#startManager(await this.#becomeManager(signal));
     logger.info("this node is now a manager");
     return "";
   }
@@ -274,20 +274,20 @@ export class Membership {
     }
   }
 
-  #take(part: ManagerPart): void {
-    this.#part = part;
+  #startManager(part: ManagerPart): void {
+    this.#managerServer = part;
     const { removed } = part.manager;
     // A removal recorded in the log is signaled before a listener can be added.
-    if (removed.aborted) this.#news.raise();
-    else removed.addEventListener("abort", () => this.#news.raise(), { once: true });
+    if (removed.aborted) this.#roleChanged.raise();
+    else removed.addEventListener("abort", () => this.#roleChanged.raise(), { once: true });
     part.run((error) => this.#options.onFailure(error));
     this.agent.dialNext(this.#addresses.advertiseAddr);
   }
 
   async #exclusively<T>(body: () => Promise<T>): Promise<T> {
-    const before = this.#turn;
+    const before = this.#lock;
     const turn = Promise.withResolvers<undefined>();
-    this.#turn = turn.promise;
+    this.#lock = turn.promise;
     await before;
     try {
       return await body();

@@ -75,19 +75,19 @@ function isLost({ agent, identity }: Membership, token: string): boolean {
 }
 
 export class SwarmNode {
-  readonly imageDoor: ReturnType<typeof createImageDoor>;
-  readonly volumeDoor: ReturnType<typeof createVolumeDoor>;
+  readonly imageHandlers: ReturnType<typeof createImageDoor>;
+  readonly volumeHandlers: ReturnType<typeof createVolumeDoor>;
   readonly #options: SwarmNodeOptions;
   #membership: Membership | undefined;
   #busy = false;
   /** Why this node could not resume the membership in its state directory. Empty if there is no problem. */
-  #damage = "";
+  #startError = "";
 
   constructor(options: SwarmNodeOptions) {
     this.#options = options;
-    this.imageDoor = withImageEvents(createImageDoor(options.machine, withChanges), options.machine.engine.events);
-    this.volumeDoor = createVolumeDoor(options.machine.volumes, () =>
-      this.#membership === undefined && this.#damage === "" ? undefined : options.machine.volumeReporter,
+    this.imageHandlers = withImageEvents(createImageDoor(options.machine, withChanges), options.machine.engine.events);
+    this.volumeHandlers = createVolumeDoor(options.machine.volumes, () =>
+      this.#membership === undefined && this.#startError === "" ? undefined : options.machine.volumeReporter,
     );
   }
 
@@ -96,12 +96,12 @@ export class SwarmNode {
    * the error and accept `swarm leave --force`.
    */
   async start(signal: AbortSignal): Promise<void> {
-    await this.#endStrays(signal);
+    await this.#stopOrphans(signal);
     try {
       await this.#resume(signal);
     } catch (error) {
       if (!isSwarmError(error, "FailedPrecondition")) throw error;
-      this.#damage = error.message;
+      this.#startError = error.message;
       this.#options.logger.error("this node cannot rejoin its cluster", { error: error.message });
     }
   }
@@ -158,19 +158,19 @@ export class SwarmNode {
   /** Throws FailedPrecondition on a node that is not a manager. */
   manager(): GroupManager {
     const manager = this.#membership?.manager;
-    if (this.#damage !== "") throw new SwarmError("FailedPrecondition", this.#damage);
+    if (this.#startError !== "") throw new SwarmError("FailedPrecondition", this.#startError);
     if (manager === undefined) throw notManager(this.#membership !== undefined);
     return manager;
   }
 
   init(request: SwarmInitRequest, signal: AbortSignal): Promise<SwarmInitResponse> {
-    return this.#alone(async () => {
+    return this.#exclusively(async () => {
       if (request.forceNewCluster) return this.#forceNewCluster(request, signal);
-      this.#mustBeOutside();
+      this.#requireNoCluster();
       const addresses = newAddresses(this.#options.options, request);
       const { spec, availability } = request;
       const nodeId = newId(this.#options.random);
-      const made = await this.#found(addresses, signal, (managers, options, csrPem) =>
+      const made = await this.#bootstrap(addresses, signal, (managers, options, csrPem) =>
         managers.create(
           options,
           { nodeId, spec, availability, csrPem, advertiseAddr: addresses.advertiseAddr },
@@ -187,13 +187,13 @@ export class SwarmNode {
     request: { readonly header: RestoreHeader; readonly backup: AsyncIterable<Uint8Array> },
     signal: AbortSignal,
   ): Promise<RestoreResponse> {
-    return this.#alone(async () => {
-      this.#mustBeOutside();
+    return this.#exclusively(async () => {
+      this.#requireNoCluster();
       const { backup, header } = request;
       const addresses = newAddresses(this.#options.options, { ...NOTHING_WANTED, ...header });
       const nodeId = newId(this.#options.random);
       const availability = NodeSpec_Availability.ACTIVE;
-      const { clusterId } = await this.#found(addresses, signal, (managers, options, csrPem) =>
+      const { clusterId } = await this.#bootstrap(addresses, signal, (managers, options, csrPem) =>
         managers.restore(
           options,
           {
@@ -213,10 +213,10 @@ export class SwarmNode {
   }
 
   join(request: SwarmJoinRequest, signal: AbortSignal): Promise<SwarmJoinResponse> {
-    return this.#alone(async () => {
+    return this.#exclusively(async () => {
       const found = this.#membership;
-      if (found !== undefined && isLost(found, request.token)) return this.#findAgain(found, request, signal);
-      this.#mustBeOutside();
+      if (found !== undefined && isLost(found, request.token)) return this.#rejoin(found, request, signal);
+      this.#requireNoCluster();
       const addresses = newAddresses(this.#options.options, request);
       const { token, availability } = request;
       const remotes = request.remoteAddrs.map((addr) => managerAddr(addr));
@@ -232,7 +232,7 @@ export class SwarmNode {
         await this.#untilSession(membership, signal);
         return { nodeId, role: role === "manager" ? NodeRole.MANAGER : NodeRole.WORKER };
       } catch (error) {
-        await this.#undo();
+        await this.#rollBack();
         throw error;
       }
     });
@@ -240,7 +240,7 @@ export class SwarmNode {
 
   /** Stops this node's tasks and deletes its cluster state. */
   leave(request: { readonly force: boolean }, signal: AbortSignal): Promise<void> {
-    return this.#alone(async () => {
+    return this.#exclusively(async () => {
       const membership = this.#membership;
       const { machine, options, logger } = this.#options;
       if (membership === undefined && !existsSync(join(options.stateDir, "node"))) {
@@ -263,8 +263,8 @@ export class SwarmNode {
       machine.archive.use(undefined);
       await forgetCluster(options.stateDir);
       // A node that failed to start has no agent to stop its tasks.
-      await this.#endStrays(signal);
-      this.#damage = "";
+      await this.#stopOrphans(signal);
+      this.#startError = "";
       logger.info("this node has left its cluster");
     });
   }
@@ -277,13 +277,13 @@ export class SwarmNode {
   info(): Promise<InfoResponse> {
     const { clock, machine, options } = this.#options;
     const { stateDir } = options;
-    return nodeInfo({ machine, clock, stateDir, membership: this.#membership, damage: this.#damage });
+    return nodeInfo({ machine, clock, stateDir, membership: this.#membership, startError: this.#startError });
   }
 
   /**
    * Bootstraps a Raft group with this node as its only manager. `begin` creates the group and this node's certificate.
    */
-  async #found(
+  async #bootstrap(
     addresses: NodeAddresses,
     signal: AbortSignal,
     begin: (
@@ -293,7 +293,7 @@ export class SwarmNode {
     ) => Promise<{ readonly manager: GroupManager; readonly made: Bootstrapped }>,
   ): Promise<Bootstrapped> {
     let identity: NodeIdentity | undefined;
-    let founded: { readonly manager: GroupManager; readonly made: Bootstrapped } | undefined;
+    let bootstrapped: { readonly manager: GroupManager; readonly made: Bootstrapped } | undefined;
     const ownIdentity = (): NodeIdentity => {
       assert(identity !== undefined, "no peer is dialed before this node has its certificate");
       return identity;
@@ -302,24 +302,24 @@ export class SwarmNode {
     try {
       const managers = await loadManagers();
       const issuer = async (csrPem: string): Promise<IssuedIdentity> => {
-        founded = await begin(managers, managerOptions(options, ownIdentity), csrPem);
-        return { certPem: founded.made.certificatePem, caPem: founded.made.caCertificatePem };
+        bootstrapped = await begin(managers, managerOptions(options, ownIdentity), csrPem);
+        return { certPem: bootstrapped.made.certificatePem, caPem: bootstrapped.made.caCertificatePem };
       };
       await writeAddresses(this.#nodeDir, addresses);
       const first = { issuer, managers: [addresses.advertiseAddr] };
       identity = await NodeIdentity.create(this.#identityOptions(), first, signal);
     } catch (error) {
-      await founded?.manager.close();
-      await this.#undo();
+      await bootstrapped?.manager.close();
+      await this.#rollBack();
       throw error;
     }
     try {
-      assert(founded !== undefined, "the certificate is issued when the group is created");
-      const part = await ManagerPart.over({ ...options, identity }, founded.manager);
+      assert(bootstrapped !== undefined, "the certificate is issued when the group is created");
+      const part = await ManagerPart.over({ ...options, identity }, bootstrapped.manager);
       await this.#untilSession(await this.#open(identity, { addresses, part }, signal), signal);
-      return founded.made;
+      return bootstrapped.made;
     } catch (error) {
-      await this.#undo();
+      await this.#rollBack();
       throw error;
     }
   }
@@ -409,7 +409,7 @@ export class SwarmNode {
   }
 
   /** Reconnects with the existing identity after the managers' addresses have changed. */
-  async #findAgain(
+  async #rejoin(
     membership: Membership,
     { remoteAddrs }: SwarmJoinRequest,
     signal: AbortSignal,
@@ -428,7 +428,7 @@ export class SwarmNode {
   }
 
   /** Rolls back a failed init or join. */
-  async #undo(): Promise<void> {
+  async #rollBack(): Promise<void> {
     const { logger, machine } = this.#options;
     await this.close();
     await machine.clusterNetworks.stop({ remove: true }, AbortSignal.timeout(LEAVE_MS)).catch((error: unknown) => {
@@ -443,10 +443,10 @@ export class SwarmNode {
   }
 
   /** Returns without an error on timeout. */
-  async #until(isSo: () => boolean, msMax: number, signal: AbortSignal): Promise<void> {
+  async #until(isDone: () => boolean, msMax: number, signal: AbortSignal): Promise<void> {
     const { clock } = this.#options;
     const deadlineMs = clock.monotonicMs() + msMax;
-    while (!isSo() && clock.monotonicMs() < deadlineMs) await clock.sleep(POLL_MS, signal);
+    while (!isDone() && clock.monotonicMs() < deadlineMs) await clock.sleep(POLL_MS, signal);
   }
 
   get #nodeDir(): string {
@@ -458,15 +458,15 @@ export class SwarmNode {
     return { dir: this.#nodeDir, clock, random, logger: logger.child("identity") };
   }
 
-  #endStrays(signal: AbortSignal): Promise<void> {
+  #stopOrphans(signal: AbortSignal): Promise<void> {
     const { clock, logger, options } = this.#options;
     const { cgroupParent, stateDir } = options;
     const dirs = ["containers", "engine"].map((name) => join(stateDir, name));
     return endStrays({ dirs, cgroupParent, clock, logger }, signal);
   }
 
-  #mustBeOutside(): void {
-    if (this.#damage !== "") throw new SwarmError("FailedPrecondition", this.#damage);
+  #requireNoCluster(): void {
+    if (this.#startError !== "") throw new SwarmError("FailedPrecondition", this.#startError);
     if (this.#membership !== undefined) {
       throw new SwarmError(
         "FailedPrecondition",
@@ -482,7 +482,7 @@ export class SwarmNode {
   }
 
   /** Allows only one init, join or leave at a time. */
-  async #alone<T>(body: () => Promise<T>): Promise<T> {
+  async #exclusively<T>(body: () => Promise<T>): Promise<T> {
     if (this.#busy)
       throw new SwarmError(
         "FailedPrecondition",

@@ -32,13 +32,14 @@ export function webhookPoster(clock: Clock, environment: () => Promise<Environme
     const authorization = login.length > 1 && { authorization: `Basic ${login.toString("base64")}` };
     [url.username, url.password] = ["", ""];
     const proxy = proxyFor(url, await environment());
-    const way = proxy === undefined ? {} : { timeout: TUNNEL_MS, proxyEnv: { HTTP_PROXY: proxy, HTTPS_PROXY: proxy } };
+    const agentOptions =
+      proxy === undefined ? {} : { timeout: TUNNEL_MS, proxyEnv: { HTTP_PROXY: proxy, HTTPS_PROXY: proxy } };
     const ca = url.protocol === "https:" ? [await systemAuthorities(), caPem] : undefined;
     try {
       const answer = await new Promise<IncomingMessage>((resolve, reject) => {
         (ca === undefined ? httpRequest : httpsRequest)(url, {
           method: "POST",
-          agent: ca === undefined ? new Agent(way) : new TlsAgent({ ...way, ca }),
+          agent: ca === undefined ? new Agent(agentOptions) : new TlsAgent({ ...agentOptions, ca }),
           headers: { "content-type": "application/json", "user-agent": "tsswarm", ...authorization, ...headers },
           signal,
         })

@@ -14,9 +14,9 @@ export type TimedEvent = BuildEvent & { readonly atMs: number };
 
 export class Progress {
   readonly #clock: Clock;
-  readonly #news = new Notice();
-  #held: TimedEvent[] = [];
-  #heldBytes = 0;
+  readonly #changed = new Notice();
+  #buffer: TimedEvent[] = [];
+  #bufferBytes = 0;
   #room: PromiseWithResolvers<void> = Promise.withResolvers();
   #hasReader = false;
   #hasEnded = false;
@@ -26,19 +26,19 @@ export class Progress {
   }
 
   /** The returned promise resolves when the buffer has room or the signal aborts. */
-  tell(event: BuildEvent, signal: AbortSignal): Promise<void> | undefined {
-    const isFull = this.#heldBytes > HELD_BYTES_MAX;
+  report(event: BuildEvent, signal: AbortSignal): Promise<void> | undefined {
+    const isFull = this.#bufferBytes > HELD_BYTES_MAX;
     const canWait = this.#hasReader && !signal.aborted;
     if (isFull && ((event.kind === "log" && !canWait) || (event.kind === "status" && !event.isDone))) return undefined;
-    this.#held.push({ ...event, atMs: this.#clock.now() });
-    this.#heldBytes += EVENT_BYTES + (event.kind === "log" ? event.bytes.length : 0);
-    this.#news.raise();
+    this.#buffer.push({ ...event, atMs: this.#clock.now() });
+    this.#bufferBytes += EVENT_BYTES + (event.kind === "log" ? event.bytes.length : 0);
+    this.#changed.raise();
     return isFull && canWait ? abortable(this.#room.promise, signal).catch(() => undefined) : undefined;
   }
 
   end(): void {
     this.#hasEnded = true;
-    this.#news.raise();
+    this.#changed.raise();
   }
 
   async *read(signal: AbortSignal): AsyncGenerator<TimedEvent> {
@@ -46,8 +46,8 @@ export class Progress {
       throw new SwarmError("FailedPrecondition", "another call is already reading this build's progress");
     this.#hasReader = true;
     try {
-      while (this.#held.length > 0 || !this.#hasEnded) {
-        if (this.#held.length === 0) await this.#news.wait(signal);
+      while (this.#buffer.length > 0 || !this.#hasEnded) {
+        if (this.#buffer.length === 0) await this.#changed.wait(signal);
         yield* this.#take();
       }
     } finally {
@@ -57,9 +57,9 @@ export class Progress {
   }
 
   #take(): TimedEvent[] {
-    const events = this.#held;
-    this.#held = [];
-    this.#heldBytes = 0;
+    const events = this.#buffer;
+    this.#buffer = [];
+    this.#bufferBytes = 0;
     this.#room.resolve();
     this.#room = Promise.withResolvers();
     return events;

@@ -20,16 +20,16 @@ export interface Wanted {
 
 export class Conversation {
   readonly #attachment: Attachment;
-  readonly #wanted: Wanted;
+  readonly #options: Wanted;
   readonly #signal: AbortSignal;
   readonly #output = new Queue<Output>(1);
   /** The queue allows one producer at a time. */
   readonly #turn = new Slots(1);
 
   /** The attachment is closed when the signal aborts. */
-  constructor(attachment: Attachment, wanted: Wanted, signal: AbortSignal) {
+  constructor(attachment: Attachment, options: Wanted, signal: AbortSignal) {
     this.#attachment = attachment;
-    this.#wanted = wanted;
+    this.#options = options;
     this.#signal = signal;
     void aborted(signal).then(() => {
       this.#output.end();
@@ -40,19 +40,19 @@ export class Conversation {
   /** Ends when the process's output ends or the client detaches. */
   talk(input: AsyncIterable<Uint8Array>): AsyncIterable<Output> {
     const fail = (error: unknown): void => this.#output.end({ error });
-    Promise.all([this.#pass("stdout"), this.#pass("stderr")]).then(() => this.#output.end(), fail);
-    this.#listen(input).catch(fail);
+    Promise.all([this.#forwardOutput("stdout"), this.#forwardOutput("stderr")]).then(() => this.#output.end(), fail);
+    this.#forwardInput(input).catch(fail);
     return this.#output;
   }
 
-  async #pass(stream: "stdout" | "stderr"): Promise<void> {
+  async #forwardOutput(stream: "stdout" | "stderr"): Promise<void> {
     for await (const data of this.#attachment[stream] as AsyncIterable<Buffer>)
-      if (this.#wanted[stream])
+      if (this.#options[stream])
         await this.#turn.run(() => this.#output.put({ stream, data }, this.#signal), this.#signal);
   }
 
-  async #listen(input: AsyncIterable<Uint8Array>): Promise<void> {
-    const { stdin, keys, endsWithInput, onDetach } = this.#wanted;
+  async #forwardInput(input: AsyncIterable<Uint8Array>): Promise<void> {
+    const { stdin, keys, endsWithInput, onDetach } = this.#options;
     for await (const typed of input) {
       if (!stdin) continue;
       const { passed, isDetached } = keys?.take(typed) ?? { passed: typed, isDetached: false };

@@ -46,11 +46,11 @@ export async function filtered(filters: readonly Filter[], machine: Machine): Pr
   const descendants = new Map<string, ReadonlySet<string>>();
   for (const ref of valuesOf(filters, "ancestor")) descendants.set(ref, await imagesOver(ref, machine));
   const views = engine.list().map((container) => container.view());
-  const placeOf = (ref: string): number => views.map(({ id }) => id).indexOf(engine.find(ref).id);
+  const indexOf = (ref: string): number => views.map(({ id }) => id).indexOf(engine.find(ref).id);
   const holds = compileFilters(filters, {
     ancestor: (ref) => (view) => descendants.get(ref)?.has(view.imageId) === true,
-    before: (ref) => among(views.slice(placeOf(ref) + 1)),
-    since: (ref) => among(views.slice(0, placeOf(ref))),
+    before: (ref) => among(views.slice(indexOf(ref) + 1)),
+    since: (ref) => among(views.slice(0, indexOf(ref))),
     name: byPattern(views, ({ name }) => [name, `/${name}`]),
     ...PLAIN,
   } satisfies FilterTable<ContainerView>);

@@ -55,9 +55,9 @@ const wait: CheckedRoute<"POST /containers/{ref}/wait"> = ({ query, ref, signal,
   async function* result(): AsyncGenerator<Responses["POST /containers/{ref}/wait"]> {
     const { exitCode, error } = await container.wait(condition, signal);
     // A start failure is already reported by the start request. The Docker CLI would print it twice.
-    const isTold = container.view().state.startedAtMs === 0 && error === container.view().state.error;
+    const isStartError = container.view().state.startedAtMs === 0 && error === container.view().state.error;
     const none = version < 42 ? null : undefined;
-    yield { StatusCode: exitCode, Error: error === "" || isTold ? none : { Message: error } };
+    yield { StatusCode: exitCode, Error: error === "" || isStartError ? none : { Message: error } };
   }
   return jsonStream(result());
 };

@@ -64,12 +64,12 @@ async function* byTime(
 ): AsyncGenerator<Happening> {
   const ids = new Map(own.map(({ atUs, id }) => [atUs, id]));
   let next = 0;
-  for await (const told of cluster) {
-    if ("atUs" in told) {
-      for (let event = own[next]; event !== undefined && event.atUs < told.atUs; event = own[++next]) yield event;
-      if (told.index === 0 && ids.get(told.atUs) === told.id) continue;
+  for await (const item of cluster) {
+    if ("atUs" in item) {
+      for (let event = own[next]; event !== undefined && event.atUs < item.atUs; event = own[++next]) yield event;
+      if (item.index === 0 && ids.get(item.atUs) === item.id) continue;
     }
-    yield scoped(told);
+    yield scoped(item);
   }
   yield* own.slice(next);
 }
@@ -90,8 +90,8 @@ async function* ofManagers(
   for (let sinceMs = 0; ;) {
     try {
       // A new manager replays old log entries, which must not appear as live events.
-      for await (const told of cluster?.later(untilMs, signal) ?? [])
-        if ("warning" in told || told.atUs >= sinceMs * 1_000) yield scoped(told);
+      for await (const item of cluster?.later(untilMs, signal) ?? [])
+        if ("warning" in item || item.atUs >= sinceMs * 1_000) yield scoped(item);
     } catch (error) {
       if (!isSwarmError(error, "Unavailable")) throw error;
       await clock.sleep(ROLE_MS, signal);
@@ -103,13 +103,13 @@ async function* ofManagers(
     await clock.sleep(Math.min(ROLE_MS, untilMs - sinceMs), signal);
     cluster = sources.manager() === manager ? undefined : sources.manager()?.events();
     manager = sources.manager();
-    for await (const told of cluster?.past({ sinceMs, untilMs }, signal) ?? [])
-      if ("atUs" in told && told.index > 0) yield scoped(told);
+    for await (const item of cluster?.past({ sinceMs, untilMs }, signal) ?? [])
+      if ("atUs" in item && item.index > 0) yield scoped(item);
   }
 }
 
-function scoped(told: ClusterEvent | EventWarning): Happening {
-  return "warning" in told || told.type === "container" ? told : { ...told, scope: "swarm" };
+function scoped(item: ClusterEvent | EventWarning): Happening {
+  return "warning" in item || item.type === "container" ? item : { ...item, scope: "swarm" };
 }
 
 async function* untilAborted<T>(stream: AsyncIterable<T>, signal: AbortSignal): AsyncGenerator<T> {

@@ -34,10 +34,10 @@ export const events: Route = ({ query, signal }, { clock, machine, manager }) =>
       clock,
       manager: isExtended || !query.filters().some(isLocal) ? manager : () => undefined,
     };
-    for await (const told of happenings(sources, { sinceMs, untilMs, withPast }, signal)) {
-      if ("warning" in told) {
-        if (isExtended) yield noticeLine({ Warning: told.warning });
-      } else if (isInPeriod(told) && holds(told) && (isExtended || !misleadsTools(told))) yield eventLine(told);
+    for await (const item of happenings(sources, { sinceMs, untilMs, withPast }, signal)) {
+      if ("warning" in item) {
+        if (isExtended) yield noticeLine({ Warning: item.warning });
+      } else if (isInPeriod(item) && holds(item) && (isExtended || !misleadsTools(item))) yield eventLine(item);
     }
   }
   return stream(isExtended ? withError(lines()) : lines(), JSON_TYPE);

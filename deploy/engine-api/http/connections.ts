@@ -33,10 +33,10 @@ export class Connections {
     socket.on("error", () => undefined);
     socket.once("close", () => {
       this.abandon(socket);
-      this.#wake(socket);
+      this.#markActive(socket);
       this.#open.delete(socket);
     });
-    this.#rest(socket);
+    this.#markIdle(socket);
   }
 
   isIdle(socket: Socket): boolean {
@@ -55,26 +55,26 @@ export class Connections {
     const request = new AbortController();
     requests.add(request);
     this.#requests++;
-    this.#wake(socket);
+    this.#markActive(socket);
     await serve(request.signal);
     request.abort(OVER);
     requests.delete(request);
     this.#requests--;
-    if (requests.size === 0 && !socket.destroyed) this.#rest(socket);
+    if (requests.size === 0 && !socket.destroyed) this.#markIdle(socket);
   }
 
-  #rest(socket: Socket): void {
+  #markIdle(socket: Socket): void {
     this.#idle.set(
       socket,
       this.#clock.after(IDLE_MS, () => socket.destroy()),
     );
     const [oldest] = this.#idle.keys();
     if (oldest === undefined || this.#idle.size <= IDLE_MAX) return;
-    this.#wake(oldest);
+    this.#markActive(oldest);
     oldest.destroy();
   }
 
-  #wake(socket: Socket): void {
+  #markActive(socket: Socket): void {
     this.#idle.get(socket)?.();
     this.#idle.delete(socket);
   }

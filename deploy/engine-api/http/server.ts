@@ -38,7 +38,7 @@ export class ApiServer {
   readonly #router: Router;
   readonly #connections: Connections;
   readonly #http: Server;
-  readonly #takenOver = new WeakSet<Socket>();
+  readonly #hijacked = new WeakSet<Socket>();
   readonly #users = new Users();
 
   constructor(options: ApiServerOptions) {
@@ -54,16 +54,16 @@ export class ApiServer {
     // A client that half-closes after its request, as netcat does, still gets a short response.
     this.#http = Object.assign(http, { httpAllowHalfOpen: true });
     http.on("request", (message, response) => void this.#plain(message, response));
-    http.on("upgrade", (message, _socket, head) => void this.#takeOver(message, head));
+    http.on("upgrade", (message, _socket, head) => void this.#hijack(message, head));
     http.on("clientError", (error, socket) => {
-      if (socket instanceof Socket) this.#refuse(socket, error);
+      if (socket instanceof Socket) this.#reject(socket, error);
     });
   }
 
   accept(socket: Socket): void {
     this.#connections.add(socket);
     socket.once("end", () => {
-      if (!this.#takenOver.has(socket)) this.#connections.abandon(socket);
+      if (!this.#hijacked.has(socket)) this.#connections.abandon(socket);
     });
     this.#http.emit("connection", socket);
   }
@@ -77,9 +77,9 @@ export class ApiServer {
     message.removeAllListeners("readable").resume();
   }
 
-  #takeOver(message: IncomingMessage, head: Buffer): Promise<void> {
+  #hijack(message: IncomingMessage, head: Buffer): Promise<void> {
     const { socket } = message;
-    this.#takenOver.add(socket);
+    this.#hijacked.add(socket);
     const raw = new RawInput(message, head);
     const to = { message, input: raw.input() };
     const sendOn: Exchange["send"] = (answer, signal) => {
@@ -95,18 +95,18 @@ export class ApiServer {
     const { message } = exchange;
     const { socket } = message;
     return this.#connections.during(socket, async (signal) => {
-      const answer = await this.#answer(exchange, signal).catch((error: unknown) => {
-        this.#note(error, message, signal.aborted || socket.destroyed);
+      const answer = await this.#dispatch(exchange, signal).catch((error: unknown) => {
+        this.#logFailure(error, message, signal.aborted || socket.destroyed);
         return json({ message: errorText(error) }, statusOf(error));
       });
       await exchange.send(answer, signal).catch((error: unknown) => {
-        this.#note(error, message, signal.aborted || socket.destroyed);
+        this.#logFailure(error, message, signal.aborted || socket.destroyed);
         socket.destroy();
       });
     });
   }
 
-  async #answer({ message, body }: Exchange, signal: AbortSignal): Promise<Answer> {
+  async #dispatch({ message, body }: Exchange, signal: AbortSignal): Promise<Answer> {
     if (this.#connections.isOverloaded) throw new HttpError(503, "too many concurrent requests; try again later");
     if (isFromWebPage(message)) throw new HttpError(403, "web pages may not call this API without TLS");
     const { route, ...target } = this.#router(message);
@@ -129,16 +129,16 @@ export class ApiServer {
   }
 
   /** The query is not logged: it may hold the body, and with it secrets. */
-  #note(error: unknown, { method = "", url = "" }: IncomingMessage, hasGone: boolean): void {
+  #logFailure(error: unknown, { method = "", url = "" }: IncomingMessage, hasDisconnected: boolean): void {
     if (error instanceof AssertionError) throw error;
-    const isExpected = hasGone || isSwarmError(error) || error instanceof HttpError;
+    const isExpected = hasDisconnected || isSwarmError(error) || error instanceof HttpError;
     this.#options.logger[isExpected ? "debug" : "warn"]("request failed", {
       request: `${method} ${url.slice(0, 200).replace(/\?.*/s, "")}`,
       error: !isExpected && error instanceof Error ? (error.stack ?? "") : errorText(error),
     });
   }
 
-  #refuse(socket: Socket, { code }: NodeJS.ErrnoException): void {
+  #reject(socket: Socket, { code }: NodeJS.ErrnoException): void {
     if (socket.writableEnded) return;
     if (!socket.writable || !this.#connections.isIdle(socket)) socket.destroy();
     else if (code === "HPE_HEADER_OVERFLOW")

@@ -101,10 +101,15 @@ function changedPlatforms({ asked, shown, stored }: Versions<WholeTaskSpec>, isS
 
 /** Networks that remain keep their position and static addresses. */
 function changedNetworks({ asked, shown, stored }: Versions<WholeTaskSpec>): WholeTaskSpec["networks"] {
-  const kept = stored.networks.flatMap((place, index) =>
+  const kept = stored.networks.flatMap((attachment, index) =>
     asked.networks
-      .filter(({ target }) => target === place.target)
-      .map((again) => merged({ stored: place, shown: shown.networks[index], asked: again }, "") as typeof place),
+      .filter(({ target }) => target === attachment.target)
+      .map(
+        (again) => merged({ stored: attachment, shown: shown.networks[index], asked: again }, "") as typeof attachment,
+      ),
   );
-  return [...kept, ...asked.networks.filter(({ target }) => stored.networks.every((place) => place.target !== target))];
+  return [
+    ...kept,
+    ...asked.networks.filter(({ target }) => stored.networks.every((attachment) => attachment.target !== target)),
+  ];
 }

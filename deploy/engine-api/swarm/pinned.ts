@@ -40,8 +40,8 @@ export async function withImagePinned(
   const { image, imageDigest: digest = "", localImage } = pinned.task.container;
   const leaves = localImage === undefined || digest === "" ? leavesLocalImage(current, { image, digest }) : "";
   // The Docker CLI has already warned that the image has no digest.
-  const isSaid = found?.failure !== undefined && found.digest === "" && isDockerCommand(call.request);
-  return { spec: pinned, warnings: [(isSaid ? "" : found?.warning) || leaves].filter((text) => text !== "") };
+  const isReported = found?.failure !== undefined && found.digest === "" && isDockerCommand(call.request);
+  return { spec: pinned, warnings: [(isReported ? "" : found?.warning) || leaves].filter((text) => text !== "") };
 }
 
 /** Returns undefined to keep the image as the client sent it. */
@@ -54,11 +54,11 @@ async function lookUp(
   const { image, imageDigest: digest = "" } = spec.task.container;
   const domain = registryOfImage(image);
   if (domain === undefined) return undefined;
-  const question = { reference: image, login: loginFor(domain, request), current };
+  const query = { reference: image, login: loginFor(domain, request), current };
   // Scaling a service must not replace tasks.
   if (image === current?.image && digest === current.digest) {
     const isForced = spec.task.forceUpdate !== before?.spec.task.forceUpdate && tagOfImage(image) !== undefined;
-    return isForced ? lookup.resolve({ ...question, onlyIfRebuilt: true }, request.signal) : undefined;
+    return isForced ? lookup.resolve({ ...query, onlyIfRebuilt: true }, request.signal) : undefined;
   }
   if (tagOfImage(image) === undefined) return undefined;
   if (digest !== "") {
@@ -67,14 +67,14 @@ async function lookUp(
   }
   // The Docker CLI sends a bare name if its own lookup failed or was disabled.
   if (isDockerCommand(request)) {
-    const found = await lookup.resolve({ ...question, isOffline: true }, request.signal);
+    const found = await lookup.resolve({ ...query, isOffline: true }, request.signal);
     return found.failure === undefined ? undefined : found;
   }
   // Other clients may never look up a digest. A registry image then stays unpinned, as with Docker, unless that would
   // drop a digest that the nodes cannot replace from the registry. Local images are pinned, because other nodes fetch
   // them by digest.
   const givesUpDigest = current !== undefined && current.digest !== "" && isSameTag(current.image, image);
-  const found = await lookup.resolve({ ...question, isOffline: !givesUpDigest }, request.signal);
+  const found = await lookup.resolve({ ...query, isOffline: !givesUpDigest }, request.signal);
   return found.local === undefined && found.failure === undefined ? undefined : found;
 }
 
@@ -89,16 +89,16 @@ export function imageVolumesOf(
 ): Promise<ImageVolumes | undefined> {
   const domain = registryOfImage(container.image);
   // The Docker CLI sends no digest if its registry lookup was disabled or failed.
-  const mayAsk = isChanged && (imageDigestOf(container) !== undefined || !isDockerCommand(request));
-  const registry = mayAsk && domain !== undefined ? { login: loginFor(domain, request) } : undefined;
-  const patience = {
+  const mayQuery = isChanged && (imageDigestOf(container) !== undefined || !isDockerCommand(request));
+  const registry = mayQuery && domain !== undefined ? { login: loginFor(domain, request) } : undefined;
+  const deadline = {
     clock: backend.clock,
     ms: VOLUMES_LOOKUP_MS,
     what: "looking up the image's volumes",
     parent: request.signal,
   };
   // If the registry is slow, only the warning is lost.
-  return withDeadline(patience, (signal) =>
+  return withDeadline(deadline, (signal) =>
     lookUpImageVolumes(backend.local, { container, registry }, { caller: request.caller, signal }),
   ).catch(() => undefined);
 }

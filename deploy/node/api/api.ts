@@ -19,10 +19,10 @@ export async function openEngineApi({ options, clock, logger: parent }: Surround
   const logger = parent.child("api");
   const ready = Promise.withResolvers<Backend>();
   const server = new ApiServer({ routes: ROUTES, backend: ready.promise, clock, logger });
-  const handed = takeHanded(process.env, process.pid);
+  const activated = takeHanded(process.env, process.pid);
   const listeners = await ApiListeners.open({
     ...options.api,
-    handed,
+    activated,
     logger,
     accept: (socket) => server.accept(socket),
   });

@@ -17,7 +17,7 @@ const KEEP_ALIVE_MS = 60_000;
 const GROUP_MS = 30_000;
 
 export interface ApiListenersOptions extends ApiOptions {
-  readonly handed: readonly Handed[];
+  readonly activated: readonly Handed[];
   readonly logger: Logger;
   readonly accept: (socket: Socket) => void;
 }
@@ -27,7 +27,7 @@ export class ApiListeners {
   readonly #listeners: Listener[] = [];
 
   static async open(options: ApiListenersOptions): Promise<ApiListeners> {
-    if (options.needsHanded && options.handed.length === 0)
+    if (options.requiresActivation && options.activated.length === 0)
       throw new SwarmError(
         "FailedPrecondition",
         "-H fd:// requires socket activation, but systemd passed no socket: start tsswarmd.socket first",
@@ -56,10 +56,10 @@ export class ApiListeners {
   }
 
   async #openSockets(): Promise<void> {
-    const { accept, group, handed, sockets } = this.#options;
+    const { accept, group, activated, sockets } = this.#options;
     const gid = group === "" ? undefined : await groupId(group);
     const served: string[] = [];
-    for (const { fd, path } of handed) {
+    for (const { fd, path } of activated) {
       if (path === undefined) continue;
       if (!path.startsWith("/"))
         throw new SwarmError(
@@ -84,7 +84,7 @@ export class ApiListeners {
   }
 
   async #openPorts(): Promise<void> {
-    const { accept, handed, logger, ports, tls: files } = this.#options;
+    const { accept, activated, logger, ports, tls: files } = this.#options;
     const admit = (socket: Socket): void => {
       for (const listener of this.#listeners)
         listener.proven(`${socket.remoteAddress ?? ""}:${socket.remotePort ?? 0}`);
@@ -95,7 +95,7 @@ export class ApiListeners {
       logger.debug("rejected a Docker API client", { error: errorText(error) });
       socket.destroy();
     });
-    for (const at of [...ports, ...handed.filter(({ path }) => path === undefined).map(({ fd }) => ({ fd }))]) {
+    for (const at of [...ports, ...activated.filter(({ path }) => path === undefined).map(({ fd }) => ({ fd }))]) {
       const { host } = await this.#listen(at, (socket) => {
         socket.setKeepAlive(true, KEEP_ALIVE_MS);
         if (tls === undefined) admit(socket);

@@ -13,7 +13,7 @@ export interface ApiOptions {
   readonly group: string;
   readonly ports: readonly { readonly host: string; readonly port: number }[];
   /** Sockets passed by systemd are always served. `fd://` requires at least one. */
-  readonly needsHanded: boolean;
+  readonly requiresActivation: boolean;
   /** File paths by flag name. Undefined without TLS. */
   readonly tls: Readonly<Record<"tlscacert" | "tlscert" | "tlskey", string>> | undefined;
 }
@@ -59,14 +59,14 @@ export function apiOptionsOf(command: Command, rpcSocket: string): ApiOptions {
   }
   const ports = tcp.map((text) => portOf(text, tls === undefined ? 2375 : 2376));
   if (tls === undefined) for (const port of ports) checkLoopback(port.host);
-  return { sockets, group: dockerGroup, ports, needsHanded: fd.length > 0, tls };
+  return { sockets, group: dockerGroup, ports, requiresActivation: fd.length > 0, tls };
 }
 
 /** Avoids Docker's own socket, and that of a second daemon in the same directory. */
 function defaultSocket(rpcSocket: string): string {
   const dir = dirname(normalize(rpcSocket));
-  const hasOwnFolder = basename(rpcSocket) === "tsswarmd.sock" && dir !== "/run" && dir !== "/var/run";
-  return join(dir, hasOwnFolder ? "docker.sock" : `${basename(rpcSocket, ".sock")}-docker.sock`);
+  const hasOwnDirectory = basename(rpcSocket) === "tsswarmd.sock" && dir !== "/run" && dir !== "/var/run";
+  return join(dir, hasOwnDirectory ? "docker.sock" : `${basename(rpcSocket, ".sock")}-docker.sock`);
 }
 
 function tlsOf({ tls, tlsverify, tlscacert, tlscert, tlskey }: Flags): ApiOptions["tls"] {

@@ -27,7 +27,7 @@ export class MetricsServer {
   readonly #options: MetricsServerOptions;
   readonly #listener: Listener;
   #collecting: Promise<readonly MetricFamily[] | undefined> | undefined;
-  #answers = 0;
+  #inFlight = 0;
 
   constructor(options: MetricsServerOptions) {
     this.#options = options;
@@ -54,15 +54,15 @@ export class MetricsServer {
     response.setHeader("Connection", "close");
     if (url.split("?", 1)[0] !== "/metrics") refuse(response, 404, "metrics are at /metrics");
     else if (!["GET", "HEAD"].includes(method)) refuse(response.setHeader("Allow", "GET, HEAD"), 405, "use GET");
-    else if (this.#answers >= ANSWERS_MAX) refuse(response, 503, `${ANSWERS_MAX} scrapes are in progress; try again`);
+    else if (this.#inFlight >= ANSWERS_MAX) refuse(response, 503, `${ANSWERS_MAX} scrapes are in progress; try again`);
     else {
-      this.#answers += 1;
-      await this.#answer(request, response);
-      this.#answers -= 1;
+      this.#inFlight += 1;
+      await this.#respond(request, response);
+      this.#inFlight -= 1;
     }
   }
 
-  async #answer({ headers }: IncomingMessage, response: ServerResponse): Promise<void> {
+  async #respond({ headers }: IncomingMessage, response: ServerResponse): Promise<void> {
     const families = await (this.#collecting ??= this.#collect().finally(() => (this.#collecting = undefined)));
     if (families === undefined) {
       refuse(response, 500, "failed to collect metrics; see the daemon log");
@@ -70,11 +70,11 @@ export class MetricsServer {
     }
     const open = weightOf("application/openmetrics-text", headers.accept);
     const format = open > 0 && open >= weightOf("text/plain", headers.accept) ? "openMetrics" : "classic";
-    const isPacked = weightOf("gzip", headers["accept-encoding"]) > 0;
+    const isGzip = weightOf("gzip", headers["accept-encoding"]) > 0;
     response.setHeader("Content-Type", CONTENT_TYPES[format]).setHeader("Vary", "Accept, Accept-Encoding");
-    if (isPacked) response.setHeader("Content-Encoding", "gzip");
-    const text = this.#inTurns(families, format);
-    await (isPacked ? pipeline(text, createGzip(GZIP), response) : pipeline(text, response)).catch((error: unknown) =>
+    if (isGzip) response.setHeader("Content-Encoding", "gzip");
+    const text = this.#chunks(families, format);
+    await (isGzip ? pipeline(text, createGzip(GZIP), response) : pipeline(text, response)).catch((error: unknown) =>
       this.#options.logger.debug("a scrape was not read completely", { error: errorText(error) }),
     );
   }
@@ -89,7 +89,7 @@ export class MetricsServer {
     }
   }
 
-  async *#inTurns(families: readonly MetricFamily[], format: TextFormat): AsyncGenerator<string> {
+  async *#chunks(families: readonly MetricFamily[], format: TextFormat): AsyncGenerator<string> {
     for (const piece of metricsText(families, format)) {
       yield piece;
       await new Promise<void>((resolve) => this.#options.clock.after(0, resolve));
@@ -97,8 +97,8 @@ export class MetricsServer {
   }
 }
 
-function refuse(response: ServerResponse, status: number, sentence: string): void {
-  response.writeHead(status, { "Content-Type": "text/plain; charset=utf-8" }).end(`${sentence}\n`);
+function refuse(response: ServerResponse, status: number, message: string): void {
+  response.writeHead(status, { "Content-Type": "text/plain; charset=utf-8" }).end(`${message}\n`);
 }
 
 /** Returns the "q" value of the name in an Accept header, or 0 if it is not listed. */

@@ -17,13 +17,13 @@ test("a disk is nearly full from 90 % on, until it is under 85 again", async () 
     Promise.resolve({ blocks: 105, bfree: 105 - usedPercent, bavail: 100 - usedPercent, files: 0, ffree: 0 }),
   );
   const seen: boolean[] = [];
-  for (usedPercent of [50, 89, 90, 86, 84, 89]) seen.push(await fullness.look());
+  for (usedPercent of [50, 89, 90, 86, 84, 89]) seen.push(await fullness.check());
   assert.deepEqual(seen, [false, false, true, true, false, false]);
 });
 
 test("a disk with free space and few free inodes is nearly full", async () => {
   const look = (ffree: number): Promise<boolean> =>
-    new Fullness(() => Promise.resolve({ blocks: 100, bfree: 90, bavail: 90, files: 1_000, ffree })).look();
+    new Fullness(() => Promise.resolve({ blocks: 100, bfree: 90, bavail: 90, files: 1_000, ffree })).check();
   assert.deepEqual([await look(101), await look(100)], [false, true]);
 });
 

@@ -111,7 +111,7 @@ testAsRoot("a step keeps its start, all its output arrives, and the session may 
 test("output waits for a slow reader, and is bounded without one", async (t) => {
   const progress = new Progress(new ManualClock());
   const tell = (): Promise<void> | undefined =>
-    progress.tell({ step, kind: "log", stream: "stdout", bytes: Buffer.alloc(2 ** 20) }, t.signal);
+    progress.report({ step, kind: "log", stream: "stdout", bytes: Buffer.alloc(2 ** 20) }, t.signal);
   assert.deepEqual([tell(), tell(), tell()], [undefined, undefined, undefined]);
   const reader = progress.read(t.signal);
   await reader.next();

@@ -34,7 +34,7 @@ export async function served(
   });
   const listeners = await ApiListeners.open({
     ...options,
-    handed: [],
+    activated: [],
     logger,
     accept: (socket) => server.accept(socket),
   });

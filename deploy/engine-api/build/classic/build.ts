@@ -34,7 +34,7 @@ function start(asked: AskedBuild, { machine, clock }: Backend, signal: AbortSign
   const progress = new Progress(clock);
   const result = machine
     .builder()
-    .then((builder) => builder.build({ ...asked, progress: (event) => progress.tell(event, signal) }, signal));
+    .then((builder) => builder.build({ ...asked, progress: (event) => progress.report(event, signal) }, signal));
   // The reader of the result may have disconnected.
   void result
     .finally(() => progress.end())

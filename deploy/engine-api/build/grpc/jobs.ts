@@ -36,7 +36,7 @@ export class Jobs {
     return this.#jobs.get(ref);
   }
 
-  meet(ref = ""): Job {
+  getOrCreate(ref = ""): Job {
     return this.find(ref) ?? this.#add(ref);
   }
 

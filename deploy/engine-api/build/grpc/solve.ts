@@ -42,13 +42,13 @@ interface Scope {
 
 export function solveHandlers(backend: Backend): Handler[] {
   const jobs = new Jobs(backend.clock);
-  const jobOf = (call: Asked): Job => jobs.meet(call.metadata("buildkit-controlapi-buildid")[0]);
+  const jobOf = (call: Asked): Job => jobs.getOrCreate(call.metadata("buildkit-controlapi-buildid")[0]);
   return [
     unary(CONTROL.solve, (request, { signal }) =>
-      solve(request, { backend, jobs, job: jobs.meet(request.ref), signal }),
+      solve(request, { backend, jobs, job: jobs.getOrCreate(request.ref), signal }),
     ),
     streaming(CONTROL.status, async (call) => {
-      const { progress } = jobs.meet((await only(call)).name);
+      const { progress } = jobs.getOrCreate((await only(call)).name);
       for await (const message of statusMessages(progress.read(call.signal))) await call.send(message);
     }),
     unary(BRIDGE.ping, () => PONG),
@@ -100,7 +100,7 @@ async function makePlan(plan: PlanRequest, scope: Scope): Promise<Plan> {
   }
   const warnings: Warning[] = [];
   const progress = (event: BuildEvent): Promise<void> | undefined =>
-    event.kind === "warning" ? void warnings.push(event) : job.progress.tell(event, signal);
+    event.kind === "warning" ? void warnings.push(event) : job.progress.report(event, signal);
   await build(plan, scope, progress);
   return checkResult(warnings);
 }
@@ -108,7 +108,7 @@ async function makePlan(plan: PlanRequest, scope: Scope): Promise<Plan> {
 async function build(
   plan: PlanRequest,
   { backend, jobs, job, signal }: Scope,
-  progress: BuildRequest["progress"] = (event) => job.progress.tell(event, signal),
+  progress: BuildRequest["progress"] = (event) => job.progress.report(event, signal),
 ): Promise<BuildResult> {
   if (plan.frontend !== "dockerfile.v0")
     throw refusal("tsswarm only builds Dockerfiles: LLB and other frontends are not supported");
