@@ -93,7 +93,7 @@ export function configJson(view: ContainerView, asked: Asked): JsonObject & Cont
     Entrypoint: listOrNull(container.command),
     OnBuild: null,
     Labels: container.labels,
-    ...(compact(optional) as JsonObject),
+    ...compact(optional),
     ...(container.stopGraceMs === undefined ? {} : { StopTimeout: Math.ceil(container.stopGraceMs / 1_000) }),
   };
 }
